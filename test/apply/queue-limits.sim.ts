@@ -67,3 +67,17 @@ scenario('a pause is not exported, ended or reported as drift', async ({ cluster
   }
   await refuse(topic('sms.jobs', 'config: { odradek.queue.rate: 100 }'), /JOBS\/MS/)
 })
+
+scenario('a rate may have a unit, and the plan shows what a bare number means', async ({ cluster, apply, refuse }) => {
+  const queue = cluster.kafka.queue('sms', { partitions: 1 })
+  await queue.add('job')
+  const withRate = (text: string) => topic('sms.jobs', `config: { odradek.queue.rate: ${text} }`)
+
+  await apply(withRate('100/min'))
+  assert.deepEqual((await queue.limits()).rate, rate)
+  await apply(withRate('100/60s'), '--check')
+
+  assert.match(await apply(withRate('100/60')), /100 jobs in 60 ms/)
+  assert.deepEqual((await queue.limits()).rate, { jobs: 100, perMs: 60 })
+  await refuse(withRate('100/moon'), /cannot be 100\/moon/)
+})

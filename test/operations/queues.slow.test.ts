@@ -280,3 +280,37 @@ test('failed jobs change neither the exit code nor the findings of the doctor', 
   await succeeds('odradek queue discard mail --all', healthy)
   assert.match(await succeeds('odradek doctor -o text', healthy), /^No problems found/)
 })
+
+test("a queue's group reports the pause, offers no change of its offsets, and keeps a skipped job", async () => {
+  await using queue = kafka.queue<string>('held', { partitions: 1 })
+  await queue.addMany([{ value: 'first' }, { value: 'second' }])
+  await kafka.admin().alterShareGroupOffsets('held.jobs', [{ topic: 'held.jobs', partition: 0, offset: 0 }])
+  await queue.pause()
+
+  const page = await succeeds('GET /groups/held.jobs/checkup')
+  assert.match(page, /Paused.*href="[^"]*\/queues\/held".*first/s)
+  assert.doesNotMatch(page, /No obstacle|Skip it|dead letters|Reset this/)
+  assert.doesNotMatch(await succeeds('GET /groups/held.jobs'), /Reset offsets|Delete this group/)
+  assert.match(await succeeds('GET /api/groups/held.jobs/checkup'), /groups-queue-held.*is paused/)
+  for (const line of [
+    'odradek group reset held.jobs -t held.jobs --to end --dry-run',
+    'GET /groups/held.jobs/reset?topic=held.jobs&to=end'
+  ]) {
+    assert.match(await succeeds(line), /deletes up to 2 unfinished jobs of the queue held/)
+  }
+
+  await succeeds('POST /groups/held.jobs/skip topic=held.jobs&partition=0&offset=0&deadLetterTopic=held.jobs.dlq')
+  assert.equal(await queue.retryFailed('all'), 1)
+  await eventually(async () => assert.deepEqual(await unfinished('held.jobs'), ['"second"', '"first"']))
+
+  await queue.setLimits({ rate: { jobs: 1, perMs: 3_600_000 } })
+  await queue.resume()
+  const stop = new AbortController()
+  const working = queue.work(() => {}, { signal: stop.signal })
+  await eventually(async () =>
+    assert.match(await succeeds('GET /api/groups/held.jobs/checkup'), /reached its rate limit of 1\/h/)
+  )
+  assert.doesNotMatch(await succeeds('GET /groups/held.jobs/checkup'), /No obstacle/)
+  stop.abort()
+  await working
+})

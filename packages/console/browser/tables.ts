@@ -24,7 +24,7 @@ export function prepareTables(root: ParentNode): void {
     const table = frame.querySelector('table') as HTMLTableElement
     if (table.tBodies[0].rows.length > 1) makeSortable(table, `order${index || ''}`)
     if (table.tBodies[0].rows.length >= FILTER_ROWS_MIN && document.querySelector('[data-as-typed]') === null)
-      frame.before(filterField(table, `filter${index || ''}`))
+      frame.before(...filterField(table, `filter${index || ''}`))
   }
 }
 
@@ -51,23 +51,30 @@ function makeSortable(table: HTMLTableElement, parameter: string): void {
   sort(new URLSearchParams(location.search).get(parameter) ?? '')
 }
 
-function filterField(table: HTMLTableElement, parameter: string): HTMLInputElement {
+function filterField(table: HTMLTableElement, parameter: string): HTMLElement[] {
+  const { rows } = table.tBodies[0]
+  const status = h('p', { className: 'hint', role: 'status' })
   const value = new URLSearchParams(location.search).get(parameter) ?? ''
   const input = h('input', {
     type: 'search',
     className: 'filter',
-    placeholder: 'Filter',
+    placeholder: `Filter these ${rows.length} rows`,
     ariaLabel: 'Filter the table',
     value
   })
   const filter = (): void => {
     const wanted = input.value.trim().toLowerCase()
-    for (const row of table.tBodies[0].rows) row.hidden = !row.textContent?.toLowerCase().includes(wanted)
+    for (const row of rows) row.hidden = !row.textContent?.toLowerCase().includes(wanted)
+
+    // The table may be one page of a longer list.
+    const matchCount = [...rows].filter(({ hidden }) => !hidden).length
+    status.textContent = `Found in ${matchCount} of the ${rows.length} rows on this page. Only the text shown here was searched.`
+    status.hidden = wanted === ''
   }
   input.oninput = () => {
     history.replaceState(null, '', withParameters({ [parameter]: input.value }))
     filter()
   }
   filter()
-  return input
+  return [input, status]
 }

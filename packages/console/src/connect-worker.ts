@@ -1,6 +1,6 @@
 // Manages connectors through the REST API of a Kafka Connect worker (Odradek or Apache Kafka).
 
-import { type Clients, isSecret, withoutLogin, withoutSecrets } from '@odradek/operations'
+import { BRIEFLY, type Clients, isSecret, withoutLogin, withoutSecrets } from '@odradek/operations'
 import { HttpError } from './http.ts'
 
 export interface ConnectorTask {
@@ -43,7 +43,8 @@ async function call(
   { connectUrl, world }: Clients,
   method: 'GET' | 'POST' | 'PUT' | 'DELETE',
   path: string,
-  body?: unknown
+  body?: unknown,
+  timeoutMs = TIMEOUT_MS
 ): Promise<Json> {
   if (connectUrl === undefined)
     throw new HttpError(404, 'This console has no Kafka Connect worker: start it with --connect URL')
@@ -53,7 +54,7 @@ async function call(
       method,
       headers: { accept: 'application/json', 'content-type': 'application/json' },
       body: body === undefined ? undefined : JSON.stringify(body),
-      timeoutMs: TIMEOUT_MS,
+      timeoutMs,
       bodyBytesMax: BODY_BYTES_MAX
     })
     .catch((error: Error) => {
@@ -78,6 +79,15 @@ export async function listConnectors(clients: Clients): Promise<ConnectorRow[]> 
   return Object.entries(found as Record<string, Json>)
     .map(([, { info, status }]) => connectorRow(info, status))
     .sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+/** The names of the connectors that have failed, or that have a failed task. */
+export async function listFailedConnectors(clients: Clients): Promise<string[]> {
+  const found = await call(clients, 'GET', '/connectors?expand=status', undefined, BRIEFLY.timeoutMs)
+  return Object.entries(found as Record<string, Json>)
+    .filter(([, { status }]) => [status.connector, ...status.tasks].some(({ state }) => state === 'FAILED'))
+    .map(([name]) => name)
+    .sort()
 }
 
 export async function readConnector(clients: Clients, name: string): Promise<ConnectorRow> {

@@ -1,7 +1,8 @@
 // Administrative operations on any Kafka cluster, through the client library. The commands and the console share them.
 export { brokerFindings } from './checkup/brokers.ts'
-export { type Checkup, examineCluster, examineGroup } from './checkup/checkup.ts'
+export { type Checkup, examineCluster } from './checkup/checkup.ts'
 export { type Finding, namedExamples } from './checkup/finding.ts'
+export { examineGroup } from './checkup/one-group.ts'
 export { INTERNAL_TOPICS, partitionFindings, replicaFindings } from './checkup/partitions.ts'
 export { longWaiting } from './checkup/progress.ts'
 export { timeOfLeader, voterFindings } from './checkup/quorum.ts'
@@ -53,7 +54,8 @@ export {
   groupPartitions,
   type ResetTarget,
   resetTargets,
-  type Subtopology
+  type Subtopology,
+  skipDeleted
 } from './cluster/groups.ts'
 export { busiestTopics, readSeries, type Series } from './cluster/history.ts'
 export { type GroupLag, LagWatch } from './cluster/lags.ts'

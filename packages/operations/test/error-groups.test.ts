@@ -45,3 +45,20 @@ test('jobs beyond the limit of groups are counted as others, and known groups ke
   const { groups, otherCount } = counter.listLargest('topic', Infinity)
   assert.deepEqual([groups.length, otherCount, groups[0].error, groups[0].count], [ERROR_GROUPS_MAX, 5, 'Error: c', 2])
 })
+
+test('the messages of a group keep rare status codes, ignore ids, and account for every job', () => {
+  const list = (messages: readonly string[]) => {
+    const counter = new ErrorCounter()
+    for (const [at, message] of messages.entries()) counter.add(failed(message, at))
+    return counter.listLargest('topic', 1).groups[0].messages.map(({ count, error }) => `${count} ${error}`)
+  }
+  const many = (toMessage: (at: number) => string) => Array.from({ length: 50 }, (_, at) => toMessage(at))
+
+  assert.deepEqual(list(many((at) => `Order #${at}: status ${at === 20 ? 404 : 503}`)), [
+    '49 Error: Order ##: status 503',
+    '1 Error: Order ##: status 404'
+  ])
+  assert.deepEqual(list(many((at) => `${at} of ${at * 7}`)), ['50 Error: # of #'])
+  assert.deepEqual(list(many((at) => `${at} `.repeat(200 + at))).length, 1)
+  assert.deepEqual(list(['plain', 'plain']), ['2 Error: plain'])
+})

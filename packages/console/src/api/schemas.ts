@@ -309,7 +309,8 @@ const topicSchemas = {
         count: integer,
         firstFailedAt: time,
         lastFailedAt: time,
-        example: text
+        example: text,
+        messages: listOf(objectOf<ErrorGroup['messages'][number]>({ error: text, count: integer }))
       })
     ),
     otherCount: integer

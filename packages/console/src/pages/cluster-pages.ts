@@ -1,3 +1,4 @@
+import { errorText } from '@odradek/base'
 import {
   busiestTopics,
   type Checkup,
@@ -9,15 +10,18 @@ import {
   readSeries,
   timeOfLeader
 } from '@odradek/operations'
+import { listFailedConnectors } from '../connect-worker.ts'
 import { readFlag } from '../http.ts'
+import { withGroupGap } from '../list-gaps.ts'
 import type { Call, Route } from '../router.ts'
 import { chart, rangeLinks, rounded } from './chart.ts'
-import { ageCell, groupLink, groupState, lagCell } from './group-list-page.ts'
-import { type Html, html, ROOT, rooted } from './html.ts'
+import { ageCell, groupLink, groupState, lagCell, unknownLagHint } from './group-list-page.ts'
+import { type Html, html, type Part, ROOT, rooted } from './html.ts'
 import {
   address,
   asOf,
   byteSize,
+  counted,
   findingList,
   listedAt,
   number,
@@ -82,20 +86,23 @@ async function clusterPage({ clients, query }: Call): Promise<Page> {
   } = view
   const silent = brokers.filter(({ isSilent }) => isSilent).map(({ id }) => id)
   const readsLags = groups !== undefined && groups <= GROUPS_MAX && partitions <= PARTITIONS_MAX
-  const [[records, lag, latency, bytesIn, bytesOut], lags, busiest, failedJobs] = await Promise.all([
+  const [[records, lag, latency, bytesIn, bytesOut], lags, busiest, failedJobs, failedConnectors] = await Promise.all([
     Promise.all(
       (['records', 'lag', 'latency', 'bytesIn', 'bytesOut'] as const).map((kind) =>
         readSeries(clients, { kind, silent })
       )
     ),
-    readsLags ? clients.lags.read(clients).catch(() => undefined) : undefined,
+    readsLags
+      ? withGroupGap(clients, (onOmitted) => clients.lags.read(clients, onOmitted)).catch(() => undefined)
+      : undefined,
     busiestTopics(
       clients,
       brokers.filter(({ isSilent }) => !isSilent).map(({ id }) => id)
     ),
-    silent.length === 0 && failedJobNotes(clients)
+    silent.length === 0 && failedJobNotes(clients),
+    clients.connectUrl !== undefined && failedConnectorNote(clients)
   ])
-  const stuck = stuckNotes(lags ?? [])
+  const stuck = stuckNotes(lags?.groups ?? [])
   const latencyTitle = latency?.source === 'brokers' ? 'Write latency, p99 in ms' : 'Latency of a small request in ms'
   const rows = brokers.map((one) => [
     html`<a href="${rooted(address('brokers', one.id))}">Broker ${one.id}</a>`,
@@ -122,7 +129,7 @@ async function clusterPage({ clients, query }: Call): Promise<Page> {
     main: html`<h1>Cluster <small>${clusterId}</small> ${asOf(clients.world.clock.now())}</h1>
 ${tiles(figures, figureLinks)}
 ${isOutdated && html`<p class="note">The partitions are being checked. This page reloads in a moment.</p>`}
-${findingList(problems)}${stuck}${failedJobs}
+${findingList(problems)}${stuck}${failedJobs}${failedConnectors}
 ${problems.length + stuck.length === 0 && !isOutdated && healthyNote(view.hiddenTopics)}
 ${listedAt(listedAtMs, query)}
 <p class="hint"><a href="${ROOT}/checkup">Run a checkup</a> of disks, the quorum, stuck groups and transactions. It takes a few seconds.</p>
@@ -132,6 +139,21 @@ ${chart('Bytes in per second', bytesIn, { query, isBytes: true })}${chart('Bytes
 <h2 id="brokers">Brokers <small><a href="${ROOT}/reassignments">Reassignments and balance</a></small></h2>
 ${table(['Broker', 'Address', '#Leader of', '#Replicas'], rows)}
 ${quorum && quorumPart(quorum)}`
+  }
+}
+
+async function failedConnectorNote(clients: Call['clients']): Promise<Part> {
+  try {
+    const names = await listFailedConnectors(clients)
+    const links = names
+      .slice(0, TOP_ROWS)
+      .map((name) => html` <a href="${rooted(address('connectors', name))}">${name}</a>`)
+    return (
+      names.length > 0 &&
+      html`<p class="note error"><strong>${counted(names.length, 'connector')} or ${names.length === 1 ? 'its' : 'their'} tasks failed.</strong>${links}</p>`
+    )
+  } catch (error) {
+    return html`<p class="note warning">Not checked: connectors (${errorText(error)})</p>`
   }
 }
 
@@ -155,8 +177,13 @@ function stuckNote(group: GroupLag): Html {
 }
 
 /** The groups with the most lag, and the busiest topics. */
-function leaders(lags: readonly GroupLag[] | undefined, busiest: readonly (readonly [string, number])[]): Html {
-  const behind = (lags ?? []).filter(({ lag = 0 }) => lag > 0).sort((a, b) => (b.lag ?? 0) - (a.lag ?? 0))
+function leaders(
+  lags: { groups: readonly GroupLag[]; gap: Part } | undefined,
+  busiest: readonly (readonly [string, number])[]
+): Html {
+  const gap = lags && (lags.gap || unknownLagHint(lags.groups))
+  const none = gap ? 'None of the groups that could be checked is behind.' : 'No group is behind.'
+  const behind = (lags?.groups ?? []).filter(({ lag = 0 }) => lag > 0).sort((a, b) => (b.lag ?? 0) - (a.lag ?? 0))
   const groups = behind
     .slice(0, TOP_ROWS)
     .map((group) => [[groupLink(group), ' ', groupState(group)], lagCell(group), ageCell(group)])
@@ -166,8 +193,8 @@ function leaders(lags: readonly GroupLag[] | undefined, busiest: readonly (reado
       html`<a href="${rooted(address('topics', topic, 'records'))}">${topic}</a>`,
       rounded(rate)
     ])
-  return html`<section><h2>Most behind</h2>${table(['Group', '#Lag', '#Oldest unread'], groups, lags === undefined ? 'See the page of groups.' : 'No group is behind.')}</section>
-<section><h2>Busiest topics</h2>${table(['Topic', '#Records per second'], topics, 'No records were counted in the last minute.')}</section>`
+  return html`<section><h2>Most behind</h2>${table(['Group', '#Lag', '#Oldest unread'], groups, lags === undefined ? 'Not checked: see the page of groups.' : none)}${gap}</section>
+<section><h2>Busiest topics</h2>${table(['Topic', '#Records per second'], topics, 'No counts for the last minute. They need traffic, and DescribeConfigs on the cluster.')}</section>`
 }
 
 async function brokerPage({ clients, params, query }: Call): Promise<Page> {

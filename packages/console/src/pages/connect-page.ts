@@ -200,7 +200,10 @@ function statusPart({ name, className, type, state, trace, tasks }: ConnectorRow
       const path = address('connectors', name, action)
       const label = action[0].toUpperCase() + action.slice(1)
       return action === 'delete'
-        ? confirmButton(label, { path, question: `Delete the connector ${name}?` })
+        ? confirmButton(label, {
+            path,
+            question: `Delete the connector ${name} and its settings, and stop ${counted(tasks.length, 'task')}? Its offsets are kept.`
+          })
         : html`<form method="post" action="${rooted(path)}"><button>${label}</button></form>`
     })
   const rows = tasks.map((task) => [task.id, stateTag(task.state), task.workerId])

@@ -10,6 +10,7 @@ import {
 } from '@odradek/operations'
 import { requireNoQueueGroups } from '@odradek/operations/queues'
 import { HttpError } from '../http.ts'
+import { withGroupGap } from '../list-gaps.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html, type Part, ROOT, rooted } from './html.ts'
 import {
@@ -59,12 +60,22 @@ export const lagCell = ({ lag, hasOffsets, trend = 'steady' }: GroupLag): Part =
 
 export const ageCell = ({ ageMs }: GroupLag): string => (ageMs === 0 ? '' : `over ${duration(ageMs)}`)
 
+/** For a list that selects groups by their lag. */
+export function unknownLagHint(groups: readonly GroupLag[]): Part {
+  const { length } = groups.filter(({ lag, hasOffsets }) => hasOffsets && lag === undefined)
+  return (
+    length > 0 &&
+    html`<p class="hint">The lag of ${counted(length, 'group')} is unknown, because partitions do not respond.</p>`
+  )
+}
+
 async function groupsPage({ clients, query }: Call): Promise<Page> {
   const search = (query.get('search') ?? '').trim()
   const state = query.get('state') ?? ''
   if (!Object.hasOwn(STATES, state))
     throw new HttpError(400, `state must be one of ${Object.keys(STATES).slice(1).join(', ')}`)
-  const all = (await clients.lags.read(clients)).filter(
+  const { groups, gap } = await withGroupGap(clients, (onOmitted) => clients.lags.read(clients, onOmitted))
+  const all = groups.filter(
     (group) => group.groupId.toLowerCase().includes(search.toLowerCase()) && STATES[state](group)
   )
   const current = query.get('sort') ?? '-lag'
@@ -91,8 +102,9 @@ async function groupsPage({ clients, query }: Call): Promise<Page> {
       ageCell(group)
     ]
   })
-  const none =
-    search === '' && state === ''
+  const none = gap
+    ? 'No group was found.'
+    : search === '' && state === ''
       ? 'There are no groups yet. A consumer creates its group when it starts.'
       : state === ''
         ? `No group has ${search} in its name.`
@@ -107,7 +119,7 @@ async function groupsPage({ clients, query }: Call): Promise<Page> {
     isLive: true,
     main: html`<h1>Groups ${asOf(clients.world.clock.now())}</h1>${searchForm(search, 'Part of a name', [states, kept(query, 'sort')])}
 <div class="buttons"><form id="selection" method="post" action="${ROOT}/selected-groups"><button class="bad">Delete the selected groups…</button></form></div>
-<div id="results">${table(['Group', 'Kind', 'State', '#Members', '#Lag', '#Oldest unread'], await Promise.all(rows), none, { query, current, columns })}${pager(paging, 'group', query)}</div>`
+<div id="results">${table(['Group', 'Kind', 'State', '#Members', '#Lag', '#Oldest unread'], await Promise.all(rows), none, { query, current, columns })}${pager(paging, 'group', query)}${gap}${state !== '' && unknownLagHint(groups)}</div>`
   }
 }
 
@@ -121,12 +133,15 @@ async function deleteSelected({ clients, request }: Call): Promise<Page | Redire
     await clients.admin.deleteConsumerGroups(names)
     return { location: '/groups' }
   }
-  const groups = (await clients.lags.read(clients)).filter(({ groupId }) => names.includes(groupId))
+  const lags = new Map((await clients.lags.read(clients)).map((group) => [group.groupId, group]))
   const label = `Delete ${counted(names.length, 'group')}`
   const effect = 'These groups would lose their offsets. Their consumers then start according to auto.offset.reset.'
   const more = table(
     ['Group', '#Lag'],
-    groups.map((group) => [groupLink(group), lagCell(group)])
+    names.map((name) => {
+      const group = lags.get(name)
+      return group === undefined ? [name, number(undefined)] : [groupLink(group), lagCell(group)]
+    })
   )
   return confirmationPage({
     title: label,

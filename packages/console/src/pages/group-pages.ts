@@ -15,9 +15,11 @@ import {
   readRebalances,
   readSeries,
   type Series,
+  skipDeleted,
   sumKnown
 } from '@odradek/operations'
-import { requireNoQueueGroups } from '@odradek/operations/queues'
+import { findQueueOfGroup, requireNoQueueGroups } from '@odradek/operations/queues'
+import { topicGapHint } from '../list-gaps.ts'
 import type { Route } from '../router.ts'
 import { chart, rangeLinks } from './chart.ts'
 import { html, type Part, rooted } from './html.ts'
@@ -35,6 +37,7 @@ import {
   tiles,
   timeAt
 } from './page-parts.ts'
+import { queueHint } from './queue-limits.ts'
 import { drawTopology } from './topology-drawing.ts'
 
 const MARKERS_MAX = 3
@@ -57,17 +60,14 @@ export const groupRoutes: readonly Route<Page | Redirect>[] = [
         groupPartitions(clients.admin, group),
         readSeries(clients, { kind: 'lag', name: params.group })
       ])
-      // A lag of 1 is often just a transaction marker.
-      const behind = partitions.filter(({ member, lag = 0 }) => member !== undefined && lag > 1)
-      const late = await longWaiting(
-        clients,
-        behind.map((one) => ({
-          ...one,
-          offset: one.offset ?? 0,
-          shareGroupId: group.type === 'share' ? params.group : undefined
-        })),
-        BRIEFLY
+      const shareGroupId = group.type === 'share' ? params.group : undefined
+      const positions = partitions.flatMap(({ offset = 0, lag = 0, ...one }) =>
+        lag > 0 ? [{ ...one, offset, lag, shareGroupId }] : []
       )
+      const waiting = await skipDeleted(clients.admin, positions, BRIEFLY)
+      // A lag of 1 is often just a transaction marker.
+      const behind = waiting.filter(({ member, lag }) => member !== undefined && lag > 1)
+      const late = await longWaiting(clients, behind, BRIEFLY)
       // Transaction markers also occupy offsets, so a group that has read everything may still have a small lag.
       const lagging = partitions.filter(({ lag = 0 }) => lag > 0)
       const isSmall = lagging.length <= OBSTACLES_MAX && lagging.every(({ lag = 0 }) => lag <= MARKERS_MAX)
@@ -82,6 +82,9 @@ export const groupRoutes: readonly Route<Page | Redirect>[] = [
         lags,
         late,
         hasOnlyMarkers,
+        waitingCount: waiting.reduce((sum, { offset, lag, end = Infinity }) => sum + Math.min(lag, end - offset), 0),
+        queue: shareGroupId && (await findQueueOfGroup(clients.admin, shareGroupId)),
+        gap: await topicGapHint(clients),
         query,
         nowMs: clients.world.clock.now()
       })
@@ -122,6 +125,11 @@ interface GroupDetails {
   /** The assigned partitions whose first unread record is old. */
   readonly late: readonly Partition[]
   readonly hasOnlyMarkers: boolean
+  /** The lag without the records that have been deleted. */
+  readonly waitingCount: number
+  /** The queue that owns the group. Its jobs would be lost or repeated if the offsets changed. */
+  readonly queue: string | undefined
+  readonly gap: Part
   readonly query: URLSearchParams
   readonly nowMs: number
 }
@@ -129,7 +137,7 @@ interface GroupDetails {
 function groupPage(
   name: string,
   { kind, type, state, members, subtopologies }: Group,
-  { partitions, lags, late, hasOnlyMarkers, query, nowMs }: GroupDetails
+  { partitions, lags, late, hasOnlyMarkers, waitingCount, queue, gap, query, nowMs }: GroupDetails
 ): Page {
   const lag = totalLag(partitions)
   const lateKeys = new Set(late.map(topicPartitionKey))
@@ -158,7 +166,10 @@ function groupPage(
     path: address('groups', name, 'delete'),
     question: `Delete ${name} and its offsets in ${counted(partitions.length, 'partition')}?${forgets}`
   })
-  const [tone, reason] = explainLag(members.length, hasOnlyMarkers && lag !== undefined ? 0 : lag, { partitions, late })
+  const deletedCount = (lag ?? 0) - waitingCount
+  const isCaughtUp = hasOnlyMarkers && lag !== undefined && deletedCount === 0
+  const [tone, reason] = explainLag(members.length, isCaughtUp ? 0 : lag, { partitions, late })
+  const deleted = deletedCount > 0 && `The lag also counts ${counted(deletedCount, 'deleted record')}. `
   const why = tone === 'warning' && html` <a href="${rooted(address('groups', name, 'checkup'))}">Find the reason</a>`
   const figures = {
     Kind: html`${kind.replace(/ group.*/, '')} <small>${/\((.*)\)/.exec(kind)?.[1]}</small>`,
@@ -171,8 +182,9 @@ function groupPage(
     isLive: true,
     main: html`${heading('groups', name, 'Overview', asOf(nowMs))}
 ${tiles(figures)}
-${reason !== '' && html`<p class="note ${tone}">${lag !== undefined && lag > 0 && !hasOnlyMarkers && `${counted(lag, 'record')} behind. `}${reason}${why}</p>`}
-${members.length === 0 && html`<div class="buttons">${action('Reset offsets', move)}${remove}</div>`}
+${(reason !== '' || deleted) && html`<p class="note ${tone}">${lag !== undefined && lag > 0 && !hasOnlyMarkers && `${counted(waitingCount, 'record')} behind. `}${deleted}${reason}${why}</p>`}
+${queue !== undefined && queueHint(queue)}${gap}
+${members.length === 0 && queue === undefined && html`<div class="buttons">${action('Reset offsets', move)}${remove}</div>`}
 ${lags && rangeLinks(query)}${chart('Records behind', lags, { query })}
 ${subtopologies && html`<h2>Topology <small>dashed topics keep state</small></h2>${drawTopology(subtopologies)}`}
 ${
@@ -186,7 +198,7 @@ ${
 ${table(['Topic', 'Partition', type === 'share' ? '#Finished before' : '#Committed', '#End', '#Lag', 'Member'], rows, 'The group has no offsets and no partitions.')}
 ${
   members.length > 0 &&
-  html`<p class="hint changing">To reset the offsets or to delete the group, stop its members first.</p>
+  html`${queue === undefined && html`<p class="hint changing">To reset the offsets or to delete the group, stop its members first.</p>`}
 <h2>Members</h2>${table(
     ['Member', 'Assignment'],
     members.map((one) => [one.name, showAssignment(one.partitions)])

@@ -58,13 +58,17 @@ export function limitSection(row: QueueRow): Html {
 <div class="buttons">${pause && resumeForm}${action(pause ? 'Change the pause' : 'Pause', pauseForm)}${action('Set limits', limitsForm)}</div>`
 }
 
-function pauseNote({ pause }: QueueRow): Part {
+/** For the pages of a queue's group. */
+export const queueHint = (queue: string): Html =>
+  html`<p class="hint">This group runs the jobs of the queue <a href="${rooted(address('queues', queue))}">${queue}</a>. Manage its jobs there: a change of the offsets would delete or repeat jobs.</p>`
+
+export function pauseNote({ pause }: QueueRow): Part {
   if (pause === undefined) return false
   const end = pause.until === null ? 'it is resumed' : timeAt(pause.until)
   return html`<p class="note warning"><strong>Paused${pause.by === 'worker' && ' by a worker'}</strong> since ${timeAt(pause.since)}. No job starts until ${end}.</p>`
 }
 
-function limitNote({ concurrency, rate, heldBy }: QueueRow): Part {
+export function limitNote({ concurrency, rate, heldBy }: QueueRow): Part {
   if (concurrency === undefined && rate === undefined) return false
   const isHeld = heldBy === 'concurrency' || heldBy === 'rate'
   return html`<p class="note">${concurrency !== undefined && `Concurrency limit: ${number(concurrency)}. `}${rate && `Rate limit: ${describeRate(rate)}. `}${isHeld && html`<strong>The ${heldBy} limit is holding jobs back.</strong>`}</p>`

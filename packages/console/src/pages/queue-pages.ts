@@ -19,6 +19,7 @@ import {
   type ScheduleRow
 } from '@odradek/operations/queues'
 import { HttpError } from '../http.ts'
+import { topicGapHint } from '../list-gaps.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html, type Part, rooted } from './html.ts'
 import {
@@ -60,6 +61,7 @@ export const queueRoutes: readonly Route<Page | Redirect>[] = [
 ]
 
 const JOBS_SHOWN = 100
+const QUESTION_ERROR_LENGTH_MAX = 300
 const TABS = { waiting: 'Waiting', delayed: 'Delayed', failed: 'Failed', errors: 'Errors', schedules: 'Schedules' }
 
 interface TabContent {
@@ -82,7 +84,8 @@ async function queuesPage({ clients, query, request }: Call): Promise<Page> {
     number(delayed),
     failed ? html`<a class="bad" href="${rooted(statePath(name, 'failed'))}">${number(failed)}</a>` : number(failed)
   ])
-  const none = 'There are no queues yet. A program creates one with kafka.queue(name).'
+  const gap = rows.length === 0 && (await topicGapHint(clients))
+  const none = gap ? 'No queue was found.' : 'There are no queues yet. A program creates one with kafka.queue(name).'
 
   return {
     title: 'Queues',
@@ -90,7 +93,7 @@ async function queuesPage({ clients, query, request }: Call): Promise<Page> {
     main: html`<h1>Queues ${asOf(clients.world.clock.now())}</h1>
 ${countNotes(queues)}
 ${table(['Queue', '#Waiting', '#Active', '#Delayed', '#Failed'], rows, none)}
-${pager(paging, 'queue', query)}`
+${pager(paging, 'queue', query)}${gap}`
   }
 }
 
@@ -98,7 +101,8 @@ ${pager(paging, 'queue', query)}`
 export async function failedJobNotes(clients: Call['clients']): Promise<Html[]> {
   const { topics } = await clients.catalog.read({ isFresh: false, mayBeOutdated: true })
   const available = topics.filter(({ offline }) => offline === 0).map(({ name }) => name)
-  const findings = await queueNotices(clients, available, { isQuick: true }).catch(() => [])
+  const findings = await queueNotices(clients, available, { isQuick: true }).catch(() => undefined)
+  if (findings === undefined) return [html`<p class="note">Not checked: failed jobs.</p>`]
 
   return findings.map(({ what, examples }) => {
     const links = examples.map((name) => html` <a href="${rooted(statePath(name, 'failed'))}">${name}</a>`)
@@ -182,12 +186,16 @@ async function showFirst<Row extends JobRow | ScheduleRow>(
   }
 }
 
+/** A long word must not push a row's buttons out of the window. */
+const wrapped = (text: Part): Html => html`<span class="job-text">${text}</span>`
+const valueCell = (value: JobRow['value']): Html => html`<div class="job-text job-value">${shown(value)}</div>`
+
 function scheduleTable(queue: string, schedules: readonly ScheduleRow[]): Html {
   const rows = schedules.map((each) => [
-    each.id,
+    wrapped(each.id),
     describeRule(each),
     timeAt(each.nextRunAt),
-    shown(each.value),
+    valueCell(each.value),
     cancelButton(queue, { id: each.id, state: 'schedules' })
   ])
   return table(['Id', 'Schedule', 'Next run', 'Value', ''], rows, 'There are no schedules.')
@@ -205,9 +213,9 @@ function jobTable({ name, failed }: QueueRow, state: string, jobs: readonly JobR
   const headings = [...ifIds('Custom id'), 'Key', 'Value']
   const cells = ({ time, customId, key, value }: JobRow): Part[] => [
     timeAt(time),
-    ...ifIds(customId ?? ''),
-    key ?? '',
-    shown(value)
+    ...ifIds(wrapped(customId)),
+    wrapped(key ?? ''),
+    valueCell(value)
   ]
   const withCancel = (job: JobRow): Part[] => {
     const button =
@@ -237,8 +245,8 @@ function errorCell({ error, cause, stack }: JobRow): Html {
   return html`<div class="job-error">${error}${causes}${stack !== undefined && html`<details><summary>Stack</summary><pre>${stack}</pre></details>`}</div>`
 }
 
-function jobButtons(queue: string, { id = '' }: JobRow): Html {
-  const question = `Delete the failed job ${id}? It will never run.`
+function jobButtons(queue: string, { id = '', error = '' }: JobRow): Html {
+  const question = `Delete the failed job ${id}? It will never run.\n\n${error.slice(0, QUESTION_ERROR_LENGTH_MAX)}`
   return html`<div class="buttons job-buttons"><form method="post" action="${rooted(address('queues', queue, 'retry'))}">
 <input type="hidden" name="id" value="${id}"><button>Run again</button></form>
 ${confirmButton('Discard', { path: address('queues', queue, 'remove'), fields: { id }, question })}</div>`

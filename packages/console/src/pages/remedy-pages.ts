@@ -1,12 +1,15 @@
 // Shows why a group is lagging, and the actions that unblock it: skip a record, abort a transaction or reset offsets.
 
-import { topicPartitionKey } from '@odradek/base'
+import { errorText, topicPartitionKey } from '@odradek/base'
 import {
+  BRIEFLY,
   describeGroup,
   examineGroup,
   findObstacles,
   findShareObstacles,
+  firstCause,
   groupPartitions,
+  OBSTACLES_MAX,
   type Obstacle,
   planReset,
   type Reset,
@@ -14,8 +17,9 @@ import {
   skipRecord,
   wholeNumber
 } from '@odradek/operations'
-import { readShareProgress } from '@odradek/operations/queues'
+import { countQueues, describeSkippedJobs, findQueueOfGroup, readShareProgress } from '@odradek/operations/queues'
 import { parseSkip } from '../api/requests.ts'
+import { topicGapHint } from '../list-gaps.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html, ROOT, rooted } from './html.ts'
 import {
@@ -31,6 +35,7 @@ import {
   table,
   timeAt
 } from './page-parts.ts'
+import { limitNote, pauseNote, queueHint } from './queue-limits.ts'
 import { shown } from './record-row.ts'
 
 export const remedyRoutes: readonly Route<Page | Redirect>[] = [
@@ -71,22 +76,42 @@ const parseReset = (group: string, fields: URLSearchParams): Reset => ({
 async function checkupPage({ clients, params: { group: name }, request }: Call): Promise<Page> {
   const group = await describeGroup(clients.admin, name)
   const isShare = group.type === 'share'
-  const [findings, obstacles] = await Promise.all([
+  const queue = isShare ? await findQueueOfGroup(clients.admin, name) : undefined
+  const unchecked: string[] = []
+  const [findings, obstacles, queues, gap] = await Promise.all([
     examineGroup(clients, name),
     // A user who may not read the topics still gets the findings.
-    groupPartitions(clients.admin, group)
-      .then((partitions) =>
-        isShare
+    groupPartitions(clients.admin, group, BRIEFLY)
+      .then((partitions) => {
+        const behindCount = partitions.filter(({ lag = 0 }) => lag > 0).length
+        if (behindCount > OBSTACLES_MAX) {
+          unchecked.push(`the next records of ${counted(behindCount - OBSTACLES_MAX, 'partition')} with less lag`)
+        }
+        return isShare
           ? findShareObstacles(clients, { groupId: name, partitions }, request.signal)
           : findObstacles(clients, partitions, request.signal)
-      )
-      .catch(() => [])
+      })
+      .catch((error) => {
+        unchecked.push(`the next records (${errorText(firstCause(error))})`)
+        return []
+      }),
+    countQueues(clients, queue === undefined ? [] : [queue], request.signal),
+    topicGapHint(clients)
   ])
-  const fine = html`<p class="note good">No obstacle was found. A member counts as stuck when a record has waited, and its offset has not changed, for 5 minutes.</p>`
-  // The buttons below replace the advice to type a command.
-  const reported = findings.map((one) =>
-    one.check === 'groups-stuck' ? { ...one, advice: 'Look at the log of that member, and at the record below.' } : one
-  )
+  const limitsProblem = queues[0]?.problem ?? queues[0]?.limitsProblem
+  if (limitsProblem !== undefined) unchecked.push(`the limits of the queue (${limitsProblem})`)
+
+  const isComplete = unchecked.length === 0 && !gap
+  const fine = html`<p class="note ${isComplete && 'good'}">${isComplete ? 'No obstacle was found.' : 'The check is incomplete, and has found nothing so far.'} A member counts as stuck when a record has waited, and its offset has not changed, for 5 minutes.</p>`
+  // The queue's notes and the buttons below replace the advice to type a command.
+  const isHoldShown = queues.some(({ heldBy }) => heldBy !== undefined)
+  const reported = findings
+    .filter(({ check }) => !(isHoldShown && check === 'groups-queue-held'))
+    .map((one) =>
+      one.check === 'groups-stuck'
+        ? { ...one, advice: 'Look at the log of that member, and at the record below.' }
+        : one
+    )
   const hasMembers = group.members.length > 0
   const progress = isShare && obstacles.length > 0 ? await readShareProgress(clients.admin, name) : undefined
   const wouldRepeat = (obstacle: Obstacle): boolean =>
@@ -94,16 +119,20 @@ async function checkupPage({ clients, params: { group: name }, request }: Call):
   return {
     title: name,
     main: html`${heading('groups', name, 'Why is it behind?')}${findings.length === 0 ? fine : findingList(reported)}
+${queues.map((row) => [pauseNote(row), limitNote(row), queueHint(row.name)])}
+${unchecked.map((part) => html`<p class="note">Not checked: ${part}</p>`)}${gap}
 ${obstacles.length > 0 && html`<h2>Current position</h2>`}
-${obstacles.length > 0 && hasMembers && html`<p class="hint changing">To skip a record, stop the members first: Kafka moves only the offsets of a group without members.</p>`}
-${obstacles.some(wouldRepeat) && html`<p class="hint changing">Where later records are finished, skipping one would run them again. Let a worker reject it.</p>`}
-${obstacles.map((obstacle) => obstacleCard(name, obstacle, !hasMembers && !wouldRepeat(obstacle)))}`
+${obstacles.length > 0 && hasMembers && queue === undefined && html`<p class="hint changing">To skip a record, stop the members first: Kafka moves only the offsets of a group without members.</p>`}
+${queue === undefined && obstacles.some(wouldRepeat) && html`<p class="hint changing">Where later records are finished, skipping one would run them again. Let a worker reject it.</p>`}
+${obstacles.map((obstacle) => obstacleCard(name, obstacle, queue === undefined && !hasMembers && !wouldRepeat(obstacle)))}`
   }
 }
 
 function obstacleCard(group: string, obstacle: Obstacle, canSkip: boolean): Html {
-  const { topic, partition, lag = 0, record, transaction } = obstacle
-  const head = html`<strong>${topicPartitionKey(obstacle)}</strong>, ${counted(lag, 'record')} behind`
+  const { topic, partition, lag = 0, end = Infinity, record, transaction } = obstacle
+  // The lag also counts deleted records.
+  const waitingCount = Math.min(lag, end - (record?.offset ?? 0))
+  const head = html`<strong>${topicPartitionKey(obstacle)}</strong>, ${counted(waitingCount, 'record')} behind`
   if (record === undefined) {
     if (transaction === undefined)
       return html`<div class="note warning">${head}, waits for an open transaction. <a href="${rooted(address('topics', topic, 'producers'))}">See its producer</a></div>`
@@ -145,6 +174,10 @@ async function resetPage({ clients, params: { group }, query }: Call): Promise<P
     described.type === 'share'
       ? 'it would skip all unfinished records before them, and run all records from there on, including finished ones'
       : `it would skip ${counted(skipped, 'record')} and read ${number(repeated)} again`
+  const loss =
+    described.type === 'share'
+      ? await describeSkippedJobs(clients.admin, { groupId: group, targets }, described.offsets)
+      : undefined
   // For a single partition, the form submits the exact offset, so that `end` does not skip records that arrive in the
   // meantime.
   const to = wanted.partition === undefined ? wanted.to : number(targets[0].offset)
@@ -153,6 +186,7 @@ async function resetPage({ clients, params: { group }, query }: Call): Promise<P
     title: `Reset ${group}`,
     main: html`<h1>Reset ${group}</h1>
 <p class="note ${skipped > 0 && 'warning'}">Nothing has changed yet. The group would continue at these offsets of <strong>${wanted.topic}</strong>: ${effect}.</p>
+${loss !== undefined && html`<p class="note error">${loss}.</p>`}
 ${table(['Partition', '#Offset now', '#New offset', '#Records to read'], rows)}
 <form method="post" action="${rooted(address('groups', group, 'reset'))}">${hiddenFields}
 <button class="main">Reset the offsets</button><a class="button" href="${rooted(address('groups', group))}">Cancel</a></form>`

@@ -85,7 +85,10 @@ async function listPage(registry: SchemaSource, { query }: Call): Promise<Page> 
       return [link, FORMATS[latest?.schemaType ?? ''] ?? '?', latest?.version ?? '?', latest?.id ?? '?']
     })
   )
-  const whenEmpty = search === '' ? 'The registry has no subjects.' : 'No subject has this name.'
+  const whenEmpty =
+    search === ''
+      ? 'The registry has no subjects that this user may see.'
+      : 'No subject that this user may see has this name.'
   return {
     title: 'Schemas',
     main: html`<h1>Schemas</h1>${searchForm(search, 'Name of a subject')}

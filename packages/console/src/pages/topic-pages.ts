@@ -25,6 +25,7 @@ import {
 } from '@odradek/operations'
 import { parseTopicQuery } from '../api/requests.ts'
 import { HttpError } from '../http.ts'
+import { topicGapHint, withGroupGap } from '../list-gaps.ts'
 import type { Call, Route } from '../router.ts'
 import { chart, rangeLinks } from './chart.ts'
 import { mayDelay, readDelayed } from './delayed-records.ts'
@@ -65,7 +66,7 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
           clients,
           list.topics.map(({ name }) => name)
         ),
-        query
+        { query, gap: list.total === 0 && (await topicGapHint(clients)) }
       )
     }
   },
@@ -266,7 +267,7 @@ const healthTag = ({ offline, underReplicated }: { offline: number; underReplica
 function topicsPage(
   { topics, listedAtMs, ...paging }: TopicList,
   retentions: ReadonlyMap<string, Setting[]>,
-  query: URLSearchParams
+  { query, gap }: { readonly query: URLSearchParams; readonly gap: Part }
 ): Page {
   const wanted = parseTopicQuery(query)
   const rows = topics.map(({ name, partitions, replicas, underReplicated, offline, records, bytes }) => [
@@ -289,14 +290,18 @@ function topicsPage(
 <label>Partitions<input name="partitions" inputmode="numeric" size="6" placeholder="default"></label>
 <label>Replicas<input name="replicas" inputmode="numeric" size="6" placeholder="default"></label>
 <label class="check"><input type="checkbox" name="compact" value="true">Compact: keep the last record of each key</label><button class="main">Create</button></form>`
-  const none = wanted.search === '' ? 'There are no topics yet.' : `No topic has ${wanted.search} in its name.`
+  const none = gap
+    ? 'No topic was found.'
+    : wanted.search === ''
+      ? 'There are no topics yet.'
+      : `No topic has ${wanted.search} in its name.`
   return {
     title: 'Topics',
     main: html`<h1>Topics</h1>
 ${searchForm(wanted.search, 'Part of a name', [internal, kept(query, 'sort')])}
 <div class="buttons">${action('New topic', create)}<form id="selection" method="post" action="${ROOT}/selected-topics"><button class="bad">Delete the selected topics…</button></form></div>
 <div id="results">${table(['Topic', '#Partitions', '#Replicas', '#Records', '#Size', 'Retention'], rows, none, { query, current: wanted.sort ?? 'name', columns })}
-${pager(paging, 'topic', query)}${listedAt(listedAtMs, query)}</div>`
+${pager(paging, 'topic', query)}${gap}${listedAt(listedAtMs, query)}</div>`
   }
 }
 
@@ -372,7 +377,8 @@ function settingsPage({ name, configs }: TopicView): Page {
 }
 
 async function readersPage({ clients, params: { topic }, query }: Call): Promise<Page> {
-  const { items, ...paging } = paginate(await listReaders(clients, topic), parseTopicQuery(query).page)
+  const { groups, gap } = await withGroupGap(clients, (onOmitted) => listReaders(clients, topic, onOmitted))
+  const { items, ...paging } = paginate(groups, parseTopicQuery(query).page)
   const rows = items.map(({ groupId, type, state, lag }) => [
     html`<a href="${rooted(address('groups', groupId))}">${groupId}</a>`,
     type,
@@ -382,6 +388,6 @@ async function readersPage({ clients, params: { topic }, query }: Call): Promise
   return {
     title: `Groups of ${topic}`,
     main: html`${heading('topics', topic, 'Groups')}
-${table(['Group', 'Kind', 'State', '#Lag in this topic'], rows, 'No group has committed an offset in this topic.')}${pager(paging, 'group', query)}`
+${table(['Group', 'Kind', 'State', '#Lag in this topic'], rows, gap ? 'No group was found.' : 'No group has committed an offset in this topic.')}${pager(paging, 'group', query)}${gap}`
   }
 }

@@ -66,15 +66,15 @@ function transactionsPage({ transactions, total }: TransactionList, nowMs: numbe
     openSince !== undefined &&
       confirmButton('Abort', {
         path: address('transactions', transactionalId, 'abort'),
-        question: `Abort the transaction of ${transactionalId} and fence its producer?`
+        question: `Abort the transaction of ${transactionalId} and fence its producer? Its records in ${counted(partitions.length, 'partition')} are dropped.`
       })
   ])
   return {
     title: 'Transactions',
     main: html`<h1>Transactions</h1>
 <p class="hint">${counted(total, 'transactional id')}${total > transactions.length && `, of which ${transactions.length} are listed`}. Consumers of committed records wait for
-open transactions. An abort also fences the producer, which then has to start again.</p>
-${table(['Transactional id', 'State', 'Producer id', 'Open for', 'Partitions', ''], rows, 'No producer uses transactions.')}`
+open transactions. An abort also fences the producer, which then has to start again. Brokers list only the ids that this user may describe.</p>
+${table(['Transactional id', 'State', 'Producer id', 'Open for', 'Partitions', ''], rows, 'No transactional id was found.')}`
   }
 }
 
@@ -89,7 +89,7 @@ function producersPage(topic: string, producers: readonly ProducerRow[]): Page {
       offset !== undefined &&
         confirmButton('Abort if it hangs', {
           path: address('topics', topic, 'transactions', partition, offset, 'abort'),
-          question: `Abort the transaction of producer ${producerId} in partition ${partition}?`
+          question: `Abort the transaction of producer ${producerId} in partition ${partition}? Its records from offset ${number(offset)} on are dropped.`
         })
     ]
   )

@@ -15,6 +15,7 @@ import { groupListing } from './group-describe.ts'
 import { type Arguments, outputOption, parsePattern, runVerb, usageError, type Verb } from './support/arguments.ts'
 import { adminSettings, withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'
+import { reportListGap } from './support/list-gap.ts'
 import { outputForm, print, show } from './support/output.ts'
 import { normalizePosition, parseTime, rejectTimestampAsOffset, warnTo, wholeNumber } from './support/positions.ts'
 
@@ -33,6 +34,7 @@ const ls: Verb = {
       const pattern = parsePattern(args.rest[0])
       return await show(args, io, async () => {
         const groups = (await admin.listGroups()).filter(({ groupId }) => pattern.test(groupId))
+        if (groups.length === 0) await reportListGap(admin, 'groups', io)
         const rows = groups.map(({ groupId, type, groupState, protocol }) => ({
           group: groupId,
           type,

@@ -27,6 +27,7 @@ import {
 import { type Arguments, outputOption, parsePattern, runVerb, usageError, type Verb } from './support/arguments.ts'
 import { adminSettings, withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'
+import { reportListGap } from './support/list-gap.ts'
 import { outputForm, show } from './support/output.ts'
 import { wholeNumber } from './support/positions.ts'
 
@@ -59,6 +60,7 @@ const ls: Verb = {
 
     await show(args, io, async () => {
       const names = (await listQueueNames(clients.admin)).filter((name) => pattern.test(name))
+      if (names.length === 0) await reportListGap(clients.admin, 'topics', io)
       const queues = await countQueues(clients, names, io.signal)
       const uncounted = queues.filter(({ problem }) => problem !== undefined)
       for (const { name, problem } of uncounted) io.err(`${name}: ${problem}\n`)
@@ -137,14 +139,18 @@ const errors: Verb = {
       const { groups, otherCount } = await listErrorGroups(clients, { queue: args.rest[0], limit, signal: io.signal })
       if (otherCount > 0) io.err(`not listed: ${countFailed(otherCount)} with other errors\n`)
 
-      const rows = groups.map((group) => ({
-        ...group,
-        ...(isTable && {
+      const columns = ['id', 'count', 'lastFailedAt', 'error']
+      if (!isTable) return { rows: groups.map((group) => ({ ...group })), columns }
+
+      const rows = groups.flatMap(({ messages, ...group }) => [
+        {
+          ...group,
           firstFailedAt: new Date(group.firstFailedAt).toJSON(),
           lastFailedAt: new Date(group.lastFailedAt).toJSON()
-        })
-      }))
-      return { rows, columns: ['id', 'count', 'lastFailedAt', 'error'] }
+        },
+        ...(messages.length > 1 ? messages : []).map(({ count, error }) => ({ error: `  ${count} × ${error}` }))
+      ])
+      return { rows, columns }
     })
   })
 }

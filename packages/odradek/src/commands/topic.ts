@@ -7,6 +7,7 @@ import { topicReplicas } from './replicas.ts'
 import { type Arguments, outputOption, parsePattern, runVerb, usageError, type Verb } from './support/arguments.ts'
 import { adminSettings, withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'
+import { reportListGap } from './support/list-gap.ts'
 import { failureLines } from './support/missing-topic.ts'
 import { show } from './support/output.ts'
 import { wholeNumber } from './support/positions.ts'
@@ -30,7 +31,11 @@ const ls: Verb = {
       return await show(args, io, async () => {
         const listed = await admin.listTopics({ listInternal: args.has('internal') })
         const names = [...listed.keys()].filter((name) => pattern.test(name)).sort()
-        const { values: described } = await admin.describeTopics(names).outcomes()
+        if (names.length === 0) await reportListGap(admin, 'topics', io)
+        const { values: described, errors } = await admin.describeTopics(names).outcomes()
+        for (const [name, { code, message }] of errors) {
+          if (code !== 'UNKNOWN_TOPIC_OR_PARTITION') io.err(`${name} is not listed: ${message}\n`)
+        }
         const rows = names.flatMap((name) => {
           const found = described.get(name)
           if (found === undefined) return []

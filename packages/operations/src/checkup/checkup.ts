@@ -2,7 +2,7 @@
 
 import type { PartitionInfo } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
-import { describeGroup, firstCause } from '../cluster/groups.ts'
+import { firstCause } from '../cluster/groups.ts'
 import { findGroupGap, findTopicGap, type ListGap } from '../cluster/whole-lists.ts'
 import { addressFindings } from './addresses.ts'
 import { backupFindings, heldBackupFindings, restoreFindings } from './backups.ts'
@@ -160,10 +160,4 @@ async function runChecks(checks: Readonly<Record<string, Check>>): Promise<Check
       .toSorted((a, b) => Number(a.severity === 'warning') - Number(b.severity === 'warning')),
     unknown: results.flatMap(({ unknown }) => unknown)
   }
-}
-
-/** Fails for a group that does not exist, which would otherwise look healthy. */
-export async function examineGroup(clients: Clients, groupId: string): Promise<Finding[]> {
-  await describeGroup(clients.admin, groupId)
-  return await groupFindings(clients, groupId)
 }

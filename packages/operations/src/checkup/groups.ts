@@ -32,6 +32,8 @@ interface GroupStatus {
   readonly listing: GroupListing
   readonly group: Group
   readonly waiting: readonly LaggingPartition[]
+  /** The partitions whose committed offset is below the log start offset. */
+  readonly overtaken: readonly LaggingPartition[]
 }
 
 /** Checks all groups, or only the one with the given id. */
@@ -84,7 +86,7 @@ export async function groupFindings(
       : transientFindings(
           behind.filter(isRebalancing),
           [...new Set(behind.flatMap(({ waiting }) => waiting)).difference(new Set(blocked))],
-          await findOvertaken(clients, behind)
+          await findOvertaken(clients, groups)
         ))
   ]
 }
@@ -225,7 +227,7 @@ async function readGroupStatus(
     committedEnd: ends.values.get(topicPartitionKey(one))?.offset ?? one.end ?? 0
   }))
   const left = waiting.filter(({ offset, end = 0 }) => offset < end)
-  return left.length === 0 ? undefined : { listing, group, waiting: left }
+  return { listing, group, waiting: left, overtaken: waiting.filter(({ committed, offset }) => committed < offset) }
 }
 
 /** Removes paused queues, and partitions whose remaining offsets belong to transaction markers or aborted records. */
@@ -321,7 +323,7 @@ async function keepUnmoved({ admin }: Clients, partitions: readonly LaggingParti
 
 /** An application may commit and then delete what it has read, as Streams does, between two reads of this check. */
 function findOvertaken(clients: Clients, groups: readonly GroupStatus[]): Promise<LaggingPartition[]> {
-  const behindStart = groups.flatMap(({ waiting }) => waiting).filter(({ committed, offset }) => committed < offset)
+  const behindStart = groups.flatMap(({ overtaken }) => overtaken)
   return keepUnmoved(clients, behindStart)
 }
 

@@ -2,11 +2,12 @@
 // letter topic.
 
 import { replayProgressGroup, topicPartitionKey } from '@odradek/base'
-import type { ReplayResult } from '@odradek/client'
+import { queueLayout, type ReplayResult } from '@odradek/client'
 import { listDeniedTopics, permissionDenied, requireTopicPermission } from '@odradek/client/permissions'
 import { replayDeadLetters } from '@odradek/client/replay'
 import { requireGroupPermission } from '../permissions.ts'
 import { checkShareMove, requireNoQueueTopic } from '../queues/guards.ts'
+import { findQueueOfGroup } from '../queues/queue-names.ts'
 import { createViewer, type RecordView } from '../records/contents.ts'
 import { type DeadLetter, readDeadLetter } from '../records/dead-letter.ts'
 import { type LiveQuery, readAll, readRecord } from '../records/read.ts'
@@ -17,6 +18,7 @@ import type { Clients, Partition } from './clients.ts'
 import { alterOffsets, describeGroup, firstCause } from './groups.ts'
 import { readPartitions } from './partitions.ts'
 import { createTopic } from './topics.ts'
+import { lookUpTopics } from './whole-lists.ts'
 
 export async function replay(
   clients: Clients,
@@ -236,7 +238,22 @@ export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSign
       ...copy.headers,
       ...Object.entries(facts).map(([key, value]) => ({ key: `dlq.${key}`, value: String(value) }))
     ]
-    await sendRecord(clients, deadLetterTopic, { ...copy, headers })
+    const failedTopic = type === 'share' && topic === groupId ? await findFailedTopic(clients, groupId) : undefined
+    for (const to of new Set([deadLetterTopic, failedTopic ?? deadLetterTopic])) {
+      await sendRecord(clients, to, { ...copy, headers })
+    }
   }
   await alterOffsets(clients.admin, groupId, targets)
+}
+
+/**
+ * Dead letters cannot be replayed to a queue, so a skipped job is also stored as a failed job, which can be retried.
+ * Undefined for other groups, and if this user may not write there.
+ */
+async function findFailedTopic({ admin }: Clients, groupId: string): Promise<string | undefined> {
+  const queue = await findQueueOfGroup(admin, groupId)
+  if (queue === undefined) return undefined
+
+  const { existing } = await lookUpTopics(admin, [queueLayout(queue).failedTopic])
+  return (await listDeniedTopics(admin, 'WRITE', existing)).length === 0 ? existing[0] : undefined
 }

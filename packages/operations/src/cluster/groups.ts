@@ -12,7 +12,7 @@ import type {
   StreamsGroupDescription
 } from '@odradek/client'
 import { readUnread } from '../checkup/unread.ts'
-import { checkShareMove, type Move } from '../queues/guards.ts'
+import { checkShareMove, describeSkippedJobs, type Move } from '../queues/guards.ts'
 import { refineShareOffsets } from '../queues/share-progress.ts'
 import type { Partition } from './clients.ts'
 
@@ -57,6 +57,8 @@ export interface GroupPartition extends Partition {
   readonly lag: number | undefined
   readonly member: string | undefined
 }
+
+export type OnOmitted = (groupId: string) => void
 
 const WITH_PROGRESS = { includeProgress: true }
 
@@ -169,10 +171,10 @@ const shareOffsets = (offsets: OffsetsOf<'listShareGroupOffsets'>): PartitionOff
 const committed = async (result: ReturnType<Admin['listConsumerGroupOffsets']>): Promise<PartitionOffset[]> =>
   committedOffsets(await only(result))
 
-/** The offsets of all groups whose coordinators respond, using a few batched requests. */
+/** The offsets of all groups, using a few batched requests. `onOmitted` gets each group whose offsets are unreadable. */
 export async function listGroupOffsets(
   admin: Admin,
-  { includeProgress = false } = {}
+  { includeProgress = false, onOmitted }: { includeProgress?: boolean; onOmitted?: OnOmitted | undefined } = {}
 ): Promise<(GroupListing & { readonly offsets: readonly PartitionOffset[] })[]> {
   const groups = await admin.listGroups()
   const groupIds = (isShare: boolean): string[] =>
@@ -193,6 +195,7 @@ export async function listGroupOffsets(
   return groups.flatMap((group) => {
     const own = usual.values.get(group.groupId)
     const offsets = (own && committedOffsets(own)) ?? refined.get(group.groupId)
+    if (offsets === undefined) onOmitted?.(group.groupId)
     return offsets === undefined ? [] : [{ ...group, offsets: offsets }]
   })
 }
@@ -260,6 +263,27 @@ export async function readLags(
   return { ends, lagAt }
 }
 
+/**
+ * Moves offsets below the log start to where the group will continue, and omits the partitions that have nothing left
+ * to read. Deleted records count as lag, but they do not wait.
+ */
+export async function skipDeleted<T extends Partition & { readonly offset: number; readonly end?: number | undefined }>(
+  admin: Admin,
+  positions: readonly T[],
+  options: CallOptions = {}
+): Promise<T[]> {
+  const queries = new Map(
+    positions.map(({ topic, partition }) => [
+      topicPartitionKey({ topic, partition }),
+      { topic, partition, spec: 'earliest' as const }
+    ])
+  )
+  const { values } = await admin.listOffsets([...queries.values()], options).outcomes()
+  return positions
+    .map((one) => ({ ...one, offset: Math.max(one.offset, values.get(topicPartitionKey(one))?.offset ?? 0) }))
+    .filter(({ offset, end = Infinity }) => offset < end)
+}
+
 const byPartition = ([, a]: [string, Partition], [, b]: [string, Partition]): number =>
   a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1
 
@@ -298,7 +322,8 @@ export async function checkMove(admin: Admin, move: Move): Promise<string | unde
   const group = await describeGroup(admin, move.groupId).catch((error) => {
     if (!isOtherKind(firstCause(error))) throw error
   })
-  return group?.type === 'share' ? await checkShareMove(admin, move) : undefined
+  if (group?.type !== 'share') return undefined
+  return (await checkShareMove(admin, move)) ?? (await describeSkippedJobs(admin, move, group.offsets))
 }
 
 /** Sets the offsets of a group of any type. A missing group is created as a consumer group. */

@@ -4,7 +4,7 @@ import { topicPartitionKey } from '@odradek/base'
 import type { GroupListing } from '@odradek/client'
 import { findStalls, WATCH_MS } from '../checkup/progress.ts'
 import { BRIEFLY, type Clients, type Partition } from './clients.ts'
-import { listGroupOffsets, type PartitionOffset, readLags } from './groups.ts'
+import { listGroupOffsets, type OnOmitted, type PartitionOffset, readLags, skipDeleted } from './groups.ts'
 
 export interface GroupLag extends GroupListing {
   /** Undefined without offsets, or when a partition does not respond. */
@@ -40,16 +40,20 @@ export class LagWatch {
   /** When each position that can only be watched was first seen. */
   #seenAtMs = new Map<string, number>()
 
-  async read(clients: Clients): Promise<GroupLag[]> {
-    const groups = await listGroupOffsets(clients.admin, { includeProgress: true })
-    const { lagAt } = await readLags(
+  async read(clients: Clients, onOmitted?: OnOmitted): Promise<GroupLag[]> {
+    const groups = await listGroupOffsets(clients.admin, { includeProgress: true, onOmitted })
+    const { ends, lagAt } = await readLags(
       clients.admin,
       groups.flatMap(({ offsets }) => offsets),
       BRIEFLY
     )
     const lagIn = (one: PartitionOffset): number => lagAt(one) ?? Number.NaN
     // A lag of 1 is often just a transaction marker.
-    const behind = groups.map(({ offsets }) => offsets.filter((one) => lagIn(one) > 1))
+    const lagging = groups.flatMap(({ offsets }, at) =>
+      offsets.filter((one) => lagIn(one) > 1).map((one) => ({ ...one, at, end: ends.get(topicPartitionKey(one)) }))
+    )
+    const waiting = Map.groupBy(await skipDeleted(clients.admin, lagging, BRIEFLY), ({ at }) => at)
+    const behind = groups.map((_, at) => waiting.get(at) ?? [])
     const nowMs = clients.world.clock.now()
     const young = await Promise.all(
       AGES_MS.map((ageMs) => offsetsAt(clients, behind.flat(), { timestamp: nowMs - ageMs }))

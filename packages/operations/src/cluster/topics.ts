@@ -5,7 +5,7 @@ import { type Paging, paginate, sorted } from '../paging.ts'
 import { readClusterMetric } from './broker-metrics.ts'
 import type { TopicSummary } from './catalog.ts'
 import { BRIEFLY, type Clients, type Partition } from './clients.ts'
-import { listGroupOffsets, readLags } from './groups.ts'
+import { listGroupOffsets, type OnOmitted, readLags } from './groups.ts'
 import { readPartitions, waitForTopicChange } from './partitions.ts'
 import { type Setting, toSettings } from './settings.ts'
 import { readTieredPartitions } from './tiers.ts'
@@ -204,10 +204,10 @@ export interface Reader {
 }
 
 /** The groups with offsets in a topic, sorted by descending lag. */
-export async function listReaders({ admin }: Clients, topic: string): Promise<Reader[]> {
+export async function listReaders({ admin }: Clients, topic: string, onOmitted?: OnOmitted): Promise<Reader[]> {
   const partitions = await readPartitions(admin, topic)
   const online = partitions.filter(({ leader }) => leader !== undefined)
-  const groups = await listGroupOffsets(admin)
+  const groups = await listGroupOffsets(admin, { onOmitted })
   const served = new Set(online.map(({ partition }) => partition))
   const positions = groups.flatMap(({ offsets }) =>
     offsets.filter((one) => one.topic === topic && served.has(one.partition))

@@ -198,3 +198,16 @@ async function areAllBrokersUp(admin: Admin): Promise<boolean> {
     throw error
   }
 }
+
+/**
+ * For a page or command that would otherwise report that there is nothing: a sentence on why the list of topics or
+ * groups may be incomplete. It contains no topic's name, and a failure of the check is a reason too.
+ */
+export async function describeListGap(admin: Admin, list: 'topics' | 'groups'): Promise<string | undefined> {
+  try {
+    if (list === 'groups') return (await findGroupGap(admin))?.why
+    return (await findGapByAcls(admin)) && 'Topics on which this user lacks the Describe permission are not included'
+  } catch {
+    return `The cluster did not report whether it has other ${list}`
+  }
+}

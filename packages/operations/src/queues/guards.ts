@@ -1,9 +1,10 @@
 // Prevents consumer group operations from running finished jobs again.
-import { topicPartitionKey } from '@odradek/base'
+import { counted, topicPartitionKey } from '@odradek/base'
 import type { Admin, TopicPartition } from '@odradek/client'
 import type { RecordView } from '../records/contents.ts'
 import { readDeadLetter } from '../records/dead-letter.ts'
 import { Refusal } from '../refusal.ts'
+import { findQueueOfGroup } from './queue-names.ts'
 import { findOwningQueue } from './queues.ts'
 import { readShareProgress } from './share-progress.ts'
 
@@ -47,6 +48,23 @@ export async function checkShareMove(admin: Admin, { groupId, targets, isToStart
     )
   }
   return `The share group ${groupId} will run the records of ${partitions} from the new offsets on, including those that it has finished`
+}
+
+/** A warning if the reset moves a queue's group past unfinished jobs. `offsets` are the group's current offsets. */
+export async function describeSkippedJobs(
+  admin: Admin,
+  { groupId, targets }: Move,
+  offsets: readonly (TopicPartition & { readonly offset: number; readonly lag?: number })[]
+): Promise<string | undefined> {
+  const current = new Map(offsets.map((one) => [topicPartitionKey(one), one]))
+  const count = targets.reduce((sum, target) => {
+    const { offset = target.offset, lag = Infinity } = current.get(topicPartitionKey(target)) ?? {}
+    return sum + Math.max(0, Math.min(lag, target.offset - offset))
+  }, 0)
+  const queue = count === 0 ? undefined : await findQueueOfGroup(admin, groupId)
+  return (
+    queue && `This reset deletes up to ${counted(count, 'unfinished job')} of the queue ${queue}. They will never run`
+  )
 }
 
 /** Rejects deleting a queue's group, because the next worker would start from the oldest stored job. */

@@ -1,7 +1,7 @@
 export { queueNotices } from '../checkup/queues.ts'
 export type { ErrorGroup, ErrorGroups } from './error-groups.ts'
 export { type FailedJobsAction, listErrorGroups, resolveFailedJobs } from './failed-jobs.ts'
-export { requireNoFailedJob, requireNoQueueGroups } from './guards.ts'
+export { describeSkippedJobs, requireNoFailedJob, requireNoQueueGroups } from './guards.ts'
 export {
   type Cancellation,
   cancelJobs,
@@ -11,7 +11,7 @@ export {
   type ScheduleRow
 } from './job-ids.ts'
 export { controlQueue, describeRate, parseLimits, parsePauseMs } from './limits.ts'
-export { listQueueNames } from './queue-names.ts'
+export { findQueueOfGroup, listQueueNames } from './queue-names.ts'
 export {
   countQueues,
   JOB_ORDERS,

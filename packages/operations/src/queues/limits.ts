@@ -35,7 +35,7 @@ export function parseLimits({ concurrency, rate }: Record<keyof LimitChanges, st
 }
 
 /** `100/30s`, or `100/min` for one minute. */
-function parseTypedRate(text: string): QueueRate {
+export function parseTypedRate(text: string): QueueRate {
   const [jobs, window, ...others] = text.split('/').map((part) => part.trim())
   if (!window || others.length > 0) {
     throw new Refusal('USAGE', `The rate must be JOBS/DURATION, such as 100/min or 5/10s, not ${text}`)

@@ -2,9 +2,20 @@
 import { type Admin, type ConfigEntry, configResourceKey } from '@odradek/client'
 import { ownSettings } from '@odradek/client/admin'
 import { classifyCandidate, findQueueCandidate, queueNames } from '@odradek/protocol'
+import { lookUpTopics } from '../cluster/whole-lists.ts'
 
 export async function listQueueNames(admin: Admin): Promise<string[]> {
   return identifyQueues(admin, (await admin.listTopics()).keys())
+}
+
+/** The queue whose workers form this group, if this user can see it. */
+export async function findQueueOfGroup(admin: Admin, groupId: string): Promise<string | undefined> {
+  const name = findQueueCandidate(groupId)?.name
+  if (name === undefined || queueNames(name).groupId !== groupId) return undefined
+
+  const { topic, failedTopic } = queueNames(name)
+  const { existing } = await lookUpTopics(admin, [topic, failedTopic])
+  return (await identifyQueues(admin, existing))[0]
 }
 
 /** The queues among the `existing` topics. */

@@ -1,12 +1,16 @@
 // Formats settings and numbers for a plan.
 import { closest, counted } from '@odradek/base'
 import { topicConfigDefinitions } from '@odradek/config'
+import { parseRate, QueueSetting } from '@odradek/protocol'
 
 const TIMES = { day: 86_400_000, hour: 3_600_000, minute: 60_000, second: 1000 }
 const SIZES = { TiB: 2 ** 40, GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10 }
 
 /** For example, `604800000 (7 days)`, which makes a missing zero easy to spot. */
 export function formatSetting(name: string, value: string): string {
+  const rate = name === QueueSetting.RATE ? parseRate(value) : undefined
+  if (rate !== undefined) return `${value} (${counted(rate.jobs, 'job')} in ${formatWindow(rate.perMs)})`
+
   const number = Number(value)
   const units = name.endsWith('.ms') ? TIMES : name.endsWith('.bytes') ? SIZES : {}
   const [unit, size] = Object.entries<number>(units).find(([, each]) => number >= each) ?? []
@@ -14,6 +18,11 @@ export function formatSetting(name: string, value: string): string {
 
   const amount = Math.round((10 * number) / size) / 10
   return `${value} (${units === TIMES ? counted(amount, unit) : `${amount} ${unit}`})`
+}
+
+function formatWindow(ms: number): string {
+  const [unit, size] = Object.entries(TIMES).find(([, each]) => ms % each === 0) ?? []
+  return unit === undefined || size === undefined ? `${ms} ms` : counted(ms / size, unit)
 }
 
 /** Undefined means that the count could not be read. */

@@ -1,7 +1,8 @@
 // Validates topic names and setting values from files and modules.
 import { errorText } from '@odradek/base'
 import { parseValue, topicConfigDefinitions } from '@odradek/config'
-import { isRestoreMark } from '@odradek/protocol'
+import { formatRate, isRestoreMark, QueueSetting } from '@odradek/protocol'
+import { parseTypedRate } from '../../queues/limits.ts'
 import { parseSettingValue } from '../../typed-values.ts'
 
 /** Normalizes an integer, including a form such as `2.197152e+07`, which Helm writes. Undefined for other strings. */
@@ -37,6 +38,7 @@ export function findTopicNameProblem(name: string): string | undefined {
 export function parseTopicSetting(name: string, given: string): { value: string } | { cause: string } {
   const definition = topicConfigDefinitions.get(name)
   const text = given.trim()
+  if (name === QueueSetting.RATE && /\/.*[a-z]/i.test(text)) return parseRateWithUnit(text)
   if (definition === undefined) return { value: text }
 
   const isInteger = ['SHORT', 'INT', 'LONG'].includes(definition.type)
@@ -51,6 +53,15 @@ export function parseTopicSetting(name: string, given: string): { value: string 
     return { cause: isInteger ? describeWrongInteger(name, text) : `cannot be ${text}: ${errorText(error)}` }
   }
   return { value: definition.type === 'BOOLEAN' ? value.toLowerCase() : value }
+}
+
+/** Converts a rate such as `100/min` to the stored form, whose window is in ms. */
+function parseRateWithUnit(text: string): { value: string } | { cause: string } {
+  try {
+    return { value: formatRate(parseTypedRate(text)) }
+  } catch (error) {
+    return { cause: `cannot be ${text}: ${errorText(error)}` }
+  }
 }
 
 function describeWrongInteger(name: string, text: string): string {
