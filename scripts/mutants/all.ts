@@ -7,6 +7,7 @@ import { clientMutants, droppedStreamMutants } from './client.ts'
 import { compactionRecordMutants } from './compaction-records.ts'
 import { connectCompactionMutants } from './connect-compaction.ts'
 import { connectLookupMutants } from './connect-lookups.ts'
+import { consoleStateMutants } from './console-state.ts'
 import { coordinatorMutants } from './coordinators.ts'
 import { copyMutants } from './copies.ts'
 import { deadLetterMutants } from './dead-letters.ts'
@@ -83,6 +84,7 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...addingAndStoppingMutants,
   ...retryMutants,
   ...deployedPauseMutants,
+  ...consoleStateMutants,
   ...errorGroupMutants,
   ...keptRetryMutants,
   ...applicationExitMutants,

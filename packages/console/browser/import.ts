@@ -54,7 +54,7 @@ async function* readPieces(file: File): AsyncGenerator<string[]> {
       throw new Error('The file is not UTF-8: save it as UTF-8')
     }
     const lines = rest.split('\n')
-    rest = isLast ? '' : (lines.pop() as string)
+    rest = isLast && lines.at(-1) !== '' ? '' : (lines.pop() as string)
     yield lines
   }
 }
@@ -68,12 +68,12 @@ async function sendPiece(form: HTMLFormElement, lines: readonly string[], firstL
   const options = { method: 'POST', body, headers: { 'content-type': 'application/json' } }
   try {
     const response = await fetch(form.getAttribute('action') as string, options)
-    const { records, code, message, unsentLines, uncertainLines } = await response.json()
+    const { records, code, message, lineMessage, unsentLines, uncertainLines } = await response.json()
     if (response.ok) return { records }
     // An error without a code comes from a proxy, which may have forwarded the request.
     if (code !== undefined) {
       const sent = numbers.length - (unsentLines ?? numbers).length
-      return { records: sent, failure: message, unsentLines, uncertainLines }
+      return { records: sent, failure: lineMessage ?? message, unsentLines, uncertainLines }
     }
   } catch {
     // The outcome is unknown.
@@ -109,7 +109,7 @@ export async function importFile(form: HTMLFormElement): Promise<void> {
     const doubt = `Lines ${formatRanges(toRanges(uncertainLines))} may have been stored, and would then be repeated.`
     const report = [
       (error as Error).message.replace(/\.?$/, '.'),
-      `This attempt imported ${number(records)} record${records === 1 ? '' : 's'}. Lines ${field.value} remain.`,
+      `This attempt imported ${number(records)} record${records === 1 ? '' : 's'}. These lines remain: ${field.value.replace(/-$/, ' to the end')}.`,
       ...(uncertainLines.length > 0 ? [doubt] : []),
       'To resume, remove the cause, choose the file again and click Import. Empty a bad line instead of deleting it.'
     ]

@@ -5,6 +5,7 @@ import { all, colourValues, parsePage } from './dom.ts'
 import { prepareForms, sendForms } from './forms.ts'
 import { offerJump } from './jump.ts'
 import { LiveRecords } from './live.ts'
+import { offerRanges } from './ranges.ts'
 import { openRowsInPlace, searchOn, showTrees } from './records.ts'
 import { prepareTables } from './tables.ts'
 import { acceptTimes, showTimes } from './times.ts'
@@ -15,6 +16,7 @@ const REFRESH_MS = 7000
 function prepare(root: ParentNode): void {
   showTimes(root)
   acceptTimes(root)
+  offerRanges(root)
   prepareForms(root, show)
   prepareTables(root)
   prepareCharts(root)

@@ -37,8 +37,8 @@ export function describeFailure(error: unknown): Failure {
     return { status: error.status, code: error.code, message: error.message, pageMessage: error.message }
   }
   if (error instanceof ImportError) {
-    const { code, message, unsentLines, uncertainLines } = error
-    return { status: 400, code, message, details: { unsentLines, uncertainLines } }
+    const { code, message, lineMessage, unsentLines, uncertainLines } = error
+    return { status: 400, code, message, details: { lineMessage, unsentLines, uncertainLines } }
   }
 
   const cause = firstCause(error)

@@ -61,7 +61,8 @@ const assets: Readonly<Record<string, ConsoleResponse>> = {
  * These requests hold a consumer and its fetched records. Streams have a separate limit, so that they cannot starve
  * page requests.
  */
-const READS_RECORDS = /^(\/api)?\/(topics|groups)\/[^/]+\/(records|replay|rebalances|checkup|skip)|^(\/api)?\/search$/
+const READS_RECORDS =
+  /^(\/api)?\/(topics|groups)\/[^/]+\/(records|replay|keys|rebalances|checkup|skip)|^(\/api)?\/search$|^\/events$/
 const IS_STREAM = /^\/api\/topics\/[^/]+\/(live|export)$/
 const READERS_MAX = 32
 const READERS_PER_USER_MAX = 16

@@ -74,7 +74,7 @@ test('importing the unsent lines after a rejection stores every line once, in th
 
     const broken = all.map((one, index) => (index === 3000 ? { ...one, ...fault } : one))
     const { message, unsentLines } = await post(`${topic}/import`, { lines: toLines(broken), firstLine: 11 })
-    assert.match(message, /were not sent: line 3011: /)
+    assert.match(message, /were not sent: Line 3011: /)
     const stored = (await records(topic)).map(({ value }) => Number(value))
     assert.deepEqual([...stored, ...unsentLines].sort(), all.map(({ value }) => Number(value)).sort())
 

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { formatAddress } from '@odradek/base'
+import { replayAtController } from '@odradek/server/metadata-log'
 import { eventually } from '@odradek/testkit'
 import { createNodeWorld } from '@odradek/world/node'
-import { eventsAtController } from '../src/commands/support/metadata-log.ts'
 import { Kafka, startKafka } from '../src/index.ts'
 import { runCommand } from './support/run-command.ts'
 
@@ -55,7 +55,7 @@ test('topics, settings and reassignments are listed in order, without secrets', 
     settings: {},
     logger: createNodeWorld({ logLevel: 'OFF' }).logger
   }
-  const outdated = eventsAtController({ ...access, quorum: { ...quorum, leaderEpoch: 0 } })
+  const outdated = replayAtController({ ...access, quorum: { ...quorum, leaderEpoch: 0 } })
   await assert.rejects(Array.fromAsync(outdated), { code: 'METADATA_LOG_UNREADABLE', message: /FENCED_LEADER_EPOCH/ })
 })
 

@@ -100,6 +100,9 @@ export {
   type TransactionList,
   type TransactionRow
 } from './cluster/transactions.ts'
+export { type EventPage, type EventQuery, type HistoryBatch, readEvents } from './events.ts'
+export { type CurrentValue, type CurrentValues, type KeyQuery, readCurrentValues } from './keys/current-values.ts'
+export { findStore, readStores, type Store } from './keys/stores.ts'
 export { type Paging, paginate, sorted } from './paging.ts'
 export { type RoutePermission, requireGroupPermission } from './permissions.ts'
 export type { Content, Decoded, Decoder, RecordView } from './records/contents.ts'

@@ -5,7 +5,16 @@ import { listDeniedTopics, permissionDenied } from '@odradek/client/permissions'
 import { ErrorCode } from '@odradek/protocol'
 import type { Task, TaskClients } from './tasks/task.ts'
 
-type Operation = 'Describe' | 'Read' | 'Write' | 'Create' | 'Delete' | 'Alter' | 'DescribeConfigs' | 'AlterConfigs'
+type Operation =
+  | 'Describe'
+  | 'Read'
+  | 'Write'
+  | 'Create'
+  | 'Delete'
+  | 'Alter'
+  | 'DescribeConfigs'
+  | 'AlterConfigs'
+  | 'ClusterAction'
 type Resource = 'topic' | 'group' | 'transactional id' | 'cluster'
 
 export type RoutePermission =

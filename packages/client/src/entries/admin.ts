@@ -5,7 +5,7 @@ import { createNodeWorld } from '@odradek/world/node'
 import { Admin } from '../admin/admin.ts'
 import type { AdminOptions } from '../kafka.ts'
 import { Cluster } from '../network/cluster.ts'
-import { clusterOptions } from '../network/cluster-options.ts'
+import { type ClusterIdentity, clusterOptions } from '../network/cluster-options.ts'
 import { resolveOptions } from '../options.ts'
 
 export { QUEUE_SETTINGS } from '@odradek/protocol'
@@ -28,9 +28,13 @@ export function openAdmin(options: AdminOptions, logger: Logger, world?: World):
 }
 
 /** The connections of an admin client, for requests that it has no method for. The caller closes them. */
-export function openCluster(options: AdminOptions, logger: Logger, otherWorld?: World): Cluster {
+export function openCluster(
+  { sasl, ...options }: AdminOptions & Pick<ClusterIdentity, 'sasl'>,
+  logger: Logger,
+  otherWorld?: World
+): Cluster {
   const { settings, given } = resolveOptions<AdminSettings>('admin client', adminConfigDefinitions, options)
   const world = otherWorld ? { ...otherWorld, logger } : createNodeWorld({ logger, onHalt: () => {} })
-  return new Cluster(clusterOptions(world, settings, { given, kind: 'admin-client', clientId: 'adminclient-1' }))
+  return new Cluster(clusterOptions(world, settings, { given, sasl, kind: 'admin-client', clientId: 'adminclient-1' }))
 }
 export { toLimitSettings } from '../queue/limits/options.ts'

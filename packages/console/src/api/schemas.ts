@@ -411,9 +411,16 @@ const accessSchemas = {
 }
 
 export const schemas: Readonly<Record<string, Schema>> = {
-  Error: objectOf<{ code: string; message: string; unsentLines?: number[]; uncertainLines?: number[] }>({
+  Error: objectOf<{
+    code: string
+    message: string
+    lineMessage?: string
+    unsentLines?: number[]
+    uncertainLines?: number[]
+  }>({
     code: text,
     message: text,
+    lineMessage: optional(text),
     unsentLines: optional(listOf(integer)),
     uncertainLines: optional(listOf(integer))
   }),

@@ -19,6 +19,7 @@ export interface Frame {
 const menu = [
   ['/', 'Cluster'],
   ['/nodes', 'Nodes'],
+  ['/events', 'Events'],
   ['/topics', 'Topics'],
   ['/search', 'Search'],
   ['/groups', 'Groups'],

@@ -38,6 +38,7 @@ import {
   timeAt
 } from './page-parts.ts'
 import { queueHint } from './queue-limits.ts'
+import { storeTable } from './state/keys-page.ts'
 import { drawTopology } from './topology-drawing.ts'
 
 const MARKERS_MAX = 3
@@ -85,6 +86,7 @@ export const groupRoutes: readonly Route<Page | Redirect>[] = [
         waitingCount: waiting.reduce((sum, { offset, lag, end = Infinity }) => sum + Math.min(lag, end - offset), 0),
         queue: shareGroupId && (await findQueueOfGroup(clients.admin, shareGroupId)),
         gap: await topicGapHint(clients),
+        stores: await storeTable(clients, { id: params.group, group }, request.signal),
         query,
         nowMs: clients.world.clock.now()
       })
@@ -130,6 +132,7 @@ interface GroupDetails {
   /** The queue that owns the group. Its jobs would be lost or repeated if the offsets changed. */
   readonly queue: string | undefined
   readonly gap: Part
+  readonly stores: Part
   readonly query: URLSearchParams
   readonly nowMs: number
 }
@@ -137,7 +140,7 @@ interface GroupDetails {
 function groupPage(
   name: string,
   { kind, type, state, members, subtopologies }: Group,
-  { partitions, lags, late, hasOnlyMarkers, waitingCount, queue, gap, query, nowMs }: GroupDetails
+  { partitions, lags, late, hasOnlyMarkers, waitingCount, queue, gap, stores, query, nowMs }: GroupDetails
 ): Page {
   const lag = totalLag(partitions)
   const lateKeys = new Set(late.map(topicPartitionKey))
@@ -186,7 +189,7 @@ ${(reason !== '' || deleted) && html`<p class="note ${tone}">${lag !== undefined
 ${queue !== undefined && queueHint(queue)}${gap}
 ${members.length === 0 && queue === undefined && html`<div class="buttons">${action('Reset offsets', move)}${remove}</div>`}
 ${lags && rangeLinks(query)}${chart('Records behind', lags, { query })}
-${subtopologies && html`<h2>Topology <small>dashed topics keep state</small></h2>${drawTopology(subtopologies)}`}
+${stores}${subtopologies && html`<h2>Topology <small>dashed topics keep state</small></h2>${drawTopology(subtopologies)}`}
 ${
   topics.length > 1 &&
   html`<h2>Lag by topic</h2>${table(

@@ -160,7 +160,14 @@ export function tiles(metrics: Readonly<Record<string, Part>>, links: Readonly<R
 }
 
 const tabs = {
-  topics: { Records: '/records', Overview: '', Groups: '/groups', Producers: '/producers', Settings: '/settings' },
+  topics: {
+    Records: '/records',
+    'Current values': '/keys',
+    Overview: '',
+    Groups: '/groups',
+    Producers: '/producers',
+    Settings: '/settings'
+  },
   groups: { Overview: '', Rebalances: '/rebalances', 'Why is it behind?': '/checkup' }
 } as const
 

@@ -16,6 +16,8 @@ import { recordRoutes } from './record-pages.ts'
 import { remedyRoutes } from './remedy-pages.ts'
 import { schemaRoutes } from './schema-pages.ts'
 import { searchRoutes } from './search-page.ts'
+import { eventRoutes } from './state/events-page.ts'
+import { keyRoutes } from './state/keys-page.ts'
 import { topicRoutes } from './topic-pages.ts'
 import { transactionRoutes } from './transaction-pages.ts'
 
@@ -25,6 +27,8 @@ export const pageRoutes: readonly Route<Page | Redirect>[] = [
   ...recordListRoutes,
   ...recordRoutes,
   ...searchRoutes,
+  ...keyRoutes,
+  ...eventRoutes,
   ...nodeRoutes,
   ...reassignmentRoutes,
   ...groupListRoutes,

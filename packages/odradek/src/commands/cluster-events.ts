@@ -1,6 +1,6 @@
 // odradek cluster events: a readable history of a cluster, from its metadata log.
 import { resolve } from 'node:path'
-import type { DatedEvent } from '@odradek/metadata'
+import type { ReplayedBatch } from '@odradek/server/metadata-log'
 import { type Arguments, outputOption, usageError, type Verb } from './support/arguments.ts'
 import { adminSettings, createLogger, withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'
@@ -30,18 +30,16 @@ export const events: Verb = {
   async run(args, io) {
     const directory = args.text('dir')
     if (directory !== undefined && args.has('controller')) throw usageError('Give --dir or --controller, not both')
-    const log = await import('./support/metadata-log.ts')
-    if (directory !== undefined) return await printEvents(log.eventsInDirectory(resolve(io.cwd, directory)), args, io)
+    const log = await import('@odradek/server/metadata-log')
+    if (directory !== undefined) return await printEvents(log.replayDirectory(resolve(io.cwd, directory)), args, io)
     return await withKafka(args, io, async (kafka, given) => {
       const settings = await adminSettings(given)
       const quorum = await kafka.admin(settings).describeMetadataQuorum()
-      const listener = quorum.nodes.find(({ nodeId }) => nodeId === quorum.leaderId)?.listeners[0]
-      const host = listener?.host.includes(':') ? `[${listener.host}]` : listener?.host
-      const address = args.text('controller') ?? (listener && `${host}:${listener.port}`)
+      const address = args.text('controller') ?? log.findLeaderAddress(quorum)
       if (address === undefined)
         throw usageError('The cluster does not report the addresses of its controllers: specify --controller or --dir')
       return await printEvents(
-        log.eventsAtController({
+        log.replayAtController({
           quorum,
           address,
           settings: await controllerSettings(settings, args, io),
@@ -66,15 +64,19 @@ async function controllerSettings(forBrokers: Record<string, string>, args: Argu
   return await adminSettings(given)
 }
 
-async function printEvents(
-  all: Iterable<DatedEvent> | AsyncIterable<DatedEvent>,
-  args: Arguments,
-  io: CommandIo
-): Promise<number> {
+type Batches = Iterable<ReplayedBatch> | AsyncIterable<ReplayedBatch>
+
+async function* listEvents(batches: Batches) {
+  for await (const { events } of batches) {
+    if (events.length > 0) yield* events
+  }
+}
+
+async function printEvents(batches: Batches, args: Arguments, io: CommandIo): Promise<number> {
   const form = outputForm(args, io)
   const since = args.text('since')
   const sinceMs = since === undefined ? Number.NEGATIVE_INFINITY : parseTime(since, '--since', warnTo(io))
-  for await (const { timestampMs, ...event } of all) {
+  for await (const { timestampMs, ...event } of listEvents(batches)) {
     if (timestampMs < sinceMs || (args.has('warnings') && event.level !== 'WARN')) continue
     const time = new Date(timestampMs).toISOString()
     // User and group names may contain terminal control characters.

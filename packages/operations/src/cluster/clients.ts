@@ -1,5 +1,6 @@
 import type { Admin, Consumer, ConsumerOptions, Producer, Queue } from '@odradek/client'
 import type { World } from '@odradek/world'
+import type { HistoryBatch } from '../events.ts'
 import type { Decoder } from '../records/contents.ts'
 import type { ShownSchema } from '../schema-difference.ts'
 import type { TaskSlot } from '../tasks/task-slot.ts'
@@ -26,6 +27,8 @@ export interface Clients {
   readonly producer: Producer
   /** Opens a producer for a record that exceeds the request size of `producer`. The caller closes it. */
   openLargeProducer(compression?: 'gzip'): Producer
+  /** Only for `readEvents`, which checks the user's permission. */
+  replayMetadataLog(): AsyncIterable<HistoryBatch>
   readonly decoder?: Decoder
   /** Returns an encoder from JSON to the subject's latest schema, or undefined if the subject does not exist. */
   readonly findEncoder?: (subject: string, message?: string) => Promise<((text: string) => Buffer) | undefined>

@@ -36,13 +36,16 @@ const RECORD_OVERHEAD_BYTES = 24
 const RECORD_ERRORS = /^(MESSAGE_TOO_LARGE|RECORD_LIST_TOO_LARGE|INVALID_RECORD|INVALID_TIMESTAMP)$/
 
 export class ImportError extends OdradekError {
+  /** Why the import stopped, without the counts of this request. */
+  readonly lineMessage: string
   /** The lines whose records were not acknowledged. All other lines were imported. */
   readonly unsentLines: readonly number[]
   /** Those of `unsentLines` that a broker may have stored without responding. */
   readonly uncertainLines: readonly number[]
 
-  constructor(message: string, lines: Pick<ImportError, 'unsentLines' | 'uncertainLines'>) {
+  constructor(message: string, lines: Pick<ImportError, 'lineMessage' | 'unsentLines' | 'uncertainLines'>) {
     super('ITEMS_FAILED', message)
+    this.lineMessage = lines.lineMessage
     this.unsentLines = lines.unsentLines
     this.uncertainLines = lines.uncertainLines
   }
@@ -65,7 +68,8 @@ export async function importRecords(clients: Clients, wanted: Import): Promise<n
     if (unsentLines.length === lines.length && /AUTHORIZATION_FAILED$/.test(error.code)) throw error
     const uncertainLines = failures.filter((one) => one.error.outcome === 'unknown').map((one) => one.line.number)
     const summary = `${unsentLines.length} of ${lines.length} records from line ${firstLine} on were not sent`
-    throw new ImportError(`${summary}: line ${line.number}: ${error.message}`, { unsentLines, uncertainLines })
+    const lineMessage = `Line ${line.number}: ${error.message}`
+    throw new ImportError(`${summary}: ${lineMessage}`, { lineMessage, unsentLines, uncertainLines })
   }
   return lines.length
 }

@@ -6,7 +6,7 @@ import { type ConsoleHostOptions, Visits } from './visits.ts'
 interface Options
   extends Pick<
     ConsoleHostOptions,
-    'brokers' | 'settings' | 'otherListeners' | 'hasLogin' | 'hostNames' | 'isReadOnly' | 'registry'
+    'brokers' | 'settings' | 'otherListeners' | 'hasLogin' | 'hostNames' | 'isReadOnly' | 'registry' | 'metadataLogDir'
   > {
   /** The key and the certificates for TLS. */
   readonly pem: string | undefined

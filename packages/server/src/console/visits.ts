@@ -22,6 +22,8 @@ export interface ConsoleHostOptions extends Omit<ConsoleOptions, 'clients'>, Pic
   readonly otherListeners?: LoginOptions<Clients>['otherListeners']
   /** True if users must log in with their Kafka credentials, and act as that Kafka user. */
   readonly hasLogin: boolean
+  /** Set for a node's console, which reads the cluster's events there. */
+  readonly metadataLogDir?: string | undefined
   readonly logger?: Logger
   /** Called after the console has closed its clients because it was idle. */
   readonly onIdle?: () => void
@@ -101,11 +103,14 @@ export class Visits {
 }
 
 function open(options: ConsoleHostOptions): Opened {
-  const { brokers, hasLogin, registry, connectUrl, logger = silent } = options
+  const { brokers, hasLogin, registry, connectUrl, metadataLogDir: directory, logger = silent } = options
   const settings: Settings = { ...options.settings, ...SHORT_TIMEOUTS }
   const kafka = new Kafka({ ...adminSettings(settings), brokers, logger })
   // A console that requires a login uses its own credentials only for sampling metrics.
-  const own = hasLogin && settings['sasl.jaas.config'] === undefined ? undefined : clientsOf(kafka, settings)
+  const own =
+    hasLogin && settings['sasl.jaas.config'] === undefined
+      ? undefined
+      : clientsOf(kafka, settings, undefined, { directory })
   // Sampling uses separate connections, so that pages do not queue behind a request for the offsets of all partitions.
   const samples = own && new Samples({ ...own, admin: kafka.admin(adminSettings(settings)) })
   const shared = { samples, connectUrl }
@@ -114,8 +119,8 @@ function open(options: ConsoleHostOptions): Opened {
     brokers,
     otherListeners: options.otherListeners,
     settings: adminSettings(anonymous),
-    clientsOf: (visitor, credentials, _sasl, listener) => ({
-      ...clientsOf(visitor, onListener(anonymous, listener)),
+    clientsOf: (visitor, credentials, sasl, listener) => ({
+      ...clientsOf(visitor, onListener(anonymous, listener), undefined, { sasl, directory }),
       ...shared,
       ...schemaClients(registry, credentials)
     })

@@ -5,6 +5,7 @@ import { Catalog, type Clients, LagWatch } from '@odradek/operations'
 import { TaskSlot } from '@odradek/operations/tasks'
 import type { World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
+import type { EventSource } from './event-source.ts'
 
 export type Settings = Readonly<Record<string, string>>
 
@@ -30,14 +31,16 @@ export const adminSettings = (settings: Settings): Settings => known(settings, a
 export function clientsOf(
   kafka: Kafka,
   settings: Settings,
-  world: World = createNodeWorld({ logLevel: 'OFF' })
+  world: World = createNodeWorld({ logLevel: 'OFF' }),
+  events: Pick<EventSource, 'sasl' | 'directory'> = {}
 ): Clients {
   const openConsumer = (own: ConsumerOptions = {}) =>
     kafka.consumer({ ...known(settings, consumerConfigDefinitions), ...READING, ...SHORT_WAIT, ...SMALL_FETCH, ...own })
   const metadata = openConsumer()
   const producing = { ...known(settings, producerConfigDefinitions), ...SHORT_DELIVERY }
+  const admin = kafka.admin(adminSettings(settings))
   return {
-    admin: kafka.admin(adminSettings(settings)),
+    admin,
     metadata,
     catalog: new Catalog({ metadata, world }),
     lags: new LagWatch(),
@@ -48,6 +51,10 @@ export function clientsOf(
     producer: kafka.producer(producing),
     openLargeProducer: (compression) =>
       kafka.producer({ ...ANY_SIZE, ...producing, ...(compression && { 'compression.type': compression }) }),
+    async *replayMetadataLog() {
+      const source = await import('./event-source.ts')
+      yield* source.replayMetadataLog({ ...events, admin, settings: adminSettings(settings), world })
+    },
     world
   }
 }

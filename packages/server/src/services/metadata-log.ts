@@ -1,5 +1,5 @@
 // Reads the metadata log of a cluster from its beginning: from the active controller, or from a log directory.
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, readSync } from 'node:fs'
 import { join } from 'node:path'
 import { METADATA_TOPIC, METADATA_TOPIC_ID, OdradekError } from '@odradek/base'
 import type { QuorumInfo } from '@odradek/client'
@@ -12,19 +12,57 @@ import {
   FetchResponse,
   FetchSnapshotRequest,
   FetchSnapshotResponse,
-  iterateBatches
+  iterateBatches,
+  type RecordBatch
 } from '@odradek/protocol'
 import { parseSnapshotFileName, type SnapshotId } from '@odradek/raft'
-import type { Logger } from '@odradek/world'
+import type { Logger, World } from '@odradek/world'
 
 const FETCH_BYTES = 4 << 20
 /** The maximum number of epochs to search for the oldest snapshot. */
 const EPOCHS_MAX = 200
+const COMMAND_ADVICE =
+  'This requires access to the controller listener (--controller HOST:PORT, --controller-config FILE) and the ClusterAction permission. ' +
+  'With --secure, copy a current broker.pem from a node into the directory of ca.pem. Alternatively, run the command on a node with --dir LOG_DIR.'
 
 const failure = (message: string, cause?: unknown) => new OdradekError('METADATA_LOG_UNREADABLE', message, { cause })
 
+export interface ReplayedBatch {
+  readonly baseOffset: number
+  readonly timestampMs: number
+  readonly events: readonly DatedEvent[]
+}
+
+/** Skips the batches that the history's snapshot contains. */
+function* replayBatches(history: ClusterHistory, batches: Iterable<RecordBatch>): Iterable<ReplayedBatch> {
+  for (const batch of batches) {
+    if (batch.lastOffset < history.nextOffset) continue
+    yield { baseOffset: batch.baseOffset, timestampMs: batch.maxTimestamp, events: history.replay(batch) }
+  }
+}
+
+/** A segment can have a gigabyte, so it is read in parts. */
+function* readSegment(path: string): Iterable<RecordBatch> {
+  const file = openSync(path, 'r')
+  try {
+    for (let position = 0, size = FETCH_BYTES; ; ) {
+      const buffer = Buffer.allocUnsafe(size)
+      const length = readSync(file, buffer, 0, size, position)
+      const batches = iterateBatches(buffer, 0, length)
+      yield* batches
+      if (length < size) return
+      position += batches.at(-1)?.end ?? 0
+      if (batches.length === 0) size *= 2
+    }
+  } finally {
+    closeSync(file)
+  }
+}
+
+export const hasMetadataLog = (directory: string): boolean => existsSync(join(directory, `${METADATA_TOPIC}-0`))
+
 /** The end of the log may not be committed. */
-export function* eventsInDirectory(directory: string): Iterable<DatedEvent> {
+export function* replayDirectory(directory: string): Iterable<ReplayedBatch> {
   const folder = [join(directory, `${METADATA_TOPIC}-0`), directory].find(existsSync)
   const names = folder?.endsWith(`${METADATA_TOPIC}-0`) ? readdirSync(folder).sort() : []
   const segments = names.filter((name) => /^\d{20}\.log$/.test(name))
@@ -39,22 +77,29 @@ export function* eventsInDirectory(directory: string): Iterable<DatedEvent> {
       ? undefined
       : { id: parseSnapshotFileName(name) as SnapshotId, bytes: readFileSync(join(folder, name)) }
   )
-  for (const segment of segments) {
-    for (const batch of iterateBatches(readFileSync(join(folder, segment)))) yield* history.replay(batch)
-  }
+  for (const segment of segments) yield* replayBatches(history, readSegment(join(folder, segment)))
+}
+
+/** Undefined if the cluster does not report the addresses of its controllers. */
+export function findLeaderAddress({ nodes, leaderId }: QuorumInfo): string | undefined {
+  const listener = nodes.find(({ nodeId }) => nodeId === leaderId)?.listeners[0]
+  return listener && `${listener.host.includes(':') ? `[${listener.host}]` : listener.host}:${listener.port}`
 }
 
 export interface ControllerAccess {
   readonly quorum: QuorumInfo
   readonly address: string
-  readonly settings: Readonly<Record<string, string>>
+  readonly settings: Parameters<typeof openCluster>[0]
   readonly logger: Logger
+  readonly world?: World
+  /** Replaces the command's advice after a failure. */
+  readonly advice?: string
 }
 
 /** Fetches without a replica id, so that the quorum does not count this client as an observer. */
-export async function* eventsAtController(access: ControllerAccess): AsyncIterable<DatedEvent> {
-  const { quorum, address, settings, logger } = access
-  const cluster = openCluster({ ...settings, 'bootstrap.controllers': address }, logger)
+export async function* replayAtController(access: ControllerAccess): AsyncIterable<ReplayedBatch> {
+  const { quorum, address, settings, logger, world, advice = COMMAND_ADVICE } = access
+  const cluster = openCluster({ ...settings, 'bootstrap.controllers': address }, logger, world)
   const controller = new MetadataLogReader(cluster, quorum.leaderEpoch)
   try {
     let history = new ClusterHistory()
@@ -75,16 +120,12 @@ export async function* eventsAtController(access: ControllerAccess): AsyncIterab
       )
       if ((batches.at(-1)?.nextOffset ?? 0) <= history.nextOffset)
         throw new Error(`no records at offset ${history.nextOffset}`)
-      for (const batch of batches) {
-        yield* history.replay(batch)
-        lastEpoch = batch.partitionLeaderEpoch
-      }
+      yield* replayBatches(history, batches)
+      lastEpoch = batches[batches.length - 1].partitionLeaderEpoch
     }
   } catch (error) {
     throw failure(
-      `The metadata log cannot be read at the controller ${address}: ${(error as Error).message}\n` +
-        'This requires access to the controller listener (--controller HOST:PORT, --controller-config FILE) and the ClusterAction permission. ' +
-        'With --secure, copy a current broker.pem from a node into the directory of ca.pem. Alternatively, run the command on a node with --dir LOG_DIR.',
+      `The metadata log cannot be read at the controller ${address}: ${(error as Error).message}\n${advice}`,
       error
     )
   } finally {
