@@ -112,7 +112,7 @@ const failover: Verb = {
       io.out('\n')
       const columns = ['group', 'topic', 'lag', 'resumesAt', 'partitionsWithoutOffset']
       if (groups.length > 0) print({ rows: groups.map((row) => ({ ...row })), columns }, form, io)
-      else io.out('No group has offsets in these topics, so consumers follow auto.offset.reset.\n')
+      else io.out('No visible group has offsets in these topics, so consumers follow auto.offset.reset.\n')
       for (const { applicationId, stateTopics, keep, rebuild, command } of resets) {
         const name = applicationId ?? `that owns ${stateTopics.join(', ')}`
         const when = isRepeated ? 'Unless it has run since the failover' : 'Before you start it'

@@ -63,6 +63,7 @@ function hashPattern({ topicId, pattern }: { topicId: string; pattern: string })
 
 /** What each `#` of the error's pattern stands for. A long word stays `#`. */
 function listVariableWords({ name, message }: FailedJobSummary['error']): string[] {
+  // Foreign text: the message comes from the user's handler.
   const words = [...(name.match(/#/g) ?? []), ...(message.match(/[\w.@+-]+|#/g) ?? [])]
   return words
     .filter((word) => /[\d@#]/.test(word))
