@@ -10,7 +10,7 @@ export const serviceListenerMutants: readonly Mutant[] = [
     name: 'services: a private TLS listener opens the registry',
     breaks: 'a service is as closed as the client listeners',
     file: CHOICE,
-    edits: [[' && clients.some(takesAnonymous)', '']],
+    edits: [[' && mayBeAnonymous', '']],
     killedBy: { file: CHOICE_TEST, title: 'the services follow a client listener, and the setting replaces the choice' }
   },
   {
@@ -65,7 +65,7 @@ export const serviceListenerMutants: readonly Mutant[] = [
     name: "services: the registry accepts a private listener's unsigned tokens",
     breaks: 'a service is as closed as the client listeners',
     file: CHOICE,
-    edits: [[' && !isLeak(one)', '']],
+    edits: [['isNamed || !one.takesUnsignedTokens', 'true']],
     killedBy: { file: SOCKET_TEST, title: "the services accept the inter-broker listener's unsigned tokens only if" }
   }
 ]

@@ -10,15 +10,17 @@ import {
 import type { Audit } from './registry/audit.ts'
 import { serveNodeRegistry } from './registry/node-registry.ts'
 import type { PlanFeed } from './services/plan-feed.ts'
-import { StatusReporter } from './services/status.ts'
+import { findExtraLogins, StatusReporter } from './services/status.ts'
 
 export interface NodeServices {
   readonly console: NodeConsole | undefined
   readonly registry: NodeConsole | undefined
   readonly http: NodeConsole | undefined
-  /** Lets the services finish their requests. The brokers must keep running until it resolves. */
   /** For display: the listeners that the services of a secured node follow. */
   readonly followed: string | undefined
+  /** For the log at startup. */
+  readonly warnings: readonly string[]
+  /** Lets the services finish their requests. The brokers must keep running until it resolves. */
   close(): Promise<unknown>
 }
 
@@ -52,8 +54,8 @@ export async function serveNodeServices(
       http = await (await import('./rest/node-rest.ts')).serveNodeRest(plans, { listener, registry: registry?.access })
     shown = await serveNodeConsole(plan, defaults.console, registry?.access)
 
-    reporter =
-      broker && new StatusReporter(plan, { CONSOLE: shown, SCHEMA_REGISTRY: registry, HTTP: http }, broker.report)
+    const services = { CONSOLE: shown, SCHEMA_REGISTRY: registry, HTTP: http }
+    reporter = broker && new StatusReporter(plan, services, broker.report)
     await reporter?.watchKeyStores()
     broker?.plans.subscribe((first) => {
       const next = mergePlans(plans.with(0, first))
@@ -61,7 +63,12 @@ export async function serveNodeServices(
       reporter?.report(next)
     })
     const followed = plan.isSecured && (shown ?? registry ?? http) !== undefined ? plan.followed : undefined
-    return { console: shown, registry, http, followed, close }
+    const warnings = findExtraLogins(plan, services).map(
+      ({ name, logins }) =>
+        `Service ${name} accepts ${logins.join(' and ')}, although the client listeners at its address do not. ` +
+        'Set odradek.services.listener.names to the listeners whose users the services should accept.'
+    )
+    return { console: shown, registry, http, followed, warnings, close }
   } catch (error) {
     await close()
     throw error

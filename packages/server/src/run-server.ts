@@ -229,6 +229,7 @@ async function openServices(
   const [{ followed }] = plans
   if (followed !== undefined && (shown ?? registry ?? http) !== undefined)
     logger.log('INFO', 'kafka.server.Services', `The services follow listener ${followed}`)
+  for (const warning of services.warnings) logger.log('WARN', 'kafka.server.Services', warning)
   if (shown !== undefined) logger.log('INFO', 'kafka.server.Console', `Console: ${shown.text}`)
   if (registry !== undefined) logger.log('INFO', 'kafka.server.SchemaRegistry', `Schema registry: ${registry.text}`)
   if (http !== undefined) logger.log('INFO', 'kafka.server.Http', `HTTP service: ${http.text}`)

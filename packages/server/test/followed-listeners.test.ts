@@ -9,12 +9,8 @@ import { assertFields } from '@odradek/testkit/assert-fields'
 import { CertificateFolder } from '../src/certificates.ts'
 import { planConsole, watchPlan } from '../src/console/node-console.ts'
 import { serveNodeServices } from '../src/node-services.ts'
-import {
-  chooseListeners,
-  describeListeners,
-  type ListenerFacts,
-  requiresCredentials
-} from '../src/services/followed-listeners.ts'
+import { type ListenerFacts, mayAdmit, takesAnonymous } from '../src/services/admission.ts'
+import { chooseListeners as chooseAt, describeListeners } from '../src/services/followed-listeners.ts'
 import { PlanFeed } from '../src/services/plan-feed.ts'
 import { StatusReporter } from '../src/services/status.ts'
 import { fakeProcesses, nodeConfig, temporaryFolder } from './fakes.ts'
@@ -32,12 +28,17 @@ const KINDS = {
 } satisfies Record<string, [SecurityProtocol, string, string]>
 type Kind = keyof typeof KINDS
 
-/** The listener B is the inter-broker listener. */
+const chooseListeners = (listeners: readonly ListenerFacts[], names: readonly string[]) =>
+  chooseAt(listeners, names, { CONSOLE: '', SCHEMA_REGISTRY: '', HTTP: '' })
+
+/** All listeners are on all addresses. The listener B is the inter-broker listener. */
 function layout(kinds: Readonly<Record<string, Kind>>, keyStore = (_name: string) => 'shared'): ListenerFacts[] {
   return Object.entries(kinds).map(([name, kind]) => {
     const [protocol, mechanism, clientAuth] = KINDS[kind]
     return {
       name,
+      host: '',
+      users: { passwords: [], tokens: [], 'client certificates': [] },
       protocol,
       mechanisms: [mechanism],
       clientAuth,
@@ -100,7 +101,7 @@ test("a private listener's unsigned tokens count only if it is named, or if clie
     [{ B: 'oauth', C: 'plaintext' }, [], 'B B']
   ]
   for (const [kinds, names, expected] of rows) {
-    const listeners = layout(kinds).map((one) => ({ ...one, takesUnsignedTokens: true }))
+    const listeners = layout(kinds).map((one) => ({ ...one, takesUnsignedTokens: one.mechanisms[0] === 'OAUTHBEARER' }))
     const { tokens, httpTokens } = chooseListeners(listeners, names)
     assert.equal([tokens, httpTokens].map((list) => list.map(({ name }) => name)).join(' '), expected)
   }
@@ -145,7 +146,7 @@ test('on every layout, credentials of 0.9 still work, and anonymous access needs
       isAnonymous: now.open !== undefined || now.hasAnonymousTls
     }
     assert.deepEqual(actual, { ...before, isAnonymous: before.isAnonymous && !isClosed })
-    assert.equal(requiresCredentials(listeners), isClosed)
+    assert.equal(mayAdmit(listeners, '', takesAnonymous), !isClosed)
     assert.ok(clients.some((one) => one === now.main))
   }
 })

@@ -283,6 +283,19 @@ test("the remedy of service-without-login, following the clients' listener, ends
   }
 })
 
+test('the remedy of service-extra-logins, naming the listeners, ends the finding and the warning', LONG, async () => {
+  for (const names of ['', 'C1']) {
+    const registry = { 'odradek.schema.registry.listener': `0.0.0.0:${await freePort()}` }
+    await using node = await startNode(['nodeCertificates', 'scram'], { ...registry, ...following(names) })
+    for (const output of [node.output(), doctor(node.brokers)])
+      assert.equal(
+        /SCHEMA_REGISTRY.* accepts the client certificates of listener PLAINTEXT/.test(output),
+        names === '',
+        output
+      )
+  }
+})
+
 test("a deleted user's streams end within a minute, and other users' streams continue", LONG, async () => {
   await using node = await startNode(['tls', 'scram'], { 'odradek.console.ssl.keystore.location': nodeKey.store })
   await using kafka = node.openKafka()

@@ -1,6 +1,6 @@
 // Reports a node's console, schema registry or HTTP service that is less protected than the cluster's client listeners.
 import type { Admin } from '@odradek/client'
-import { ClusterMetric, type OpenService } from '@odradek/protocol'
+import { ClusterMetric, type ExtraLogins, type OpenService } from '@odradek/protocol'
 import { readClusterMetric } from '../cluster/broker-metrics.ts'
 import type { Clients } from '../cluster/clients.ts'
 import { createFinding, type Finding } from './finding.ts'
@@ -25,9 +25,29 @@ export async function openServiceFindings(
     .filter(({ principal }) => principal === undefined || writers.has(principal) || writers.has('User:*'))
     .map(({ name, brokerId }) => `service ${name} of broker ${brokerId}`)
 
-  return createFinding('service-without-login', 'warning', examples, () => ({
-    what: 'Callers without credentials can make changes through a service, although all client listeners require credentials',
+  const withoutLogin = createFinding('service-without-login', 'warning', examples, () => ({
+    what: 'Callers without credentials can make changes through a service, although the client listeners at its address require credentials',
     advice: ADVICE
+  }))
+  // A broker that did not respond has been reported already.
+  return [...withoutLogin, ...(await extraLoginFindings(admin, [...reports.keys()], onUnchecked))]
+}
+
+async function extraLoginFindings(
+  admin: Admin,
+  brokers: readonly number[],
+  onUnchecked: OnUnchecked
+): Promise<Finding[]> {
+  if (brokers.length === 0) return []
+  const options = reportBrokerFailures(onUnchecked)
+  const reports = await readClusterMetric<ExtraLogins[]>(admin, brokers, ClusterMetric.SERVICE_LOGINS, options)
+  const examples = [...reports].flatMap(([brokerId, services = []]) =>
+    services.map(({ name, logins }) => `service ${name} of broker ${brokerId} accepts ${logins.join(' and ')}`)
+  )
+  return createFinding('service-extra-logins', 'warning', examples, () => ({
+    what: 'A service accepts credentials that the client listeners at its address do not accept',
+    advice:
+      'Set odradek.services.listener.names to the listeners whose users the services should accept, and restart the node.'
   }))
 }
 

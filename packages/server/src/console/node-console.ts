@@ -12,13 +12,14 @@ import {
   type ServingNode,
   tlsSettings
 } from '../registry/node-client.ts'
+import type { ListenerFacts } from '../services/admission.ts'
 import {
   describeListeners,
   type FollowedListeners,
   followedListeners,
-  type ListenerFacts,
-  readListenerFacts,
-  requiresCredentials
+  reviewNode,
+  type ServiceName,
+  type ServiceReview
 } from '../services/followed-listeners.ts'
 import type { KeySource } from '../services/key-store.ts'
 import { lazyChild } from '../services/lazy-child.ts'
@@ -46,8 +47,7 @@ export interface ConsolePlan {
   readonly followed?: string | undefined
   /** A broker listener of the node has TLS or SASL. */
   readonly isSecured?: boolean
-  /** No client listener of the node accepts anonymous clients. */
-  readonly requiresCredentials?: boolean
+  readonly reviews?: Readonly<Record<ServiceName, ServiceReview>>
   /** How the console connects to the node, or the reason why it cannot. */
   readonly access: Access | string
   readonly hasAcls: boolean
@@ -113,7 +113,7 @@ function planFor(server: ServingNode, followed: FollowedListeners): ConsolePlan 
     http: { listener: config.httpListener, properties: config.httpProperties, listenerTls, tokens: httpTokens },
     followed: describeListeners(followed),
     isSecured: config.brokerListeners.some(({ securityProtocol }) => securityProtocol !== 'PLAINTEXT'),
-    requiresCredentials: requiresCredentials(readListenerFacts(config)),
+    reviews: reviewNode(config, followed),
     access: planAccess(server, followed),
     hasAcls: Boolean(config.get('authorizer.class.name')),
     isReadOnly: config.get('odradek.console.read.only'),

@@ -39,6 +39,7 @@ import {
 } from './node-settings.ts'
 
 const AUDIT_LOG = 'odradek.audit.log'
+const READ_ONLY = 'odradek.console.read.only'
 const CALL_MS = 15_000
 /** How long a restart waits for the cluster. Kept short, because the quorum may depend on this node. */
 const REFRESH_MS = 2000
@@ -112,6 +113,7 @@ async function joinForFirstTime(
   print(`This machine ${isDryRun ? 'would join' : 'joins'} cluster ${clusterId} as node ${id}, ${role}.`)
   for (const [name, text] of takenOver) print(`It inherits ${name}=${text}.`)
   warnOfMissingAuditLog(command, admission)
+  warnOfWritableConsole(command, admission)
   if (isEmpty) warnOfLostPartitions(command, admission)
   if (isDryRun) return undefined
 
@@ -140,6 +142,16 @@ function warnOfMissingAuditLog(command: JoinCommand, { brokerSettings }: Pick<Ad
   command.print(`WARNING: ${problem}. Start it with --override ${AUDIT_LOG}=FILE, and rotate that file.`)
 }
 
+/** The setting is not inherited, because operators may use this node's console for changes. */
+function warnOfWritableConsole(command: JoinCommand, { brokerSettings }: Pick<Admission, 'brokerSettings'>): void {
+  const isDecided =
+    explicitSetting(command, READ_ONLY) !== undefined || explicitSetting(command, 'odradek.console.listener') === 'off'
+  if (isDecided || brokerSettings.get(READ_ONLY)?.value?.toLowerCase() !== 'true') return
+
+  const problem = "The cluster's console is read-only, but this node's console allows changes"
+  command.print(`WARNING: ${problem}. Start it with --override ${READ_ONLY}=true, or with false to keep that.`)
+}
+
 /** The rack and the cores of the replaced node, unless the user has set them. */
 function settingsOfReplaced(command: JoinCommand, { replaced }: Admission): [name: string, text: string][] {
   const settings = new Map<string, string>()
@@ -161,6 +173,7 @@ async function refreshJoined(command: JoinCommand, stored: Joined, clusterId: st
 
     const cluster = await readInheritance(clients, joined, { timeoutMs: REFRESH_MS })
     warnOfMissingAuditLog(command, cluster)
+    warnOfWritableConsole(command, cluster)
     const { inheritance: read, unknown } = cluster
     if (unknown.length > 0) return joined
 

@@ -1,13 +1,27 @@
 // Tells a broker what `odradek doctor` and the metrics need to know about its node's services.
 import type { ServicesStatus } from '@odradek/broker'
-import type { OpenService } from '@odradek/protocol'
+import type { ExtraLogins, OpenService } from '@odradek/protocol'
 import { chainExpiries } from '@odradek/security'
 import type { ConsolePlan, NodeConsole } from '../console/node-console.ts'
+import type { ServiceName } from './followed-listeners.ts'
 
 const RELOAD_MS = 60_000
 
-/** By the names that stand for a listener in metrics. */
-type Services = Readonly<Record<'CONSOLE' | 'SCHEMA_REGISTRY' | 'HTTP', NodeConsole | undefined>>
+type Services = Readonly<Record<ServiceName, NodeConsole | undefined>>
+
+const SERVICE_NAMES: readonly ServiceName[] = ['CONSOLE', 'SCHEMA_REGISTRY', 'HTTP']
+
+/** The running services that accept credentials which the client listeners at their addresses do not accept. */
+export function findExtraLogins({ reviews, http }: ConsolePlan, services: Services): ExtraLogins[] {
+  const methods = http.properties['authentication.method']
+  const hasOwnLogins =
+    'bootstrap.servers' in http.properties || (methods !== undefined && !/BASIC|OAUTH/i.test(methods))
+  return SERVICE_NAMES.flatMap((name) => {
+    const logins = reviews?.[name].extraLogins ?? []
+    const followsListeners = services[name]?.url !== undefined && !(name === 'HTTP' && hasOwnLogins)
+    return followsListeners && logins.length > 0 ? { name, logins } : []
+  })
+}
 
 export class StatusReporter {
   readonly #services: Services
@@ -44,17 +58,18 @@ export class StatusReporter {
   report(plan: ConsolePlan): void {
     this.#plan = plan
     const { authorizer } = plan.registry
-    const open = Object.entries(this.#services).flatMap(([name, service]): OpenService[] => {
-      const user = service?.anonymousUser
-      if (user === undefined || !plan.requiresCredentials) return []
+    const open = SERVICE_NAMES.flatMap((name): OpenService[] => {
+      const user = this.#services[name]?.anonymousUser
+      if (user === undefined || !plan.reviews?.[name].requiresCredentials) return []
       const principal = `User:${user}`
       const hasNoLimits = user === '' || !authorizer || authorizer.allowsWithoutAcl
       return [{ name, ...(!hasNoLimits && !authorizer.superUsers.includes(principal) && { principal }) }]
     })
+    const extraLogins = findExtraLogins(plan, this.#services)
 
     // A broker starts with an empty status.
-    this.#hasReported ||= open.length > 0 || Object.keys(this.#certificates).length > 0
-    if (this.#hasReported) this.#report({ open, certificates: { ...this.#certificates } })
+    this.#hasReported ||= open.length + extraLogins.length > 0 || Object.keys(this.#certificates).length > 0
+    if (this.#hasReported) this.#report({ open, extraLogins, certificates: { ...this.#certificates } })
   }
 
   close(): void {

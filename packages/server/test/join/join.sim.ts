@@ -268,3 +268,29 @@ scenario(
     assert.doesNotMatch(third.printed.join(), /audit/)
   }
 )
+
+scenario("a joined node warns if it lacks the cluster's read-only console, and keeps its own", async ({ machines }) => {
+  const [first, second, third] = machines
+  await first.start()
+  await second.start({ join: first })
+  assert.doesNotMatch(second.printed.join(), /read-only/)
+
+  await first.restart({ settings: { 'odradek.console.read.only': 'true' } })
+  await second.restart({ join: first })
+  await third.start({ join: first })
+  for (const { config, printed } of [second, third]) {
+    assert.equal(config.get('odradek.console.read.only'), false)
+    assert.match(printed.join(), /WARNING: .* --override odradek\.console\.read\.only=true/)
+  }
+
+  const remedies = [
+    ['odradek.console.read.only', 'true'],
+    ['odradek.console.read.only', 'false'],
+    ['odradek.console.listener', 'off']
+  ]
+  for (const [name, value] of remedies) {
+    third.printed.length = 0
+    await third.restart({ join: first, settings: { [name]: value } })
+    assert.doesNotMatch(third.printed.join(), /read-only/)
+  }
+})
