@@ -13,11 +13,13 @@ const SERVICE_NAMES: readonly ServiceName[] = ['CONSOLE', 'SCHEMA_REGISTRY', 'HT
 
 /** The running services that accept credentials which the client listeners at their addresses do not accept. */
 export function findExtraLogins({ reviews, http }: ConsolePlan, services: Services): ExtraLogins[] {
+  if (reviews === undefined) return []
+
   const methods = http.properties['authentication.method']
   const hasOwnLogins =
     'bootstrap.servers' in http.properties || (methods !== undefined && !/BASIC|OAUTH/i.test(methods))
   return SERVICE_NAMES.flatMap((name) => {
-    const logins = reviews?.[name].extraLogins ?? []
+    const logins = reviews[name].extraLogins
     const followsListeners = services[name]?.url !== undefined && !(name === 'HTTP' && hasOwnLogins)
     return followsListeners && logins.length > 0 ? { name, logins } : []
   })
