@@ -35,6 +35,30 @@ export const restrictedMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/security/test/grants.test.ts', title: 'a grant is refused if a name is missing' }
   },
   {
+    name: 'restricted: the narrow form of a role keeps its permission on the cluster',
+    breaks: 'the narrow form of a role cannot administer the cluster',
+    file: 'packages/security/src/grants.ts',
+    edits: [['!isNarrow || whenOmitted === undefined', 'true']],
+    killedBy: { file: 'packages/security/test/grants.test.ts', title: 'a role that can change the cluster reports it' }
+  },
+  {
+    name: 'restricted: a revocation removes a shared ACL without asking',
+    breaks: 'revoking a role does not silently break another',
+    file: 'packages/operations/src/access/roles.ts',
+    edits: [['(isShared || isPartial)', 'isPartial']],
+    killedBy: { file: 'packages/operations/test/roles.test.ts', title: 'a revocation never breaks another role' }
+  },
+  {
+    name: 'restricted: the ACLs for every user are ignored after a grant or revocation',
+    breaks: 'a revocation reports the access that remains',
+    file: 'packages/operations/src/access/decisions.ts',
+    edits: [['[principal, EVERYONE]', '[principal]']],
+    killedBy: {
+      file: 'packages/operations/test/roles.test.ts',
+      title: 'a revocation reports what other ACLs still allow'
+    }
+  },
+  {
     name: 'restricted: rejected tombstones are reported after the owner has turned them off',
     breaks: 'a healthy application is quiet',
     file: 'packages/streams/src/retention/duties.ts',

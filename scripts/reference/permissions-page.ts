@@ -8,14 +8,16 @@ The cluster stores only the ACLs, so roles also work with Apache Kafka.
 
 - Uppercase words stand for the role's names. Each name can be a list, and \`…\` marks a prefixed ACL.
 - Read, Write, Delete and Alter imply Describe, and AlterConfigs implies DescribeConfigs.
-- A role includes all its rows. If you write ACLs by hand, omit the rows whose purpose you do not need. No program needs Create for a topic that exists.
-- A name can be \`*\` or a prefix, unless the role derives other names from it.
+- A role includes all its rows, unless its narrow form (\`--narrow\`, or \`narrow: true\` in a file) omits one. If you write ACLs by hand, omit the rows whose purpose you do not need. No program needs Create for a topic that exists.
+- A name can be \`*\` or a prefix, unless the role derives other names from it. \`--topic-prefix orders.\` (\`topicPrefix\` in a file) makes one name a prefix, and so for the other names.
+  \`--prefix\` (\`patternType: prefix\`) makes every name a prefix, so a role that derives names refuses it.
 `
 
 const NOTES: Readonly<Record<string, string>> = {
   producer: 'This is `kafka-acls --producer`.',
   consumer: 'This is `kafka-acls --consumer`.',
-  'dead-letter-consumer': 'Retry topics with other names than the default need their own ACLs.',
+  'dead-letter-consumer':
+    "Retry topics with other names than the default need their own ACLs. The console's *Send all dead letters back* writes to the original topic, so it also needs Write on `TOPIC`, and Read on the group `odradek-console-replay-DEAD_LETTER_TOPIC`.",
   'queue-worker': 'The permissions on the `.set-aside` topic are needed even if it does not exist.',
   'streams-application':
     'The prefix of the application `shop` also covers the topics of an application `shop-eu`, so let no id start with another id and a hyphen. List a dead letter topic as an output.',
@@ -46,7 +48,12 @@ export function permissionsPage(): string {
     const names = [...required.map((each) => `\`${each}\``), ...optional.map((each) => `\`${each}\` (optional)`)]
     const text = [`The user ${summary}.`, names.length > 0 && `Names: ${names.join(', ')}.`, NOTES[name]]
     const table = ['| resource | operations | only for |', '|---|---|---|', ...permissions.map(formatRow)]
-    return `## ${name}\n\n${text.filter(Boolean).join(' ')}\n\n${table.join('\n')}\n`
+    const risks = permissions.flatMap(({ risk, whenOmitted }) => {
+      const remedy = whenOmitted === undefined ? '' : ` The narrow form omits that permission. ${whenOmitted}.`
+      return risk === undefined ? [] : `- The user can also ${risk}.${remedy}`
+    })
+    const paragraphs = [`## ${name}`, text.filter(Boolean).join(' '), table.join('\n'), risks.join('\n')]
+    return `${paragraphs.filter(Boolean).join('\n\n')}\n`
   })
   return [INTRODUCTION, ...sections].join('\n')
 }

@@ -38,6 +38,44 @@ scenario('odradek acl grant and a declared role give the same ACLs', async ({ cl
   assert.match(await apply(declared), /No changes/)
 })
 
+scenario('a grant reports what else its role allows, and apply does so once', async ({ cluster, apply }) => {
+  const grant = async (line: string) => (await odradek(cluster, `acl grant ann ${line} --dry-run`)).text
+  assert.match(await grant('mirror-target --source west'), /WARNING: .*any permission.*--narrow/)
+  assert.doesNotMatch(await grant('mirror-target --source west --narrow'), /WARNING|CLUSTER/)
+  assert.match(await grant('queue-worker --queue mail.jobs'), /WARNING: mail.jobs looks like a topic/)
+
+  const declare = (role: object) => user('ann', { authorization: { roles: [role] } })
+  const worker = declare({ role: 'connect-worker', group: 'g', topicPrefix: 'connect-' })
+  assert.match(await apply(worker), /topic connect- \(prefix\).*can also read the passwords/s)
+  assert.doesNotMatch(await apply(worker), /can also/)
+  assert.doesNotMatch(await apply(declare({ role: 'mirror-target', source: 'west', narrow: true })), /on the cluster/)
+})
+
+scenario('odradek acl revoke asks about a shared ACL, and its dry run changes nothing', async ({ cluster }) => {
+  const acl = async (line: string) => {
+    const run = await odradek(cluster, `acl ${line}`)
+    await cluster.sleep(100)
+    return { ...run, acls: (await readFacts(cluster)).acls }
+  }
+  await acl('grant bob consumer --topic a --group g')
+  const { acls: withoutRole } = await acl('grant ann consumer --topic-prefix b --group g')
+  const { acls: all } = await acl('grant ann consumer --topic a --group g')
+
+  const asked = await acl('revoke ann consumer --topic a --group g')
+  assert.deepEqual([asked.code, asked.acls], [1, all])
+  assert.match(asked.text, /--keep 'consumer --topic-prefix b --group g'/)
+  const tried = await acl('revoke ann consumer --topic a --group g --keep none --dry-run')
+  assert.deepEqual([tried.code, tried.acls], [0, all])
+  assert.match(tried.text, /would revoke.*GROUP LITERAL g.*would lose ACLs too.*--topic-prefix b/s)
+
+  assert.deepEqual((await acl('revoke ann consumer --topic a --group g --keep consumer')).acls, withoutRole)
+  const { acls } = await acl('revoke ann consumer --topic-prefix b --group g')
+  assert.deepEqual(
+    acls,
+    all.filter((each) => each.includes('bob'))
+  )
+})
+
 scenario('a quota of a user for its client ids is reported, since it overrides the declared one', async (scene) => {
   const entity = { user: 'ann', 'client-id': null }
   await scene.cluster.admin.alterClientQuotas([{ entity, ops: { producer_byte_rate: 999 } }])

@@ -106,7 +106,12 @@ const connect: Program<SimulatedSite> = {
 }
 
 /** Copies a topic, a later partition and setting, an ACL and a group. The other cluster has no restrictions. */
-async function mirror(site: SimulatedSite, restricted: 'west' | 'east', username: string): Promise<void> {
+async function mirror(
+  site: SimulatedSite,
+  restricted: 'west' | 'east',
+  username: string,
+  copiesAcls = true
+): Promise<void> {
   const settings = {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:ANONYMOUS'
@@ -135,6 +140,7 @@ async function mirror(site: SimulatedSite, restricted: 'west' | 'east', username
     ...Object.fromEntries(login.map(([name, value]) => [`${restricted}.${name}`, value])),
     'west->east.enabled': 'true',
     'sync.group.offsets.enabled': 'true',
+    'sync.topic.acls.enabled': String(copiesAcls),
     'offset.flush.interval.ms': '1000',
     'offset.storage.partitions': '1',
     ...Object.fromEntries(often.map((name) => [`${name}.interval.seconds`, '2']))
@@ -158,7 +164,9 @@ async function mirror(site: SimulatedSite, restricted: 'west' | 'east', username
     const [{ partitions }] = (await east.admin.describeTopics(['west.orders'])).values()
     const [{ entries }] = (await east.admin.describeConfigs([{ type: 'TOPIC', name: 'west.orders' }])).values()
     const acls = await east.admin.describeAcls(reader)
-    return partitions.length === 2 && entries.get('segment.ms')?.value === '9000000' && acls.length === 1
+    return (
+      partitions.length === 2 && entries.get('segment.ms')?.value === '9000000' && acls.length === Number(copiesAcls)
+    )
   })
   await second.stop()
 }
@@ -262,3 +270,14 @@ const backup: Program<SimulatedSite> = {
 }
 
 export const SERVICES = [connect, mirrorSource, mirrorTarget, registry, http, backup]
+
+const narrow = (program: Program<SimulatedSite>): Program<SimulatedSite> => ({
+  ...program,
+  grants: program.grants.map((grant) => ({ ...grant, isNarrow: true }))
+})
+
+export const NARROW_SERVICES: readonly Program<SimulatedSite>[] = [
+  { ...narrow(mirrorSource), run: (site) => mirror(site, 'west', 'mirrorSource', false) },
+  { ...narrow(mirrorTarget), run: (site) => mirror(site, 'east', 'mirrorTarget', false) },
+  { ...narrow(backup), expectedWarning: /will not reflect this backup/ }
+]

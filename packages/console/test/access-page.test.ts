@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { partial } from '@odradek/testkit/partial'
-import { accessRoutes } from '../src/pages/access-page.ts'
+import { accessRoutes } from '../src/pages/access/access-page.ts'
 import type { Page } from '../src/pages/page-parts.ts'
 import type { Call } from '../src/router.ts'
 

@@ -16,6 +16,7 @@ export {
   parseQuotaEntity,
   quotaNames,
   readAccess,
+  readAcls,
   removeUser,
   resourceTypes,
   setPassword,
@@ -62,6 +63,7 @@ export { type GroupLag, LagWatch } from './cluster/lags.ts'
 export { listMinIsrWarnings } from './cluster/min-isr.ts'
 export { findObstacles, findShareObstacles, OBSTACLES_MAX, type Obstacle } from './cluster/obstacles.ts'
 export { readPartitions } from './cluster/partitions.ts'
+export { untilPropagated } from './cluster/propagation.ts'
 export { listReassignments, parseBrokers, type Reassignment } from './cluster/reassignments.ts'
 export { type Rebalance, type Rebalances, readRebalances } from './cluster/rebalances.ts'
 export { Samples } from './cluster/samples.ts'

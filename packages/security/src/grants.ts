@@ -3,9 +3,16 @@ import { OdradekError } from '@odradek/base'
 import { WILDCARD } from './acls.ts'
 import { ROLE_PARAMETERS, ROLES, type Role, type RoleName, type RoleParameter, type RolePermission } from './roles.ts'
 
+export type Names = Readonly<Partial<Record<RoleParameter, readonly string[]>>>
+export type AclFields = Readonly<Record<keyof RoleAcl, string>>
+
 export interface Grant {
   readonly role: RoleName
-  readonly names: Readonly<Partial<Record<RoleParameter, readonly string[]>>>
+  readonly names: Names
+  /** Further names, which are prefixes even without `isPrefix`. */
+  readonly prefixes?: Names
+  /** Omits the risky permissions that the program can run without. */
+  readonly isNarrow?: boolean
   /** Each name stands for all names that start with it. */
   readonly isPrefix?: boolean
 }
@@ -45,26 +52,81 @@ export function allowsPattern(role: RoleName, parameter: RoleParameter): boolean
   )
 }
 
+/** The parameters that some role accepts as a prefix. */
+export const PREFIX_PARAMETER_NAMES = ROLE_PARAMETER_NAMES.filter((parameter) =>
+  ROLE_NAMES.some((role) => listRoleParameters(role).includes(parameter) && allowsPattern(role, parameter))
+)
+
+export const hasNarrowForm = (role: RoleName): boolean =>
+  ROLES[role].permissions.some(({ whenOmitted }) => whenOmitted !== undefined)
+
+/** `deadLetterTopic` is --dead-letter-topic on the command line. */
+export const toFlag = (parameter: string): string => formatPlaceholder(parameter).toLowerCase().replaceAll('_', '-')
+
+export const roleAclKey = ({ resourceType, patternType, operation, resourceName }: AclFields): string =>
+  `${resourceType} ${patternType} ${operation} ${resourceName}`
+
 /** Throws USAGE for a missing, superfluous or invalid name. `spell` gives the caller's name for a parameter. */
 export function expandGrant(grant: Grant, spell: (parameter: RoleParameter) => string = String): RoleAcl[] {
   const [problem] = ROLE_PARAMETER_NAMES.flatMap((parameter) => findProblem(grant, parameter, spell) ?? [])
   if (problem !== undefined) throw new OdradekError('USAGE', `The role ${grant.role} ${problem}`)
+  return listGrantAcls(grant)
+}
 
-  const acls = ROLES[grant.role].permissions.flatMap(({ resourceType, template, isPrefix, operations }) =>
-    fillTemplate(template, grant.names).flatMap((resourceName) => {
-      // As a prefix, * would match only names that begin with a literal *.
-      const isNamePrefix = grant.isPrefix === true && template.includes('{') && resourceName !== WILDCARD
-      const patternType = isPrefix || isNamePrefix ? 'PREFIXED' : 'LITERAL'
-      return operations.map((operation): RoleAcl => ({ resourceType, resourceName, patternType, operation }))
-    })
-  )
-  return [...new Map(acls.map((acl) => [JSON.stringify(acl), acl])).values()]
+/** Does not validate the names. */
+export function listGrantAcls(grant: Grant): RoleAcl[] {
+  const acls = listPermissions(grant).flatMap((permission) => expandPermission(permission, grant))
+  return [...new Map(acls.map((acl) => [roleAclKey(acl), acl])).values()]
+}
+
+function listPermissions({ role, isNarrow }: Pick<Grant, 'role' | 'isNarrow'>): RolePermission[] {
+  return ROLES[role].permissions.filter(({ whenOmitted }) => !isNarrow || whenOmitted === undefined)
+}
+
+export function expandPermission(permission: RolePermission, grant: Omit<Grant, 'role'>): RoleAcl[] {
+  const { resourceType, template, isPrefix, operations } = permission
+  const expand = (resourceName: string, isPrefixed: boolean): RoleAcl[] =>
+    operations.map((operation) => ({
+      resourceType,
+      resourceName,
+      patternType: isPrefixed ? 'PREFIXED' : 'LITERAL',
+      operation
+    }))
+
+  // As a prefix, * would match only names that begin with a literal *.
+  const isNamePrefix = (name: string) => grant.isPrefix === true && template.includes('{') && name !== WILDCARD
+  const prefixes = template.includes('{') ? fillTemplate(template, grant.prefixes ?? {}) : []
+  return [
+    ...fillTemplate(template, grant.names).flatMap((name) => expand(name, isPrefix || isNamePrefix(name))),
+    ...prefixes.flatMap((name) => expand(name, true))
+  ]
+}
+
+export interface Risk {
+  /** A sentence without its full stop. */
+  readonly text: string
+  /** The ACLs that cause the risk. */
+  readonly acls: readonly RoleAcl[]
+  readonly isAvoidable: boolean
+}
+
+/** What a grant allows beyond its job. `narrow` is the caller's name for the option that selects the narrow form. */
+export function listRisks(grant: Grant, narrow: string): Risk[] {
+  return listPermissions(grant).flatMap((permission) => {
+    const { risk, whenOmitted } = permission
+    if (risk === undefined) return []
+
+    const remedy = whenOmitted === undefined ? '' : `. To omit that permission, use ${narrow}. ${whenOmitted}`
+    const text = `With ${grant.role}, the user can also ${risk}${remedy}`
+    return { text, acls: expandPermission(permission, grant), isAvoidable: whenOmitted !== undefined }
+  })
 }
 
 function findProblem(grant: Grant, parameter: RoleParameter, spell: (parameter: RoleParameter) => string) {
   const { required }: Role = ROLES[grant.role]
   const known = listRoleParameters(grant.role)
-  const names = grant.names[parameter] ?? []
+  const prefixes = grant.prefixes?.[parameter] ?? []
+  const names = [...(grant.names[parameter] ?? []), ...prefixes]
   const spelled = spell(parameter)
 
   if (names.length === 0) return required.includes(parameter) ? `needs ${spelled}` : undefined
@@ -72,9 +134,12 @@ function findProblem(grant: Grant, parameter: RoleParameter, spell: (parameter: 
   if (names.length > NAMES_MAX) return `takes at most ${NAMES_MAX} names for ${spelled}`
   if (names.includes('')) return `cannot have an empty ${spelled}`
 
-  if ((grant.isPrefix === true || names.includes(WILDCARD)) && !allowsPattern(grant.role, parameter)) {
+  const isPattern = grant.isPrefix === true || prefixes.length > 0 || names.includes(WILDCARD)
+  if (isPattern && !allowsPattern(grant.role, parameter)) {
     return `derives other names from ${spelled}, which therefore cannot be * or a prefix`
   }
+  if (prefixes.includes(WILDCARD)) return `cannot have * as a prefix: to match everything, give * as ${spelled}`
+
   const invalid = names.find((name) => name !== WILDCARD && !TOPIC_NAME.test(name))
   if (invalid === undefined || !ROLE_PARAMETERS[parameter].isTopicLike) return undefined
   return `cannot have ${JSON.stringify(invalid)} as ${spelled}: use up to 249 of the characters a-z, A-Z, 0-9, '.', '_' and '-'`

@@ -3,15 +3,22 @@ export { type AclEntry, type AclFilter, AclIndex, aclMatches, CLUSTER_NAME, WILD
 export { addressBytes, javaAddress } from './address.ts'
 export { distinguishedName } from './distinguished-name.ts'
 export {
+  type AclFields,
   allowsPattern,
   expandGrant,
   formatPlaceholder,
   type Grant,
+  hasNarrowForm,
+  listRisks,
   listRoleParameters,
+  PREFIX_PARAMETER_NAMES,
   ROLE_NAMES,
   ROLE_PARAMETER_NAMES,
-  type RoleAcl
+  type RoleAcl,
+  roleAclKey,
+  toFlag
 } from './grants.ts'
+export { findHeldGrants, findOverlaps, formatGrant, type Overlap } from './held-grants.ts'
 export {
   ANONYMOUS,
   anonymous,

@@ -34,6 +34,10 @@ export interface RolePermission {
   readonly operations: readonly (keyof typeof AclOperation)[]
   /** What the permission is for, if the program can also run without it. */
   readonly purpose: string | undefined
+  /** What the permission allows beyond the role's job. Completes the sentence "The user can also …". */
+  readonly risk?: string
+  /** Set if the narrow form of the role omits the permission. Says how the program runs without it. */
+  readonly whenOmitted?: string
 }
 
 export interface Role {
@@ -60,16 +64,24 @@ const group = on('GROUP')
 const transactionalId = on('TRANSACTIONAL_ID')
 const cluster = on('CLUSTER').bind(undefined, CLUSTER_NAME)
 
+function risky(permission: RolePermission, risk: string, whenOmitted?: string): RolePermission {
+  return { ...permission, risk, ...(whenOmitted !== undefined && { whenOmitted }) }
+}
+
 const queue = queueNames('{queue}')
 const parked = setAsideTopic(queue.topic)
 const CREATING = 'creating a missing topic'
+const CHANGING_QUEUE = "change any setting of the queue's topic, such as a retention that deletes waiting jobs"
+const WITHOUT_ACL_COPIES = 'Set sync.topic.acls.enabled=false, and declare the ACLs in both clusters'
 
 /** The state of the flow from the cluster `alias`, which MirrorMaker keeps in the flow's target. */
 function flowState(alias: string, purpose?: string): RolePermission[] {
   const topics = ['odradek-configs', 'offsets', 'odradek-status'].map((kind) => `mm2-${kind}.${alias}.internal`)
+  const [configs, ...others] = topics.map((name) => topic(name, ['READ', 'WRITE', 'DESCRIBE_CONFIGS'], purpose))
   return [
     group(`${alias}-mm2-odradek`, ['READ'], purpose),
-    ...topics.map((name) => topic(name, ['READ', 'WRITE', 'DESCRIBE_CONFIGS'], purpose)),
+    risky(configs, "write MirrorMaker's config topic, and so reconfigure its connectors"),
+    ...others,
     topic('heartbeats', ['WRITE'], 'heartbeats'),
     ...[...topics, 'heartbeats'].map((name) => topic(name, ['CREATE'], CREATING))
   ]
@@ -98,8 +110,14 @@ export const ROLES = {
     permissions: [
       topic('{topic}', ['READ']),
       group('{group}', ['READ']),
-      topic('{deadLetterTopic}', ['WRITE']),
-      topic('{topic}.retry.…', ['READ', 'WRITE'], '`retryTopics`'),
+      risky(
+        topic('{deadLetterTopic}', ['WRITE']),
+        "write a dead letter that names any topic as its origin, to which an operator's replay then sends it"
+      ),
+      risky(
+        topic('{topic}.retry.…', ['READ', 'WRITE'], '`retryTopics`'),
+        'read and add the retries, replays and dead letters of other groups that share these topics'
+      ),
       topic('{topic}.retry.…', ['DESCRIBE_CONFIGS'], 'checking that retention outlasts the delay'),
       topic('{topic}.replay', ['READ'], '`replayTopics`'),
       topic('{topic}.retry.…', ['CREATE'], CREATING),
@@ -119,7 +137,10 @@ export const ROLES = {
     summary: 'works on a queue',
     required: ['queue'],
     permissions: [
-      topic(queue.topic, ['READ', 'WRITE', 'DELETE', 'DESCRIBE_CONFIGS']),
+      risky(
+        topic(queue.topic, ['READ', 'WRITE', 'DELETE', 'DESCRIBE_CONFIGS']),
+        "add and cancel jobs, and delete the queue's topic with its waiting jobs"
+      ),
       topic(queue.failedTopic, ['WRITE', 'DESCRIBE_CONFIGS']),
       group(queue.groupId, ['READ', 'DESCRIBE_CONFIGS']),
       topic(parked, ['READ', 'WRITE']),
@@ -134,9 +155,12 @@ export const ROLES = {
       topic(queue.failedTopic, ['READ']),
       group(queue.groupId, ['DESCRIBE']),
       topic(parked, ['READ']),
-      topic(queue.topic, ['WRITE'], '`retryFailed`'),
-      topic(queue.topic, ['ALTER_CONFIGS'], '`pause`, `resume` and `setLimits`'),
-      topic(queue.failedTopic, ['WRITE', 'DELETE'], '`retryFailed` and `removeFailed`'),
+      risky(topic(queue.topic, ['WRITE'], '`retryFailed`'), 'add and cancel jobs'),
+      risky(topic(queue.topic, ['ALTER_CONFIGS'], '`pause`, `resume` and `setLimits`'), CHANGING_QUEUE),
+      risky(
+        topic(queue.failedTopic, ['WRITE', 'DELETE'], '`retryFailed` and `removeFailed`'),
+        'delete the topic of failed jobs'
+      ),
       transactionalId(queue.transactionalId, ['WRITE'], '`retryFailed` and `removeFailed`')
     ]
   },
@@ -144,7 +168,7 @@ export const ROLES = {
     summary: 'creates a queue with `setUp`, and corrects its settings',
     required: ['queue'],
     permissions: [
-      topic(queue.topic, ['CREATE', 'DESCRIBE', 'ALTER_CONFIGS']),
+      risky(topic(queue.topic, ['CREATE', 'DESCRIBE', 'ALTER_CONFIGS']), CHANGING_QUEUE),
       topic(queue.failedTopic, ['CREATE', 'DESCRIBE', 'ALTER_CONFIGS']),
       group(queue.groupId, ['ALTER_CONFIGS'])
     ]
@@ -157,7 +181,10 @@ export const ROLES = {
       topic('{input}', ['READ']),
       topic('{output}', ['WRITE']),
       group('{applicationId}', ['READ']),
-      topic('{applicationId}-…', ['READ', 'WRITE']),
+      risky(
+        topic('{applicationId}-…', ['READ', 'WRITE']),
+        'read, write, reconfigure and delete every topic whose name starts with the application id and a hyphen'
+      ),
       topic('{applicationId}-…', ['DESCRIBE_CONFIGS'], 'expiring old windows from an existing changelog'),
       topic('{applicationId}-…', ['CREATE'], CREATING),
       topic('{applicationId}-…', ['DELETE'], 'purging repartition topics, and `acceptStateLoss`'),
@@ -170,7 +197,10 @@ export const ROLES = {
     required: ['group', 'topic'],
     permissions: [
       group('{group}', ['READ']),
-      topic('{topic}', ['READ', 'WRITE', 'DESCRIBE_CONFIGS']),
+      risky(
+        topic('{topic}', ['READ', 'WRITE', 'DESCRIBE_CONFIGS']),
+        "read the passwords in connector configs, and write the config topic to run any connector with the workers' files and secrets"
+      ),
       topic('{topic}', ['CREATE'], CREATING),
       transactionalId('connect-cluster-{group}', ['WRITE'], 'exactly-once sources'),
       transactionalId('{group}-…', ['WRITE'], 'exactly-once sources')
@@ -185,7 +215,7 @@ export const ROLES = {
       group('{group}', ['DESCRIBE'], 'copying committed offsets'),
       topic('mm2-offset-syncs.{target}.internal', ['READ', 'WRITE']),
       topic('mm2-offset-syncs.{target}.internal', ['CREATE'], CREATING),
-      cluster(['DESCRIBE'], 'copying ACLs'),
+      risky(cluster(['DESCRIBE'], 'copying ACLs'), 'list all ACLs, users and groups', WITHOUT_ACL_COPIES),
       topic('heartbeats', ['READ', 'DESCRIBE_CONFIGS'], 'heartbeats'),
       ...flowState('{target}', 'heartbeats')
     ]
@@ -200,14 +230,21 @@ export const ROLES = {
       topic('{source}.…', ['CREATE'], CREATING),
       topic('{source}.…', ['ALTER', 'ALTER_CONFIGS'], 'copying new partitions and changed settings'),
       group('{group}', ['READ'], 'copying committed offsets'),
-      cluster(['ALTER'], 'copying ACLs')
+      risky(
+        cluster(['ALTER'], 'copying ACLs'),
+        "act as an administrator: grant itself any permission, set any user's password, and move replicas",
+        WITHOUT_ACL_COPIES
+      )
     ]
   },
   'schema-registry': {
     summary: 'runs a schema registry',
     required: [],
     permissions: [
-      topic(SCHEMAS_TOPIC, ['READ', 'WRITE', 'DESCRIBE_CONFIGS']),
+      risky(
+        topic(SCHEMAS_TOPIC, ['READ', 'WRITE', 'DESCRIBE_CONFIGS']),
+        "change or delete any schema without the registry's permission and compatibility checks"
+      ),
       topic(SCHEMAS_TOPIC, ['CREATE'], CREATING),
       transactionalId(`schema-registry-${SCHEMAS_TOPIC}`, ['WRITE']),
       group('schema-registry', ['DESCRIBE'], 'detecting a running Confluent registry')
@@ -226,8 +263,15 @@ export const ROLES = {
     required: [],
     permissions: [
       cluster(['DESCRIBE', 'DESCRIBE_CONFIGS']),
-      cluster(['ALTER_CONFIGS'], "recording the backup's time, which also detects rollbacks"),
-      topic(WILDCARD, ['READ', 'DESCRIBE_CONFIGS']),
+      risky(
+        cluster(['ALTER_CONFIGS'], "recording the backup's time, which also detects rollbacks"),
+        "act as an administrator: change quotas and dynamic broker settings, including the default retention and a listener's passwords and trusted certificates",
+        'Each backup then warns that the doctor and the metrics do not reflect it, and cannot detect a rollback by its timestamp'
+      ),
+      risky(
+        topic(WILDCARD, ['READ', 'DESCRIBE_CONFIGS']),
+        "read secrets in any topic, such as the passwords in Connect's config topic"
+      ),
       group(WILDCARD, ['DESCRIBE', 'DESCRIBE_CONFIGS'])
     ]
   }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { expandGrant, type Grant } from '../src/grants.ts'
+import { expandGrant, type Grant, listRisks, listRoleParameters, ROLE_NAMES, type RoleAcl } from '../src/grants.ts'
 
 const expand = (grant: Grant): string[] =>
   expandGrant(grant).map((acl) => `${acl.operation} ${acl.resourceType} ${acl.patternType} ${acl.resourceName}`)
@@ -45,4 +45,36 @@ test('a grant is refused if a name is missing, superfluous, or would match other
     [{ role: 'producer', names: { topic: Array(101).fill('a') } }, /at most 100/]
   ]
   for (const [grant, message] of refused) assert.throws(() => expandGrant(grant), { code: 'USAGE', message })
+})
+
+test('a prefix for one name leaves the other names literal', () => {
+  assert.deepEqual(expand({ role: 'consumer', names: { topic: ['b'], group: ['g'] }, prefixes: { topic: ['a.'] } }), [
+    'READ TOPIC LITERAL b',
+    'DESCRIBE TOPIC LITERAL b',
+    'READ TOPIC PREFIXED a.',
+    'DESCRIBE TOPIC PREFIXED a.',
+    'READ GROUP LITERAL g'
+  ])
+  const mirror = expand({ role: 'mirror-source', names: { target: ['east'] }, prefixes: { topic: ['a.'] } })
+  assert.deepEqual(
+    mirror.filter((acl) => acl.includes('PREFIXED')),
+    ['READ TOPIC PREFIXED a.', 'DESCRIBE_CONFIGS TOPIC PREFIXED a.']
+  )
+
+  const derived = { group: ['g'], deadLetterTopic: ['d'] }
+  assert.throws(() => expand({ role: 'dead-letter-consumer', names: derived, prefixes: { topic: ['a'] } }), {
+    code: 'USAGE'
+  })
+  for (const prefix of ['', '*'])
+    assert.throws(() => expand({ role: 'producer', names: {}, prefixes: { topic: [prefix] } }), { code: 'USAGE' })
+})
+
+test('a role that can change the cluster reports it, and its narrow form cannot', () => {
+  const isAdministrative = (acl: RoleAcl) => acl.resourceType === 'CLUSTER' && !acl.operation.startsWith('DESCRIBE')
+  for (const role of ROLE_NAMES) {
+    const grant = { role, names: Object.fromEntries(listRoleParameters(role).map((name) => [name, ['a']])) }
+    const reported = listRisks(grant, '--narrow').flatMap(({ acls }) => acls)
+    assert.deepEqual(reported.filter(isAdministrative), expandGrant(grant).filter(isAdministrative), role)
+    assert.deepEqual(expandGrant({ ...grant, isNarrow: true }).filter(isAdministrative), [], role)
+  }
 })

@@ -2,7 +2,9 @@
 // script. Form handlers redirect to a page.
 
 import type { Route } from '../router.ts'
-import { accessRoutes } from './access-page.ts'
+import { accessRoutes } from './access/access-page.ts'
+import { roleRoutes } from './access/role-forms.ts'
+import { userRoutes } from './access/user-page.ts'
 import { clusterRoutes } from './cluster-pages.ts'
 import { connectRoutes } from './connect-page.ts'
 import { groupListRoutes } from './group-list-page.ts'
@@ -38,5 +40,7 @@ export const pageRoutes: readonly Route<Page | Redirect>[] = [
   ...transactionRoutes,
   ...schemaRoutes,
   ...accessRoutes,
+  ...roleRoutes,
+  ...userRoutes,
   ...connectRoutes
 ]

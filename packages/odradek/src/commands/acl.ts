@@ -1,21 +1,31 @@
-// odradek acl: grants a role to a user, and shows the rule that allows or denies an operation.
-import type { AclBinding } from '@odradek/client'
-import { AclOperation, AclPermissionType, PatternType, ResourceType } from '@odradek/protocol'
+// odradek acl: grants and revokes a user's roles, and shows the rule that allows or denies an operation.
+import { shellWord } from '@odradek/base'
+import { explainAccess, toPrincipal } from '@odradek/operations/acl-decisions'
+import {
+  listDoubts,
+  listGrantConflicts,
+  planRevocation,
+  type Revocation,
+  removeRoleAcls,
+  type UserGrant
+} from '@odradek/operations/roles'
+import { AclOperation } from '@odradek/protocol'
 import {
   type AuthorizerSettings,
   authorizerSettings,
   CLUSTER_NAME,
-  type Decision,
   expandGrant,
-  formatPlaceholder,
-  Identity,
+  hasNarrowForm,
+  listRisks,
   listRoleParameters,
+  PREFIX_PARAMETER_NAMES,
   parsePrincipal,
   ROLE_NAMES,
   ROLE_PARAMETER_NAMES,
   ROLE_PARAMETERS,
+  type RoleAcl,
   type RoleParameter,
-  StandardAuthorizer
+  toFlag
 } from '@odradek/security'
 import { type Arguments, type OptionSpec, runVerb, usageError, type Verb } from './support/arguments.ts'
 import { adminSettings, readBytes, withKafka } from './support/connect.ts'
@@ -23,11 +33,7 @@ import type { CommandIo } from './support/io.ts'
 
 export const acl = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('acl', verbs, args, io)
 
-const types = {
-  topic: ResourceType.TOPIC,
-  group: ResourceType.GROUP,
-  'transactional-id': ResourceType.TRANSACTIONAL_ID
-} as const
+const types = { topic: 'TOPIC', group: 'GROUP', 'transactional-id': 'TRANSACTIONAL_ID' } as const
 
 const why: Verb = {
   spec: {
@@ -47,32 +53,19 @@ const why: Verb = {
   run: (args, io) =>
     withKafka(args, io, async (kafka, settings) => {
       const [user, operationName, resource] = args.rest
-      const principal = parsePrincipal(toPrincipal(user))
-      const operation = numberIn(AclOperation, operationName)
-      const [type, name] = parseResource(resource)
+      const principal = toPrincipal(user)
+      parsePrincipal(principal)
+      const operation = parseOperation(operationName)
+      const question = { principal, host: args.text('host') ?? '', operation, ...parseResource(resource) }
       const ofBroker = await brokerSettings(args, io)
+
       const acls = await kafka.admin(await adminSettings(settings)).describeAcls()
-      // If the broker's settings are unreadable, the `default` rule still shows whether the resource has any ACL.
-      const rules = new StandardAuthorizer(ofBroker ?? { superUsers: new Set(), allowsWithoutAcl: true })
-      for (const [index, binding] of acls.entries()) rules.setAcl(String(index), aclRow(binding))
-      const identity = new Identity({ principal, host: args.text('host') ?? '', proof: 'none' })
-      const decision = rules.decide(identity, operation, type, name)
-      const isGuessed = ofBroker === undefined && decision.isAllowed && decision.rule === 'default'
-      const isAllowed = decision.isAllowed && !isGuessed
-      const what = `${identity.name} may ${isAllowed ? '' : 'not '}${nameIn(AclOperation, operation)} ${resource}`
-      io.out(`${what}: ${isGuessed ? 'no ACL allows it' : describeDecision(decision)}\n`)
-      if (ofBroker === undefined && !isAllowed) {
-        const open = isGuessed ? ', or if allow.everyone.if.no.acl.found is true' : ''
-        io.out(
-          `The answer is yes if the user is one of super.users${open}. To check that, add --broker-config server.properties.\n`
-        )
-      }
+      const { isAllowed, reason, caveat } = explainAccess(acls, question, ofBroker)
+      io.out(`${principal} may ${isAllowed ? '' : 'not '}${operation} ${resource}: ${reason}\n`)
+      if (caveat !== undefined) io.out(`${caveat}. To check that, add --broker-config server.properties.\n`)
       return isAllowed ? 0 : 1
     })
 }
-
-const toPrincipal = (user: string): string => (user.includes(':') ? user : `User:${user}`)
-const toFlag = (parameter: RoleParameter): string => formatPlaceholder(parameter).toLowerCase().replaceAll('_', '-')
 
 function describeFlag(parameter: RoleParameter): [string, OptionSpec] {
   const roles = ROLE_NAMES.filter((role) => listRoleParameters(role).includes(parameter))
@@ -80,42 +73,127 @@ function describeFlag(parameter: RoleParameter): [string, OptionSpec] {
   return [toFlag(parameter), { value: 'NAME', isMany: true, help }]
 }
 
+const roleOptions: Readonly<Record<string, OptionSpec>> = {
+  ...Object.fromEntries(ROLE_PARAMETER_NAMES.map(describeFlag)),
+  ...Object.fromEntries(
+    PREFIX_PARAMETER_NAMES.map(toFlag).map((flag) => [
+      `${flag}-prefix`,
+      { value: 'PREFIX', isMany: true, help: `like --${flag}, for all names with this prefix` }
+    ])
+  ),
+  prefix: { help: 'treat each name as a prefix' },
+  narrow: { help: `without the risky permission on the cluster, for ${ROLE_NAMES.filter(hasNarrowForm).join(', ')}` }
+}
+
+function parseGrant(args: Arguments): UserGrant & { readonly acls: RoleAcl[] } {
+  const [user, roleName] = args.rest
+  const principal = toPrincipal(user)
+  if (!/^\w+:./.test(principal)) throw usageError(`USER is a name such as alice or User:alice, not "${user}"`)
+  const role = ROLE_NAMES.find((name) => name === roleName)
+  if (role === undefined) throw usageError(`ROLE must be one of ${ROLE_NAMES.join(', ')}, not ${roleName}`)
+
+  const grant = {
+    role,
+    names: Object.fromEntries(ROLE_PARAMETER_NAMES.map((name) => [name, args.texts(toFlag(name))])),
+    prefixes: Object.fromEntries(PREFIX_PARAMETER_NAMES.map((name) => [name, args.texts(`${toFlag(name)}-prefix`)])),
+    isPrefix: args.has('prefix'),
+    isNarrow: args.has('narrow')
+  }
+  return { principal, grant, acls: expandGrant(grant, (name) => `--${toFlag(name)}`) }
+}
+
+function printAcls(title: string, acls: readonly RoleAcl[], io: CommandIo): void {
+  if (acls.length > 0) io.out(`${title}:\n`)
+  const byResource = Map.groupBy(acls, (acl) => `${acl.resourceType} ${acl.patternType} ${acl.resourceName}`)
+  for (const [resource, same] of byResource) io.out(`  ${resource}: ${same.map((acl) => acl.operation).join(', ')}\n`)
+}
+
 const grant: Verb = {
   spec: {
     usage: 'acl grant USER ROLE',
-    about: `Adds the ACLs that a kind of program needs, and prints them. ROLE is one of ${ROLE_NAMES.join(', ')}.`,
+    about: `Adds the ACLs that a kind of program needs, and prints them and what else they allow. ROLE is one of ${ROLE_NAMES.join(', ')}.`,
+    options: { ...roleOptions, 'dry-run': { help: 'only print the ACLs' } },
+    least: 2,
+    most: 2
+  },
+  async run(args, io) {
+    const wanted = parseGrant(args)
+    const { principal, acls } = wanted
+    const warnings = listDoubts(wanted)
+    if (!args.has('dry-run')) {
+      await withKafka(args, io, async (kafka, settings) => {
+        const admin = kafka.admin(await adminSettings(settings))
+        // The grant must not depend on this check.
+        const existing = await admin.describeAcls().catch(() => [])
+        await admin.createAcls(acls.map((acl) => ({ ...acl, principal })))
+        warnings.push(...listGrantConflicts(wanted, existing))
+        return 0
+      })
+    }
+
+    printAcls(`${args.has('dry-run') ? 'would allow' : 'allowed'} for ${principal}`, acls, io)
+    for (const warning of warnings) io.err(`WARNING: ${warning}.\n`)
+    const narrow = `--narrow, or after a grant, acl revoke with --keep ${wanted.grant.role}`
+    for (const { text, isAvoidable } of listRisks(wanted.grant, narrow))
+      io.err(`${isAvoidable ? 'WARNING: ' : ''}${text}.\n`)
+    return 0
+  }
+}
+
+const revoke: Verb = {
+  spec: {
+    usage: 'acl revoke USER ROLE',
+    about:
+      'Removes the ACLs that acl grant adds for the same arguments, and prints them.\n' +
+      'If another role of the user may need some of them, it lists those roles, and changes nothing without --keep.',
     options: {
-      ...Object.fromEntries(ROLE_PARAMETER_NAMES.map(describeFlag)),
-      prefix: { help: 'treat each name as a prefix' },
-      'dry-run': { help: 'only print the ACLs' }
+      ...roleOptions,
+      keep: { value: 'ROLE', isMany: true, help: 'keep the ACLs of this listed role, or of none; can be repeated' },
+      'dry-run': { help: 'show what would be removed, without changing anything' }
     },
     least: 2,
     most: 2
   },
   async run(args, io) {
-    const [user, roleName] = args.rest
-    const principal = toPrincipal(user)
-    if (!/^\w+:./.test(principal)) throw usageError(`USER is a name such as alice or User:alice, not "${user}"`)
-    const role = ROLE_NAMES.find((name) => name === roleName)
-    if (role === undefined) throw usageError(`ROLE must be one of ${ROLE_NAMES.join(', ')}, not ${roleName}`)
+    const unwanted = parseGrant(args)
+    const { principal } = unwanted
+    const keep = args.has('keep') ? args.texts('keep').filter((text) => text !== 'none') : undefined
+    const isDryRun = args.has('dry-run')
 
-    const names = Object.fromEntries(ROLE_PARAMETER_NAMES.map((name) => [name, args.texts(toFlag(name))]))
-    const acls = expandGrant({ role, names, isPrefix: args.has('prefix') }, (name) => `--${toFlag(name)}`)
-    if (!args.has('dry-run')) {
-      await withKafka(args, io, async (kafka, settings) => {
-        await kafka.admin(await adminSettings(settings)).createAcls(acls.map((acl) => ({ ...acl, principal })))
-        return 0
-      })
-    }
+    return await withKafka(args, io, async (kafka, settings) => {
+      const admin = kafka.admin(await adminSettings(settings))
+      const plan = planRevocation(unwanted, await admin.describeAcls(), keep)
+      if (plan.question !== undefined) {
+        io.err(formatQuestion(plan))
+        return 1
+      }
+      if (!isDryRun) await removeRoleAcls(admin, principal, plan.removed)
 
-    io.out(`${args.has('dry-run') ? 'would allow' : 'allowed'} for ${principal}:\n`)
-    const byResource = Map.groupBy(acls, (acl) => `${acl.resourceType} ${acl.patternType} ${acl.resourceName}`)
-    for (const [resource, same] of byResource) io.out(`  ${resource}: ${same.map((acl) => acl.operation).join(', ')}\n`)
-    return 0
+      printAcls(`${isDryRun ? 'would revoke' : 'revoked'} from ${principal}`, plan.removed, io)
+      printAcls(`${isDryRun ? 'would keep' : 'kept'} for other roles of ${principal}`, plan.kept, io)
+      for (const remark of plan.remarks) io.err(`WARNING: ${remark}.\n`)
+
+      const ended = plan.others.filter(({ isBroken }) => isBroken)
+      if (ended.length > 0)
+        io.err(
+          `These roles ${isDryRun ? 'would lose' : 'lost'} ACLs too. If the user needs one, ${isDryRun ? 'add --keep' : 'grant it again'}:\n`
+        )
+      for (const { label } of ended) io.err(`  ${label}\n`)
+      return 0
+    })
   }
 }
 
-export const verbs: Readonly<Record<string, Verb>> = { grant, why }
+function formatQuestion({ question, others }: Revocation): string {
+  const lines = [
+    `Nothing was revoked: ${question}. A cluster does not record roles, so state each one that the user still needs:`,
+    ...others.map(({ label }) => `  --keep ${shellWord(label)}`),
+    '  --keep none'
+  ]
+  return `${lines.join('\n')}\n`
+}
+
+export const verbs: Readonly<Record<string, Verb>> = { grant, revoke, why }
 
 async function brokerSettings(args: Arguments, io: CommandIo): Promise<AuthorizerSettings | undefined> {
   const file = args.text('broker-config')
@@ -125,53 +203,20 @@ async function brokerSettings(args: Arguments, io: CommandIo): Promise<Authorize
   return authorizerSettings((name) => properties.get(name))
 }
 
-function describeDecision({ isAllowed, rule }: Decision): string {
-  if (rule === 'super user') return 'it is one of super.users'
-  if (rule === 'default')
-    return isAllowed ? 'the resource has no ACL, and allow.everyone.if.no.acl.found is true' : 'no ACL allows it'
-  const resource = `${nameIn(ResourceType, rule.resourceType)} ${nameIn(PatternType, rule.patternType)} ${rule.resourceName}`
-  return `${nameIn(AclPermissionType, rule.permissionType)} ${nameIn(AclOperation, rule.operation)} for ${rule.principal} from ${rule.host}, on ${resource}`
-}
-
-function parseResource(text: string): [type: number, name: string] {
-  if (text === 'cluster') return [ResourceType.CLUSTER, CLUSTER_NAME]
+function parseResource(text: string) {
+  if (text === 'cluster') return { resourceType: 'CLUSTER', resourceName: CLUSTER_NAME } as const
   const colon = text.indexOf(':')
   const type = text.slice(0, colon)
   if (colon < 0 || !Object.hasOwn(types, type))
     throw usageError(`RESOURCE must be cluster, or one of ${Object.keys(types).join(', ')} with :NAME, not ${text}`)
-  return [types[type as keyof typeof types], text.slice(colon + 1)]
+  return { resourceType: types[type as keyof typeof types], resourceName: text.slice(colon + 1) }
 }
 
-function aclRow({
-  resourceType,
-  resourceName,
-  patternType = 'LITERAL',
-  principal,
-  host = '*',
-  operation,
-  permission = 'ALLOW'
-}: AclBinding) {
-  return {
-    ...{
-      resourceType: numberIn(ResourceType, resourceType),
-      resourceName,
-      patternType: numberIn(PatternType, patternType),
-      principal,
-      host
-    },
-    operation: numberIn(AclOperation, operation),
-    permissionType: numberIn(AclPermissionType, permission)
-  }
-}
-
-function numberIn(table: Readonly<Record<string, number>>, name: string): number {
+function parseOperation(name: string): RoleAcl['operation'] {
   // Accept both spellings: kafka-acls uses DescribeConfigs, and the authorizer log uses DESCRIBE_CONFIGS.
   const letters = (text: string): string => text.toUpperCase().replace(/[-_]/g, '')
-  const found = Object.entries(table).find(([key, value]) => value > 1 && letters(key) === letters(name))
-  if (found !== undefined) return found[1]
-  throw usageError(`${name} is not one of ${Object.keys(table).slice(2).join(', ')}`)
-}
-
-function nameIn(table: Readonly<Record<string, number>>, value: number): string {
-  return Object.keys(table).find((name) => table[name] === value) ?? String(value)
+  const known = (Object.keys(AclOperation) as RoleAcl['operation'][]).filter((key) => AclOperation[key] > 1)
+  const found = known.find((key) => letters(key) === letters(name))
+  if (found !== undefined) return found
+  throw usageError(`${name} is not one of ${known.join(', ')}`)
 }

@@ -44,7 +44,7 @@ test('ACLs, users and quotas are made and removed by forms', async () => {
   const text = await shown.page('/access')
   assert.match(
     text,
-    /User:alice<\/td>.*topic orders….*SCRAM-SHA-256, SCRAM-SHA-512.*user=alice, client-id=\*<\/td>.*1,048,576/s
+    /User:alice<\/a>.*topic orders….*SCRAM-SHA-256, SCRAM-SHA-512.*user=alice, client-id=\*<\/td>.*1,048,576/s
   )
   assert.ok(!text.includes('secret'))
   assert.match(await shown.submit('/access/acls', { principal: 'alice' }), /^400 .*A principal is written User:alice/s)
@@ -169,4 +169,63 @@ test("the form of a role has the role's names, and offers a prefix only if the r
 
   const form = { preset: 'queue-worker', principal: 'User:w', QUEUE: '*' }
   assert.match(await shown.submit('/access/acls/preset', form), /^400 .*cannot be \* or a prefix/s)
+})
+
+const countAcls = async (principal: string) => (await client.admin().describeAcls({ principal })).length
+
+test('a role form accepts a bare user name, and asks about names that are probably mistakes', async () => {
+  const form = { preset: 'queue-worker', principal: 'mailer', QUEUE: 'mail' }
+  assert.match(
+    await shown.submit('/access/acls/preset', { ...form, principal: 'user:ann' }),
+    /user:ann is not User:ann/
+  )
+  assert.match(
+    await shown.submit('/access/acls/preset', { ...form, QUEUE: 'mail.jobs' }),
+    /a topic of the queue mail\./
+  )
+  assert.deepEqual([await countAcls('user:ann'), await countAcls('User:mailer')], [0, 0])
+
+  await shown.submit('/access/acls/preset', { ...form, principal: 'user:ann', confirmed: 'true' })
+  const page = await shown.page(await shown.submit('/access/acls/preset', form))
+  assert.deepEqual([await countAcls('user:ann'), await countAcls('User:mailer')], [12, 12])
+  assert.match(page, /<h3>queue-worker<.*can also add and cancel jobs/s)
+
+  const streams = { preset: 'streams-application', principal: 'app', APPLICATION_ID: 'app', INPUT: 'in.' }
+  const prefixed = await shown.page(await shown.submit('/access/acls/preset', { ...streams, 'INPUT-prefix': 'true' }))
+  assert.match(prefixed, /application id app, input topic in\.…/)
+})
+
+test('a revocation keeps what another role needs, and removes only what its confirmation showed', async () => {
+  const allow = (preset: string) => shown.submit('/access/acls/preset', { preset, principal: 'both', QUEUE: 'sms' })
+  const readPlan = (page: string) => (/name="plan" value="(.*?)"/.exec(page)?.[1] ?? '').replaceAll('&quot;', '"')
+  const form = { principal: 'User:both', role: 'queue-worker', queue: 'sms' }
+  const revoke = (more: Record<string, string> = {}) => shown.submit('/access/revoke', { ...form, ...more })
+
+  await allow('queue-worker')
+  const outdated = readPlan(await revoke())
+  await allow('queue-operator')
+  const count = await countAcls('User:both')
+  assert.match(await revoke({ plan: outdated, confirmed: 'true' }), /Nothing has changed yet/)
+  const page = await revoke()
+  assert.match(page, /value="queue-operator --queue sms" checked/)
+  assert.equal(await countAcls('User:both'), count)
+
+  // A changed choice needs a new confirmation.
+  assert.match(await revoke({ plan: readPlan(page), confirmed: 'true' }), /Nothing has changed yet/)
+  const after = await shown.page(await revoke({ plan: readPlan(page), keep: 'queue-operator', confirmed: 'true' }))
+  assert.deepEqual(after.match(/(?<=<h3>)queue-\w+/g), ['queue-operator'])
+  assert.equal(await countAcls('User:both'), 10)
+})
+
+test("a DENY for every user shows in a search for one user, and on that user's page", async () => {
+  const acl = { operation: 'READ', resourceType: 'TOPIC', resourceName: 'payroll' }
+  await shown.submit('/access/acls', { ...acl, principal: 'User:<b>' })
+  const why = `/access/user?${new URLSearchParams({ ...acl, principal: '<b>' })}`
+  assert.match(await shown.page(why), /User:&lt;b&gt; may READ topic payroll/)
+
+  await shown.submit('/access/acls', { ...acl, principal: 'User:*', permission: 'DENY' })
+  for (const user of ['<b>', 'nobody']) assert.match(await shown.page(`/access?search=${user}`), />DENY</)
+  const page = await shown.page(why)
+  assert.match(page, /may not READ topic payroll.*DENY READ for User:\* .*overridden by DENY/s)
+  assert.doesNotMatch(page, /<b>/)
 })

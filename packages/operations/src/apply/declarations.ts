@@ -4,6 +4,7 @@ import { setAsideTopic } from '@odradek/base'
 import { type AclBinding, type LimitChanges, queueLayout } from '@odradek/client'
 import { failedTopicSettings, KEEP_RECORDS, toLimitSettings } from '@odradek/client/admin'
 import { PAUSE_SETTINGS } from '@odradek/protocol'
+import type { Grant } from '@odradek/security'
 import { Refusal } from '../refusal.ts'
 import { type ShownSchema, schemaLines } from '../schema-difference.ts'
 
@@ -51,6 +52,8 @@ export interface DeclaredUser extends Declared {
   /** Why the declared password is not available. The planner reports this if it needs the password. */
   readonly passwordProblem?: string
   readonly acls: readonly Required<AclBinding>[]
+  /** The declared roles, whose ACLs are in `acls`. */
+  readonly grants?: readonly Grant[]
   readonly quotas: Readonly<Record<string, number>>
   /** The only ACLs and quotas that a partial plan removes. */
   readonly removed?: { readonly acls: readonly Required<AclBinding>[]; readonly quotas: readonly string[] }

@@ -1,7 +1,7 @@
 // A JSON Schema of the resources, for completion and validation in editors. `odradek apply` does not use it.
 import { topicConfigDefinitions } from '@odradek/config'
 import { PAUSE_SETTINGS } from '@odradek/protocol'
-import { listRoleParameters, ROLE_NAMES, ROLES } from '@odradek/security'
+import { allowsPattern, listRoleParameters, ROLE_NAMES, ROLES, type RoleParameter } from '@odradek/security'
 import { COMPATIBILITY_LEVELS } from '../schema-difference.ts'
 import { ACL_OPERATIONS, ACL_RESOURCES, QUOTAS } from './user-names.ts'
 
@@ -33,8 +33,18 @@ function describeGrant(): object {
   const names = { anyOf: [TEXT, listOf(TEXT)] }
   const ofRoles = ROLE_NAMES.map((name) => {
     const role = { const: name, description: `The user ${ROLES[name].summary}.` }
-    const parameters = Object.fromEntries(listRoleParameters(name).map((parameter) => [parameter, names]))
-    return fields({ role, patternType: oneOf('literal', 'prefix'), ...parameters }, ['role', ...ROLES[name].required])
+    const spell = (parameter: RoleParameter) =>
+      allowsPattern(name, parameter) ? [parameter, `${parameter}Prefix`] : [parameter]
+    const parameters = Object.fromEntries(
+      listRoleParameters(name)
+        .flatMap(spell)
+        .map((field) => [field, names])
+    )
+    const options = { patternType: oneOf('literal', 'prefix'), narrow: { type: 'boolean' } }
+    const given = ROLES[name].required.map((parameter) => ({
+      anyOf: spell(parameter).map((field) => ({ required: [field] }))
+    }))
+    return { ...fields({ role, ...options, ...parameters }, ['role']), ...(given.length > 0 && { allOf: given }) }
   })
   return { anyOf: ofRoles }
 }

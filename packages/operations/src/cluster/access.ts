@@ -45,9 +45,12 @@ export const quotaNames = [
 ]
 const entityTypes = ['user', 'client-id', 'ip'] as const
 
-export async function readAccess({ admin }: Clients): Promise<Access> {
+export const readAcls = ({ admin }: Clients): Promise<Access['acls']> => admin.describeAcls().catch(describeError)
+
+export async function readAccess(clients: Clients): Promise<Access> {
+  const { admin } = clients
   const [acls, users, quotas] = await Promise.all([
-    admin.describeAcls().catch(describeError),
+    readAcls(clients),
     admin.describeUserScramCredentials().then(toUsers, describeError),
     admin.describeClientQuotas({ components: {} }).catch(describeError)
   ])

@@ -1,15 +1,15 @@
 // Predicts what a list of ACLs would allow, using the rules of the brokers' authorizer.
 import type { AclBinding } from '@odradek/client'
 import { AclOperation, AclPermissionType, PatternType, ResourceType } from '@odradek/protocol'
-import { type Decision, Identity, parsePrincipal, StandardAuthorizer } from '@odradek/security'
+import { type AuthorizerSettings, type Decision, Identity, parsePrincipal, StandardAuthorizer } from '@odradek/security'
 
 export type Right = Pick<AclBinding, 'resourceType' | 'resourceName' | 'operation'>
 
 export type AclRules = (client: { readonly principal: string; readonly host: string }, right: Right) => Decision
 
-/** Assumes that there are no super users, and that a resource without ACLs is open (reported as the rule `default`). */
-export function createAclRules(acls: readonly AclBinding[]): AclRules {
-  const rules = new StandardAuthorizer({ superUsers: new Set(), allowsWithoutAcl: true })
+/** Without `settings`, there are no super users, and a resource without ACLs is open (reported as the rule `default`). */
+export function createAclRules(acls: readonly AclBinding[], settings?: AuthorizerSettings): AclRules {
+  const rules = new StandardAuthorizer(settings ?? { superUsers: new Set(), allowsWithoutAcl: true })
 
   for (const [index, acl] of acls.entries()) {
     rules.setAcl(String(index), {

@@ -3,6 +3,8 @@
 import type { OdradekError } from '@odradek/base'
 import type { ScramCredentialInfo } from '@odradek/client'
 import { findDifferences, findLackingAcls, quotaEntityKey, toPresent } from '@odradek/client/admin'
+import { expandGrant, listRisks, type RoleAcl, roleAclKey } from '@odradek/security'
+import { listDoubts } from '../../access/roles.ts'
 import type { DeclaredUser } from '../declarations.ts'
 import { QUOTAS, strimziName } from '../user-names.ts'
 import {
@@ -59,6 +61,7 @@ export async function planUsers(
     if (change.losesPassword) losses.push('the password is deleted, because the user declares no SCRAM authentication')
     draft.add({ ...outline, kind: 'user', losses }, change.user)
   }
+  for (const change of changes) noteRoles(draft, change)
   for (const change of draft.isPartial ? [] : changes) noteForeignRevocations(draft, change, topics)
 
   const renewed = draft.onlyMissing ? [] : compared.filter((each) => hasPassword(each) && !isFirstPassword(each))
@@ -83,6 +86,18 @@ export async function noteUndeclaredUsers(draft: Draft, users: readonly Declared
     const text = 'has ACLs, but is not declared in these files. To remove a user, declare it with odradek/delete'
     draft.notes.push({ kind: 'user', name: principal.slice('User:'.length), text })
   }
+}
+
+/** Only the run that adds a role's ACLs reports what else they allow. */
+function noteRoles(draft: Draft, { user, added }: UserChange): void {
+  const keys = new Set(added.map(roleAclKey))
+  const isAdded = (acls: readonly RoleAcl[]) => acls.some((acl) => keys.has(roleAclKey(acl)))
+
+  const texts = (user.grants ?? []).flatMap((grant) => [
+    ...listRisks(grant, 'narrow: true').flatMap(({ text, acls }) => (isAdded(acls) ? text : [])),
+    ...(isAdded(expandGrant(grant)) ? listDoubts({ principal: `User:${user.name}`, grant }) : [])
+  ])
+  for (const text of new Set(texts)) draft.notes.push({ kind: 'user', name: user.name, text })
 }
 
 /** Two teams that declare the same user revoke each other's ACLs. */

@@ -2,7 +2,14 @@
 import { errorText, hasReason, OdradekError } from '@odradek/base'
 import { type AclBinding, aclKey } from '@odradek/client'
 import { type ProviderSources, resolveConfigProviders } from '@odradek/config'
-import { CLUSTER_NAME, expandGrant, ROLE_NAMES, ROLE_PARAMETER_NAMES } from '@odradek/security'
+import {
+  CLUSTER_NAME,
+  expandGrant,
+  type Grant,
+  PREFIX_PARAMETER_NAMES,
+  ROLE_NAMES,
+  ROLE_PARAMETER_NAMES
+} from '@odradek/security'
 import { type DeclaredUser, formatProblem, type Problem } from '../declarations.ts'
 import { ACL_OPERATIONS, ACL_RESOURCES, QUOTAS } from '../user-names.ts'
 import type { Field } from './field.ts'
@@ -66,9 +73,13 @@ export function readUser({ declared, spec, cluster }: Resource, secrets: Secrets
 
   const clusterNames = [CLUSTER_NAME, '*', cluster.text()]
   const principal = `User:${name}`
+  const ruleAcls = authorization.acls.items().flatMap((rule) => readRule(rule, { principal, clusterNames }))
+  const grants = authorization.roles.items().flatMap((grant) => readGrant(grant) ?? [])
   const acls = [
-    ...authorization.acls.items().flatMap((rule) => readRule(rule, { principal, clusterNames })),
-    ...authorization.roles.items().flatMap((grant) => readGrant(grant, principal))
+    ...ruleAcls,
+    ...grants
+      .flatMap((grant) => expandGrant(grant))
+      .map((acl) => ({ ...acl, principal, host: '*', permission: 'ALLOW' as const }))
   ]
   const sorted = [...new Map(acls.map((acl) => [aclKey(acl), acl]))].sort(([a], [b]) => (a < b ? -1 : 1))
 
@@ -78,6 +89,7 @@ export function readUser({ declared, spec, cluster }: Resource, secrets: Secrets
     authentication,
     ...(declared.isDeleted ? {} : readPassword(password, secrets)),
     acls: sorted.map(([, acl]) => acl),
+    ...(grants.length > 0 && { grants }),
     quotas: readQuotas(fields.quotas),
     lines: listLines(Object.entries(fields))
   }
@@ -122,20 +134,27 @@ function readRule(rule: Field, { principal, clusterNames }: RuleContext): Requir
   }))
 }
 
-function readGrant(grant: Field, principal: string): Required<AclBinding>[] {
-  const fields = grant.fields(['role', 'patternType', ...ROLE_PARAMETER_NAMES], { name: 'role' })
-  const role = grant.isMap || grant.isAbsent ? fields.role.required().choice(ROLE_NAMES) : undefined
+function readGrant(entry: Field): Grant | undefined {
+  const prefixFields = PREFIX_PARAMETER_NAMES.map((name) => `${name}Prefix` as const)
+  const fields = entry.fields(['role', 'patternType', 'narrow', ...ROLE_PARAMETER_NAMES, ...prefixFields], {
+    name: 'role'
+  })
+  const role = entry.isMap || entry.isAbsent ? fields.role.required().choice(ROLE_NAMES) : undefined
   const isPrefix = fields.patternType.choice(['literal', 'prefix']) === 'prefix'
+  const isNarrow = fields.narrow.isTrue()
   const readNames = (field: Field) =>
     (field.isList ? field.items().map((item) => item.required()) : [field]).flatMap((item) => item.name() ?? [])
   const names = Object.fromEntries(ROLE_PARAMETER_NAMES.map((name) => [name, readNames(fields[name])]))
-  if (role === undefined) return []
+  const prefixes = Object.fromEntries(PREFIX_PARAMETER_NAMES.map((name) => [name, readNames(fields[`${name}Prefix`])]))
+  if (role === undefined) return undefined
 
   try {
-    return expandGrant({ role, names, isPrefix }).map((acl) => ({ ...acl, principal, host: '*', permission: 'ALLOW' }))
+    const grant = { role, names, prefixes, isPrefix, isNarrow }
+    expandGrant(grant)
+    return grant
   } catch (error) {
     if (!(error instanceof OdradekError)) throw error
-    return grant.refuse(`is invalid. ${errorText(error)}`) ?? []
+    return entry.refuse(`is invalid. ${errorText(error)}`)
   }
 }
 

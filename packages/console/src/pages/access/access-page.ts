@@ -18,21 +18,10 @@ import {
   setQuota,
   wholeNumber
 } from '@odradek/operations'
-import {
-  allowsPattern,
-  expandGrant,
-  formatPlaceholder,
-  listRoleParameters,
-  ROLE_NAMES,
-  ROLE_PARAMETERS,
-  ROLES,
-  type Role,
-  type RoleName,
-  type RoleParameter
-} from '@odradek/security'
-import { HttpError } from '../http.ts'
-import type { Route } from '../router.ts'
-import { type Html, html, type Part, ROOT } from './html.ts'
+import { EVERYONE } from '@odradek/operations/acl-decisions'
+import type { AclFields } from '@odradek/security'
+import type { Route } from '../../router.ts'
+import { type Html, html, type Part, ROOT } from '../html.ts'
 import {
   action,
   confirmButton,
@@ -44,7 +33,8 @@ import {
   type Redirect,
   searchForm,
   table
-} from './page-parts.ts'
+} from '../page-parts.ts'
+import { roleForms, userLink } from './role-forms.ts'
 
 type Form = (name: string) => string
 
@@ -76,9 +66,6 @@ export const accessRoutes: readonly Route<Page | Redirect>[] = [
     run: async ({ clients, query }) => accessPage(await readAccess(clients), query)
   },
   change('acls', 'broker: Alter cluster', (clients, field) => createAcl(clients, parseAcl(field))),
-  change('acls/preset', 'broker: Alter cluster', (clients, field) =>
-    Promise.all(parseRoleAcls(field).map((acl) => createAcl(clients, acl)))
-  ),
   change('acls/remove', 'broker: Alter cluster', (clients, field) => deleteAcl(clients, parseAcl(field))),
   change('users', 'broker: Alter cluster', (clients, field) => setPassword(clients, field('name'), field('password'))),
   change('users/remove', 'broker: Alter cluster', (clients, field) => removeUser(clients, field('name'))),
@@ -86,56 +73,6 @@ export const accessRoutes: readonly Route<Page | Redirect>[] = [
     setQuota(clients, { entity: field('entity'), name: field('name'), value: field('value') })
   )
 ]
-
-/** The roles of applications, with the titles of their forms. */
-const ROLE_FORMS: readonly (readonly [RoleName, string])[] = [
-  ['producer', 'Allow a producer'],
-  ['consumer', 'Allow a consumer'],
-  ['dead-letter-consumer', 'Allow a consumer with dead letters'],
-  ['queue-producer', 'Allow adding to a queue'],
-  ['queue-worker', 'Allow a queue worker'],
-  ['streams-application', 'Allow a Streams application']
-]
-
-function parseRoleAcls(field: Form): Required<AclBinding>[] {
-  const role = ROLE_NAMES.find((name) => name === field('preset'))
-  if (role === undefined) throw new HttpError(400, `The preset must be one of ${ROLE_NAMES.join(', ')}`)
-
-  // The name of a group or a transactional id may contain a comma.
-  const readNames = (parameter: RoleParameter): string[] => {
-    const text = field(formatPlaceholder(parameter))
-    const names = ROLE_PARAMETERS[parameter].isTopicLike ? text.split(',') : [text]
-    return names.map((name) => name.trim()).filter((name) => name !== '')
-  }
-  const names = Object.fromEntries(listRoleParameters(role).map((parameter) => [parameter, readNames(parameter)]))
-  const grant = { role, names, isPrefix: field('patternType') === 'PREFIXED' }
-
-  return expandGrant(grant, (parameter) => `the ${ROLE_PARAMETERS[parameter].label.toLowerCase()}`).map((acl) => {
-    const own: Record<string, string> = { ...acl }
-    return parseAcl((name) => own[name] ?? field(name))
-  })
-}
-
-function roleInput(role: RoleName, parameter: RoleParameter): Html {
-  const { label, isTopicLike } = ROLE_PARAMETERS[parameter]
-  const { required }: Role = ROLES[role]
-  const isRequired = required.includes(parameter)
-  const hint = `${isTopicLike ? 'names, with commas' : 'a name'}${allowsPattern(role, parameter) ? ', or *' : ''}`
-  return html`<label>${label}<input name="${formatPlaceholder(parameter)}" placeholder="${isRequired ? hint : 'none'}"${isRequired && html` required`}></label>`
-}
-
-function roleForm([role, title]: (typeof ROLE_FORMS)[number]): Html {
-  const parameters = listRoleParameters(role)
-  const prefix =
-    parameters.every((parameter) => allowsPattern(role, parameter)) &&
-    html`<label class="check"><input type="checkbox" name="patternType" value="PREFIXED">All names with this prefix</label>`
-  return action(
-    title,
-    html`<form method="post" action="${ROOT}/access/acls/preset"><input type="hidden" name="preset" value="${role}">
-<label>Principal<input name="principal" placeholder="User:alice" required></label>${parameters.map((parameter) => roleInput(role, parameter))}
-${prefix}<button class="main">Allow</button></form>`
-  )
-}
 
 const options = (names: readonly string[]): Html[] => names.map((name) => html`<option>${name}</option>`)
 
@@ -154,7 +91,7 @@ interface List<T> {
   row(item: T): Part[]
 }
 
-function listTable<T>(items: readonly T[], list: List<T>, query: URLSearchParams): Html {
+export function listTable<T>(items: readonly T[], list: List<T>, query: URLSearchParams): Html {
   const search = query.get('search')?.trim().toLowerCase() ?? ''
   const found = search === '' ? items : items.filter((item) => list.searchText(item).toLowerCase().includes(search))
   const whenEmpty = items.length === 0 ? list.whenEmpty : `No ${list.noun} matches the search.`
@@ -177,13 +114,13 @@ function accessPage({ acls, users, quotas }: Access, query: URLSearchParams): Pa
   }
 }
 
-const ACLS: List<Required<AclBinding>> = {
+export const ACLS: List<Required<AclBinding>> = {
   noun: 'ACL',
   columns: ['Principal', 'Permission', 'Operation', 'Resource', 'Host', ''],
   whenEmpty: 'There are no ACLs.',
   searchText: (acl) => [acl.principal, acl.permission, acl.operation, describeResource(acl), acl.host].join(' '),
   row: (acl) => [
-    acl.principal,
+    userLink(acl.principal),
     html`<span class="tag ${acl.permission === 'DENY' ? 'error' : 'good'}">${acl.permission}</span>`,
     acl.operation,
     describeResource(acl),
@@ -192,10 +129,24 @@ const ACLS: List<Required<AclBinding>> = {
   ]
 }
 
+/** These ACLs apply to whichever user is searched for, so no search or filter hides them. */
+export function everyonePart(acls: readonly Required<AclBinding>[], query: URLSearchParams): Part {
+  const common = acls.filter(({ principal }) => principal === EVERYONE)
+  if (common.length === 0) return undefined
+
+  const denialsFirst = common.toSorted((a, b) => b.permission.localeCompare(a.permission))
+  const page = paginate(denialsFirst, wholeNumber(query.get('common-page'), 'common-page', { least: 1 }) ?? 1)
+  const rows = table(ACLS.columns, page.items.map(ACLS.row), '', { query, current: '', columns: {} })
+  return html`<h3>For every user</h3>${rows}${page.pages > 1 && pager(page, 'ACL', query, 'common-page')}`
+}
+
 function aclPart(acls: Access['acls'], query: URLSearchParams): Html {
   if (typeof acls === 'string') return empty(acls)
-  return html`${listTable(acls, ACLS, query)}
-<div class="buttons">${ROLE_FORMS.map(roleForm)}
+  const own = acls.filter(({ principal }) => principal !== EVERYONE)
+  const list = own.length < acls.length ? { ...ACLS, whenEmpty: 'There are no ACLs for single users.' } : ACLS
+  return html`<form action="${ROOT}/access/user"><label>Permissions of a user<input name="principal" placeholder="alice" required></label><button>Show</button></form>
+${listTable(own, list, query)}${everyonePart(acls, query)}
+<div class="buttons">${roleForms()}
 ${action(
   'New ACL',
   html`<form method="post" action="${ROOT}/access/acls">
@@ -209,7 +160,7 @@ ${action(
 )}</div>`
 }
 
-const describeResource = ({ resourceType, resourceName, patternType }: Required<AclBinding>): string =>
+export const describeResource = ({ resourceType, resourceName, patternType }: Omit<AclFields, 'operation'>): string =>
   `${resourceType.toLowerCase().replaceAll('_', ' ')} ${resourceName}${patternType === 'PREFIXED' ? '…' : ''}`
 
 const USERS: List<Exclude<Access['users'], string>[number]> = {
@@ -218,7 +169,7 @@ const USERS: List<Exclude<Access['users'], string>[number]> = {
   whenEmpty: 'No user has a SCRAM password. Passwords for PLAIN are in the settings of the brokers.',
   searchText: ({ name, mechanisms }) => [name, ...mechanisms].join(' '),
   row: ({ name, mechanisms }) => [
-    name,
+    userLink(`User:${name}`, name),
     mechanisms.join(', '),
     remove('users/remove', `the passwords of ${name}`, { name })
   ]

@@ -1,0 +1,191 @@
+// A user's page: the roles and ACLs of one principal, why an operation is allowed or denied, and revoking a role.
+import type { AclBinding } from '@odradek/client'
+import { operations, parseAcl, readAcls, resourceTypes, untilPropagated } from '@odradek/operations'
+import { createCoverFinder, EVERYONE, explainAccess, toPrincipal } from '@odradek/operations/acl-decisions'
+import {
+  listGranted,
+  planRevocation,
+  type Revocation,
+  removeRoleAcls,
+  requireAclPermission
+} from '@odradek/operations/roles'
+import {
+  CLUSTER_NAME,
+  findHeldGrants,
+  formatGrant,
+  type Grant,
+  listRoleParameters,
+  ROLE_PARAMETERS,
+  ROLES,
+  type RoleAcl,
+  roleAclKey
+} from '@odradek/security'
+import { HttpError } from '../../http.ts'
+import type { Call, Route } from '../../router.ts'
+import { type Html, html, type Part, ROOT, rooted } from '../html.ts'
+import { action, counted, empty, type Page, parseForm, type Redirect, table } from '../page-parts.ts'
+import { ACLS, describeResource, everyonePart, listTable } from './access-page.ts'
+import { parseRole, riskNotes, userPath } from './role-forms.ts'
+
+type Acl = Required<AclBinding>
+
+const REVOKE = '/access/revoke'
+
+export const userRoutes: readonly Route<Page | Redirect>[] = [
+  {
+    method: 'GET',
+    path: '/access/user',
+    permission: 'broker: filtered',
+    run: async ({ clients, query }) => {
+      const principal = parseUser(query)
+      const acls = await readAcls(clients)
+      const body = typeof acls === 'string' ? empty(acls) : userPart(principal, acls, query)
+      return { title: principal, main: html`<h1>${principal}</h1>${body}` }
+    }
+  },
+  { method: 'POST', path: REVOKE, permission: 'broker: Alter cluster', run: revokeRole }
+]
+
+function parseUser(fields: URLSearchParams): string {
+  const text = fields.get('principal') ?? ''
+  // Whitespace is significant in a principal that the cluster listed, but not in a typed name.
+  const principal = text.includes(':') ? text : toPrincipal(text.trim())
+  if (!/^[^:]+:./s.test(principal)) throw new HttpError(400, 'A user is written alice or User:alice')
+  return principal
+}
+
+const hidden = (name: string, value: string): Html => html`<input type="hidden" name="${name}" value="${value}">`
+
+const checkbox = (name: string, value: string, label: Part, isChecked: boolean): Html =>
+  html`<label class="check"><input type="checkbox" name="${name}" value="${value}"${isChecked && html` checked`}>${label}</label>`
+
+function userPart(principal: string, acls: readonly Acl[], query: URLSearchParams): Html {
+  const own = principal === EVERYONE ? [] : acls.filter((acl) => acl.principal === principal)
+  const findDenial = createCoverFinder(acls, { principal, permission: 'DENY' })
+  const row = (acl: Acl): Part[] => {
+    const [, permission, ...rest] = ACLS.row(acl)
+    const denial = acl.permission === 'ALLOW' && findDenial(acl)
+    return [html`${permission}${denial && html` <small>overridden by ${denial}</small>`}`, ...rest]
+  }
+  const list = { ...ACLS, columns: ACLS.columns.slice(1), whenEmpty: 'No ACL names this user.', row }
+
+  const grants = findHeldGrants(listGranted(acls, principal))
+  const roles =
+    grants.length === 0
+      ? empty("This user's ACLs add up to no role.")
+      : html`<p class="hint">A cluster does not record roles. This user has the ACLs of these:</p>${grants.map((grant) => rolePart(principal, grant))}`
+  return html`<h2>Why is it allowed or denied?</h2>${whyPart(principal, acls, query)}<h2>Roles</h2>${roles}
+<h2>ACLs</h2>${principal !== EVERYONE && listTable(own, list, query)}${everyonePart(acls, query)}`
+}
+
+function whyPart(principal: string, acls: readonly Acl[], query: URLSearchParams): Html {
+  const field = (name: string) => query.get(name)?.trim() ?? ''
+  const select = (name: string, values: readonly string[]) =>
+    html`<select name="${name}">${values.map((value) => html`<option${value === field(name) && html` selected`}>${value}</option>`)}</select>`
+  const form = html`<form action="${ROOT}/access/user">${hidden('principal', principal)}
+<label>Operation${select('operation', ASKED_OPERATIONS)}</label><label>Resource${select('resourceType', resourceTypes)}</label>
+<label>Name<input name="resourceName" value="${field('resourceName')}" placeholder="orders"></label>
+<label>From<input name="host" value="${field('host')}" placeholder="any other address"></label><button class="main">Check</button></form>`
+  if (!query.has('operation')) return form
+
+  const asked = parseAcl((name) => (name === 'principal' ? principal : name === 'patternType' ? '' : field(name)))
+  const isKnown =
+    ASKED_OPERATIONS.includes(asked.operation) && resourceTypes.some((type) => type === asked.resourceType)
+  if (!isKnown) throw new HttpError(400, 'Choose an operation and a resource from the lists')
+
+  // The cluster has only one name.
+  const question = {
+    ...asked,
+    host: field('host'),
+    ...(asked.resourceType === 'CLUSTER' && { resourceName: CLUSTER_NAME })
+  }
+  const { isAllowed, reason, caveat } = explainAccess(acls, question)
+  return html`${form}<p class="note ${isAllowed ? 'good' : 'error'}"><strong>${principal} may ${!isAllowed && 'not '}${question.operation} ${describeResource(question)}:</strong>
+${reason}.${caveat && html`<br><small>${caveat}. Brokers do not expose these settings.</small>`}</p>`
+}
+
+const ASKED_OPERATIONS = operations.filter((name) => name !== 'ALL')
+
+function rolePart(principal: string, grant: Grant): Html {
+  const { role, isNarrow } = grant
+  const names = listRoleParameters(role).flatMap((parameter) => {
+    const label = ROLE_PARAMETERS[parameter].label.toLowerCase()
+    return [
+      ...(grant.names[parameter] ?? []).map((name) => ({ field: parameter, name, text: `${label} ${name}` })),
+      ...(grant.prefixes?.[parameter] ?? []).map((name) => ({
+        field: `${parameter}-prefix`,
+        name,
+        text: `${label} ${name}…`
+      }))
+    ]
+  })
+  const form = html`<form method="post" action="${rooted(REVOKE)}">${hidden('principal', principal)}${hidden('role', role)}${isNarrow && hidden('narrow', 'true')}
+${names.map(({ field, name, text }) => checkbox(field, name, text, true))}<button class="bad">Show what is removed</button></form>`
+  return html`<h3>${role}${isNarrow && ' (narrow)'}</h3><p>The user ${ROLES[role].summary.replaceAll('`', '')}${names.length > 0 && `: ${names.map(({ text }) => text).join(', ')}`}.</p>
+${riskNotes(grant)}<div class="buttons">${action(`Revoke ${role}`, form, 'bad')}</div>`
+}
+
+async function revokeRole({ clients, request }: Call): Promise<Page | Redirect> {
+  await requireAclPermission(clients.admin)
+  const form = parseForm(request.body)
+  const principal = parseUser(form)
+  const role = parseRole(form.get('role'))
+  const read = (suffix: string) =>
+    Object.fromEntries(listRoleParameters(role).map((parameter) => [parameter, form.getAll(parameter + suffix)]))
+  const grant = { role, names: read(''), prefixes: read('-prefix'), isNarrow: form.has('narrow') }
+
+  // Until the administrator has chosen, every other role with ACLs of its own is kept.
+  const acls = await clients.admin.describeAcls()
+  const { others } = planRevocation({ principal, grant }, acls)
+  const proposed = others.flatMap(({ label, isIncluded }) => (isIncluded ? [] : label))
+  const keep = form.has('plan') ? form.getAll('keep') : proposed
+  const plan = planRevocation({ principal, grant }, acls, keep)
+
+  // The confirmation holds only for what its page showed, and not after a change of the choice or of the ACLs.
+  if (!form.has('confirmed') || form.get('plan') !== summarize(plan))
+    return revocationPage({ principal, grant, form, keep }, plan)
+
+  await removeRoleAcls(clients.admin, principal, plan.removed)
+  const removed = new Set(plan.removed.map(roleAclKey))
+  await untilPropagated(clients, async () => {
+    const remaining = listGranted(await clients.admin.describeAcls({ principal }), principal)
+    return !remaining.some((acl) => removed.has(roleAclKey(acl)))
+  })
+  return { location: userPath(principal) }
+}
+
+const summarize = ({ removed, others }: Revocation): string =>
+  JSON.stringify([removed.map(roleAclKey), others.flatMap(({ label, isBroken }) => (isBroken ? label : []))])
+
+interface Request {
+  readonly principal: string
+  readonly grant: Grant
+  readonly form: URLSearchParams
+  readonly keep: readonly string[]
+}
+
+function revocationPage({ principal, grant, form, keep }: Request, plan: Revocation): Page {
+  const { removed, kept, others, remarks } = plan
+  const fields = [...form].filter(([name]) => !['keep', 'plan', 'confirmed'].includes(name))
+  const list = (acls: readonly RoleAcl[]) =>
+    table(
+      ['Resource', 'Operations'],
+      Array.from(Map.groupBy(acls, describeResource), ([resource, same]) => [
+        resource,
+        same.map((acl) => acl.operation).join(', ')
+      ])
+    )
+  const choice =
+    others.length > 0 &&
+    html`<p class="hint">These roles need some of the same ACLs. Select each one that the user still needs. If that changes the lists above, you will be asked again.</p>
+${others.map(({ label }) => checkbox('keep', label, `Keep ${label}`, keep.includes(label)))}`
+
+  const title = `Revoke ${grant.role} from ${principal}`
+  return {
+    title,
+    main: html`<h1>${title}</h1><p class="note warning">Nothing has changed yet. This removes ${counted(removed.length, 'ACL')} of ${formatGrant(grant)}.</p>
+<h2>Removed</h2>${list(removed)}${remarks.map((remark) => html`<p class="note warning">${remark}.</p>`)}${kept.length > 0 && html`<h2>Kept for other roles</h2>${list(kept)}`}
+<form method="post" action="${rooted(REVOKE)}">${fields.map(([name, value]) => hidden(name, value))}${hidden('plan', summarize(plan))}${choice}
+<div class="buttons"><button class="main bad" name="confirmed" value="true">Revoke</button><a class="button" href="${rooted(userPath(principal))}">Cancel</a></div></form>`
+  }
+}
