@@ -11,17 +11,8 @@ const FAMILIES: Readonly<Record<Scope, readonly string[]>> = {
     // Topics and their logs
     ...['auto', 'default', 'delete', 'log', 'num.partitions', 'odradek.decompression', 'odradek.durability'],
     // Groups and transactions
-    ...[
-      'errors',
-      'group',
-      'offset',
-      'offsets',
-      'producer',
-      'share',
-      'transaction',
-      'transactional',
-      'odradek.transaction'
-    ],
+    ...['errors', 'group', 'offset', 'offsets', 'producer', 'share'],
+    ...['transaction', 'transactional', 'odradek.transaction'],
     // Replication and elections
     ...['broker.heartbeat', 'broker.session', 'leader.imbalance', 'replica', 'unclean', 'odradek.unclean'],
     ...['odradek.balance', 'odradek.default', 'odradek.heal', 'odradek.move']
