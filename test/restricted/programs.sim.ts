@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
+import { replayProgressGroup } from '@odradek/base'
 import { hasNarrowForm, ROLE_NAMES } from '@odradek/security'
 import { awaitValue, send } from './applications.ts'
 import { NARROW_SERVICES } from './services.ts'
@@ -81,6 +82,8 @@ test("the guide's team can use everything under its prefix, and nothing else", a
       await awaitValue(site, 'shop.failed', 'tea', running)
       await kafka.replayDeadLetters('shop.failed', { groupId: 'shop.billing' })
       await site.until(() => seen.includes('shop.orders.replay'), running)
+      const progress = [{ topic: 'shop.failed', partition: 0, offset: 0 }]
+      await kafka.admin().alterConsumerGroupOffsets(replayProgressGroup('shop.failed'), progress)
       await kafka.queue('shop.mail').add('hello')
 
       await assert.rejects(send(kafka, 'shopping', 'tea'), { code: 'TOPIC_AUTHORIZATION_FAILED' })
