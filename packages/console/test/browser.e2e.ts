@@ -43,6 +43,34 @@ describe('the console in a browser', { skip: program === undefined && 'no Chromi
     rmSync(profile, { recursive: true, force: true, maxRetries: 10 })
   })
 
+  test('an id is followed in order of time, and a search reads local times', { timeout: 60_000 }, async (t) => {
+    await client.admin().createTopics(['trail', 'trail.dlq'])
+    const startMs = Date.now() - 60_000
+    for (const [at, topic] of ['trail', 'trail.dlq', 'trail', 'trail.dlq'].entries()) {
+      await client.producer().send(topic, { value: '\0\0\0\0\x07payload', timestamp: startMs - 1000 })
+      await client.producer().send(topic, { value: `o-17 step ${at}`, timestamp: startMs + at })
+    }
+    await browser.call('Emulation.setTimezoneOverride', { timezoneId: 'Asia/Seoul' })
+    t.after(() => browser.call('Emulation.setTimezoneOverride', { timezoneId: '' }))
+    const steps = async () => {
+      await browser.until("document.querySelector('#progress')?.innerText.includes('2 of 2 topics') === true")
+      return await browser.evaluate("document.querySelector('#trail').innerText.match(/(?<=step )\\d/g).join()")
+    }
+
+    await browser.goTo(`${url}/search?search=o-17&topics=trail&limit=1`)
+    assert.equal(await steps(), '0,1,2,3')
+    const gaps = await browser.evaluate("document.querySelector('#gaps').innerText")
+    assert.match(String(gaps), /trail: 2 records could not be decoded.*trail.dlq: 2 records/s)
+
+    await browser.evaluate(`{
+      const input = document.querySelector('[name=search]')
+      input.value = 'timestamp >= ' + document.querySelectorAll('#trail time')[2].innerText
+      document.querySelector('#progress').remove()
+      input.form.requestSubmit()
+    }`)
+    assert.equal(await steps(), '2,3')
+  })
+
   test('records are shown as they arrive, as text, until they are paused', { timeout: 60_000 }, async () => {
     await client.admin().createTopics(['watched'])
     await browser.goTo(`${url}/topics/watched/records`)

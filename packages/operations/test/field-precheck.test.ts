@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { compileFilter } from '@odradek/operations'
 import { addTimeZones } from '@odradek/operations/search-syntax'
-import { parseSeeds } from '@odradek/testkit'
+import { testSeeds } from '@odradek/testkit'
 
 const NAMES = ['id', 'id', 'id', 'n', 'größe', '😀', 'a/b', 'q"id', 'b\\', 'length', '0', '__proto__', ':', '\ufffd']
 const NUMBERS = '0 -0 7 7.0 7e0 70E-1 -7 0.1 0.10 1e21 1e400 9007199254740993 0.12345678901234567'.split(' ')
@@ -63,7 +63,7 @@ const toRecord = (rawValue: Buffer, rawKey: Buffer | null = null) => ({
 })
 
 test('the precheck changes no result, whatever the escapes, numbers and damage of a document', () => {
-  for (const seed of parseSeeds(process.env.SEEDS) ?? [1, 2, 3]) {
+  for (const seed of testSeeds(3)) {
     const { document, search } = createGenerator(seed)
     const records = Array.from({ length: 150 }, () => toRecord(document(), document()))
     const counts = { true: 0, false: 0 }

@@ -23,14 +23,15 @@ export function createFieldPrecheck(
 ): ((text: string) => boolean) | undefined {
   if (UNNAMED.test(name) || AMBIGUOUS.test(name)) return undefined
 
-  const quoted = `"${name}"`
+  // Without the opening quote, because a search for a frequent first character is slow.
+  const ending = `${name}"`
   const codes = name.split('').map((unit) => unit.charCodeAt(0).toString(16).padStart(4, '0'))
   const escapeInName = new RegExp(String.raw`\\u(?:${codes.join('|')})`, 'i')
 
   return (text) => {
-    for (let at = text.indexOf(quoted); at >= 0; at = text.indexOf(quoted, at + 1)) {
-      COLON.lastIndex = at + quoted.length
-      if (!COLON.test(text)) continue
+    for (let at = text.indexOf(ending); at >= 0; at = text.indexOf(ending, at + 1)) {
+      COLON.lastIndex = at + ending.length
+      if (text[at - 1] !== '"' || !COLON.test(text)) continue
 
       // Objects, arrays and strings with escapes are left to the parser.
       SCALAR.lastIndex = COLON.lastIndex

@@ -178,6 +178,9 @@ function createComparison(operator: string, wanted: string): (found: Found) => b
   const accepts = (order: number): boolean =>
     order === 0 ? operator.endsWith('=') : !isEquality && order < 0 === operator.startsWith('<')
   return ({ shown, number: digits, isFloat }) => {
+    const isSmallNumber = typeof shown === 'number' && Math.abs(shown) < 1e15 && digits === undefined && !isFloat
+    if (isSmallNumber && number !== undefined && operator !== '~') return accepts(compareValues(shown, number))
+
     const text = typeof shown === 'object' ? JSON.stringify(shown) : String(shown)
     if (operator === '~') return text.includes(wanted)
     if (number === undefined)
