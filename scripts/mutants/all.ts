@@ -1,3 +1,6 @@
+import { aclMutants } from './access-acls.ts'
+import { loginMutants } from './access-logins.ts'
+import { serviceAccessMutants } from './access-services.ts'
 import { addingAndStoppingMutants } from './adding-and-stopping.ts'
 import { applicationExitMutants } from './application-exits.ts'
 import { applicationMutants } from './applications.ts'
@@ -108,6 +111,9 @@ export const allMutants: readonly (Mutant & { readonly simulation?: string })[] 
   ...stallMutants,
   ...evidenceMutants,
   ...serviceListenerMutants,
+  ...loginMutants,
+  ...aclMutants,
+  ...serviceAccessMutants,
   ...upstreamMutants,
   ...producerMutants,
   ...queueLimitMutants,

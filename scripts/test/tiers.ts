@@ -172,7 +172,6 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/operations/test/tasks/tasks.sim.ts',
   'packages/protocol/test/records-bombs.slow.test.ts',
   'packages/raft/test/voter-changes.slow.test.ts',
-  'packages/registry-server/test/checks-and-rights.slow.test.ts',
   'packages/registry-server/test/instances.sim.ts',
   'packages/registry-server/test/spellings.slow.test.ts',
   'packages/registry-server/test/with-serdes.slow.test.ts',
