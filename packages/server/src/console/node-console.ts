@@ -52,6 +52,7 @@ export interface ConsolePlan {
   readonly access: Access | string
   readonly hasAcls: boolean
   readonly isReadOnly?: boolean
+  readonly metadataLogDir?: string
   /** The PEM file with the console's TLS key and certificates. */
   readonly keyStore?: string
   readonly hostNames: readonly string[]
@@ -116,6 +117,7 @@ function planFor(server: ServingNode, followed: FollowedListeners): ConsolePlan 
     reviews: reviewNode(config, followed),
     access: planAccess(server, followed),
     hasAcls: Boolean(config.get('authorizer.class.name')),
+    metadataLogDir: config.metadataLogDir,
     isReadOnly: config.get('odradek.console.read.only'),
     keyStore: config.get('odradek.console.ssl.keystore.location') ?? undefined,
     hostNames: config.advertisedListeners.map(({ host }) => host)
@@ -147,7 +149,8 @@ export async function serveNodeConsole(
     : [host, ...plan.hostNames].filter((name) => name !== '').map((name) => name.toLowerCase())
   const pem =
     plan.keyStore === undefined ? undefined : (await import('../services/key-store.ts')).readKeyStore(plan.keyStore)
-  const options = { hostNames, isReadOnly: plan.isReadOnly, pem, keyStore: plan.keyStore, registry }
+  const { isReadOnly, keyStore, metadataLogDir } = plan
+  const options = { hostNames, isReadOnly, pem, keyStore, registry, metadataLogDir }
   const { load, update } = lazyChild(
     { name: 'console', program: 'console/console-process', isBackground: true, growsWithCluster: true },
     { ...access, ...options }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Kafka, startKafka } from '../src/index.ts'
-import { runCommand } from './support/run-command.ts'
+import { Kafka, startKafka } from '../../src/index.ts'
+import { runCommand } from '../support/run-command.ts'
 
 test("produce sends a line that its topic allows, in order, and respects the topic's limit and the user's", async () => {
   await using cluster = await startKafka({ logLevel: 'OFF' })
