@@ -185,6 +185,26 @@ export const serviceAccessMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'access: web pages write to the registry',
+    breaks,
+    file: 'packages/registry-server/src/registry.ts',
+    edits: [['!this.#origins.isListed(headers.origin)', 'false']],
+    killedBy: {
+      file: 'packages/registry-server/test/rest.slow.test.ts',
+      title: 'the topic appears with the first write, and a web page cannot write'
+    }
+  },
+  {
+    name: 'access: a local registry serves any host name',
+    breaks,
+    file: 'packages/registry-server/src/registry.ts',
+    edits: [["this.#origins.classify(request).kind === 'unknown-host'", 'false']],
+    killedBy: {
+      file: 'packages/registry-server/test/rest.slow.test.ts',
+      title: 'the topic appears with the first write, and a web page cannot write'
+    }
+  },
+  {
     name: 'access: a schema id reveals a hidden schema',
     breaks,
     file: 'packages/registry-server/src/routes.ts',
@@ -245,6 +265,16 @@ export const serviceAccessMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'access: callers act as the user of the service',
+    breaks,
+    file: 'packages/rest-server/src/callers.ts',
+    edits: [['given.username}`, client: login.client', 'given.username}`, client: this.#options.client']],
+    killedBy: {
+      file: 'packages/rest-server/test/rights.sim.ts',
+      title: 'a password has the permissions of its user, and a stream ends when they are revoked'
+    }
+  },
+  {
     name: 'access: a token may be valid forever',
     breaks,
     file: 'packages/rest-server/src/tokens.ts',
@@ -265,6 +295,16 @@ export const serviceAccessMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'access: a grant covers every topic',
+    breaks,
+    file: 'packages/rest-server/src/api/grants.ts',
+    edits: [['grant.topic === topic && ', '']],
+    killedBy: {
+      file: 'packages/rest-server/test/grants.test.ts',
+      title: 'a grant covers only its topic and its isolation level'
+    }
+  },
+  {
     name: 'access: a grant covers every verb',
     breaks,
     file: 'packages/rest-server/src/api/grants.ts',
@@ -272,6 +312,16 @@ export const serviceAccessMutants: readonly Mutant[] = [
     killedBy: {
       file: 'packages/rest-server/test/rights.sim.ts',
       title: "a signed token narrows the permissions of its key's principal, and nothing widens them"
+    }
+  },
+  {
+    name: 'access: a grant for committed records reads aborted ones',
+    breaks,
+    file: 'packages/rest-server/src/api/grants.ts',
+    edits: [['isolation === undefined', 'true']],
+    killedBy: {
+      file: 'packages/rest-server/test/grants.test.ts',
+      title: 'a grant covers only its topic and its isolation level'
     }
   },
   {
