@@ -349,5 +349,35 @@ export const aclMutants: readonly Mutant[] = [
     file: 'packages/broker/src/share/share-fetch.ts',
     edits: [['gate?.codeFor(READ, TOPIC, this.#broker.image.topicById(wanted.topicId)?.name) ?? ', '']],
     killedBy: { file: 'packages/broker/test/access/access.test.ts', title: ': super users are allowed, other users by' }
+  },
+  {
+    name: 'access: an ACL applies to every user',
+    breaks,
+    file: 'packages/security/src/acls.ts',
+    edits: [['entry.principal !== client.name && entry.principal !== EVERYONE', 'false']],
+    killedBy: {
+      file: 'packages/security/test/standard-authorizer.test.ts',
+      title: 'an entry applies to its principal, and one for User:* to every user'
+    }
+  },
+  {
+    name: 'access: OffsetFetch lists hidden topics',
+    breaks,
+    file: 'packages/broker/src/handlers/09-offset-fetch.ts',
+    edits: [['gate.shows(DESCRIBE, TOPIC, name)', 'true']],
+    killedBy: {
+      file: 'packages/broker/test/access/access.test.ts',
+      title: "to describe a topic are needed to see it among all of a group's offsets"
+    }
+  },
+  {
+    name: "access: a share group's offsets list hidden topics",
+    breaks,
+    file: 'packages/broker/src/handlers/90-describe-share-group-offsets.ts',
+    edits: [['gate.shows(DESCRIBE, TOPIC, topicName)', 'true']],
+    killedBy: {
+      file: 'packages/broker/test/access/access.test.ts',
+      title: "to describe a topic are needed to see it among all of a group's offsets"
+    }
   }
 ]

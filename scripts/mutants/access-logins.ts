@@ -370,5 +370,25 @@ export const loginMutants: readonly Mutant[] = [
       file: 'packages/broker/test/authentication/login-rules.test.ts',
       title: 'a delegation token that has expired but is still stored has no login'
     }
+  },
+  {
+    name: 'access: a certificate without a principal keeps its connection',
+    breaks,
+    file: 'packages/transport/src/socket-server.ts',
+    edits: [["identity === 'unknown'", 'false']],
+    killedBy: {
+      file: 'packages/transport/test/socket-server.test.ts',
+      title: 'closes a connection whose certificate maps to no principal'
+    }
+  },
+  {
+    name: 'access: a client ignores the host name',
+    breaks,
+    file: 'packages/world/src/node/tls/tls.ts',
+    edits: [['checksHostName ? tls.checkServerIdentity', 'false ? tls.checkServerIdentity']],
+    killedBy: {
+      file: 'packages/world/test/node/tls.test.ts',
+      title: 'refuses untrusted authorities, and wrong host names unless the check is disabled'
+    }
   }
 ]

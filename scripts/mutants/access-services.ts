@@ -453,5 +453,85 @@ export const serviceAccessMutants: readonly Mutant[] = [
       file: 'packages/server/test/connect/connect-door.test.ts',
       title: 'the file connectors can be switched off, or confined to folders that no link leaves'
     }
+  },
+  {
+    name: 'access: a remote console without a login bypasses ACLs',
+    breaks,
+    file: 'packages/server/src/console/node-console.ts',
+    edits: [['hasAcls && !access.hasLogin && !isLocal', 'false']],
+    killedBy: {
+      file: 'packages/server/test/node-console.slow.test.ts',
+      title: 'a console without a login is not opened to other machines when there are ACLs'
+    }
+  },
+  {
+    name: 'access: the registry accepts any token',
+    breaks,
+    file: 'packages/server/src/registry/authenticator.ts',
+    edits: [[' && (await logins.clientsFor({ username, password: token }, request))', '']],
+    killedBy: {
+      file: 'packages/server/test/visits.slow.test.ts',
+      title: 'a token that is refused, expired or malformed is not taken for an anonymous visit'
+    }
+  },
+  {
+    name: 'access: the registry accepts an expired token',
+    breaks,
+    file: 'packages/server/src/registry/authenticator.ts',
+    edits: [[' || claims.exp * 1000 <= Date.now()', '']],
+    killedBy: {
+      file: 'packages/server/test/visits.slow.test.ts',
+      title: 'a token that the cluster has accepted is cached only until it expires'
+    }
+  },
+  {
+    name: 'access: the registry keeps revoked ACLs',
+    breaks,
+    file: 'packages/server/src/registry/guard.ts',
+    edits: [[' && performance.now() - this.#acls.atMs < ACLS_MS', '']],
+    killedBy: {
+      file: 'packages/server/test/registry-failures.test.ts',
+      title: 'without current ACLs nobody is served, and the next request reads them again'
+    }
+  },
+  {
+    name: 'access: the registry lists hidden contexts',
+    breaks,
+    file: 'packages/registry-server/src/routes.ts',
+    edits: [["if (rights('DESCRIBE')) return page", 'if (true) return page']],
+    killedBy: {
+      file: 'packages/registry-server/test/checks-and-rights.slow.test.ts',
+      title: 'a context is listed only for users who may describe one of its subjects, or the cluster'
+    }
+  },
+  {
+    name: 'access: the HTTP service accepts an expired OAuth token',
+    breaks,
+    file: 'packages/rest-server/src/callers.ts',
+    edits: [['expiresAtMs <= world.clock.now()', 'false']],
+    killedBy: {
+      file: 'packages/rest-server/test/rights.sim.ts',
+      title: 'a token that was accepted is refused as soon as it expires'
+    }
+  },
+  {
+    name: 'access: a cached token never expires',
+    breaks,
+    file: 'packages/rest-server/src/tokens.ts',
+    edits: [[' && nowMs < known.expiresAtMs', '']],
+    killedBy: {
+      file: 'packages/rest-server/test/rights.sim.ts',
+      title: 'a token that was accepted is refused as soon as it expires'
+    }
+  },
+  {
+    name: 'access: a token opens the routes that ignore grants',
+    breaks,
+    file: 'packages/rest-server/src/service.ts',
+    edits: [['api.checksGrants !== true', 'false']],
+    killedBy: {
+      file: 'packages/rest-server/test/rights.sim.ts',
+      title: 'a signed token is refused on the routes of the REST proxy, which ignore its grants'
+    }
   }
 ]

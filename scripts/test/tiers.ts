@@ -182,8 +182,6 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/server/test/join/join.sim.ts',
   'packages/server/test/join/model.sim.ts',
   'packages/server/test/logins.slow.test.ts',
-  'packages/server/test/node-console.slow.test.ts',
-  'packages/server/test/visits.slow.test.ts',
   'packages/storage/test/damage/detect/start.sim.ts',
   'packages/storage/test/damage/repair/repair-log.sim.ts',
   'packages/storage/test/damage/repair/wide-batches.sim.ts',

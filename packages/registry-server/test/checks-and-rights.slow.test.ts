@@ -165,3 +165,12 @@ test('a record is refused when its schema is unknown, or when there is no time t
   for (const [id, rule, reason] of rows) assert.match((await judge([framed(id, 2)], rule)).errors.join(), reason)
   await assert.rejects(judge([framed(1, 2)], { strategy: 'RecordName', status: 503 }))
 })
+
+test('a context is listed only for users who may describe one of its subjects, or the cluster', async () => {
+  for (const subject of [':.own:t-value', ':.hidden:secret-value'])
+    await call(registry, `POST /subjects/${subject}/versions`, { schema: '"int"' })
+  const request = { method: 'GET', url: '/contexts', headers: {}, body: '' }
+  const listFor = async (rights: Rights) => JSON.parse((await registry.handle(request, rights)).body)
+  assert.deepEqual(await listFor((_, topic) => topic === 't'), ['.', '.own'])
+  assert.deepEqual(await listFor((_, topic) => topic === undefined), ['.', '.hidden', '.own'])
+})

@@ -106,6 +106,29 @@ scenario(
   SECURED
 )
 
+scenario(
+  'a token that was accepted is refused as soon as it expires',
+  async (cluster) => {
+    const http = await startSecured(cluster, { 'authentication.method': 'OAUTH', 'token.key.app': keys.publicKey })
+    const iat = Math.floor(http.machine.world.clock.now() / 1000)
+    const claims = { sub: 'ann', iat, exp: iat + 10 }
+    const signed = signClaims({ ...claims, aud: 'odradek-http', allow: [{ topic: 'news', verbs: ['read'] }] })
+    const clients = [oauthToken(http, claims), signed].map((token) => http.client({ token }))
+    for (const client of clients) await client.read('news')
+
+    await cluster.sleep(10_000)
+    for (const client of clients) await assert.rejects(client.read('news'), { code: 'TOKEN_EXPIRED' })
+  },
+  SECURED
+)
+
+scenario('a signed token is refused on the routes of the REST proxy, which ignore its grants', async (cluster) => {
+  const http = new Instance(cluster, { 'token.key.app': keys.publicKey })
+  const headers = { authorization: `Bearer ${http.token('ann', [{ topic: 'news', verbs: ['read'] }])}` }
+  assert.equal((await http.ask(RECORDS, { headers })).status, 200)
+  for (const path of ['/topics', '/v3/clusters']) assert.equal((await http.ask(path, { headers })).status, 403, path)
+})
+
 /** Calls the routes of the REST proxy with one OAuth token. */
 function callProxy(http: Instance, claims: object) {
   const authorization = `Bearer ${oauthToken(http, claims)}`

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { AclOperation, AclPermissionType, PatternType, ResourceType } from '@odradek/protocol'
 import { type AclEntry, aclMatches, Identity, javaAddress, StandardAuthorizer } from '@odradek/security'
+import { aclApplies } from '../src/acls.ts'
 import { parsePrincipal } from '../src/identity.ts'
 import { authorizerSettings } from '../src/standard-authorizer.ts'
 import { parseSubnet } from '../src/subnet.ts'
@@ -55,6 +56,11 @@ test('allow.everyone.if.no.acl.found opens resources without entries, and no oth
   assert.equal(rules.decide(user('alice'), READ, TOPIC, 'orders').isAllowed, false)
   assert.equal(rules.decide(user('alice'), READ, TOPIC, 'others').isAllowed, true)
   assert.equal(authorizer([]).decide(user('alice'), READ, TOPIC, 'others').isAllowed, false)
+})
+
+test('an entry applies to its principal, and one for User:* to every user', () => {
+  const applies = (principal: string) => aclApplies(acl({ principal }), user('alice'), READ)
+  assert.deepEqual(['User:alice', 'User:*', 'User:bob', 'User:Alice'].map(applies), [true, true, false, false])
 })
 
 test("entries are for one host or all hosts, with addresses in Java's format", () => {

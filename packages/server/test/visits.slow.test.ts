@@ -19,7 +19,7 @@ import { Visits } from '../src/console/visits.ts'
 import { RequestAuthenticator } from '../src/registry/authenticator.ts'
 import { Guard } from '../src/registry/guard.ts'
 import { temporaryFolder, until } from './fakes.ts'
-import { basic, startSecuredCluster } from './secured-cluster.ts'
+import { basic, mockDate, startSecuredCluster } from './secured-cluster.ts'
 
 const { listener, refuse } = await startSecuredCluster()
 const { brokers } = listener
@@ -234,6 +234,15 @@ test('a token that is refused, expired or malformed is not taken for an anonymou
   for (const claims of ['{"sub":"bob","exp":1e10}', '{"sub":"ann","exp":1}', '{"sub":"ann"}', '{', 'null', tooLong]) {
     assert.equal(await identify(tokenWith(claims)), undefined, claims.slice(0, 40))
   }
+})
+
+test('a token that the cluster has accepted is cached only until it expires', async (t) => {
+  const identify = identifyTokens(t, 'sub')
+  const token = tokenWith(JSON.stringify({ sub: 'ann', exp: Math.floor(Date.now() / 1000) + 30 }))
+  assert.equal(await identify(token), 'User:ann')
+
+  mockDate(t)(30_000)
+  assert.equal(await identify(token), undefined)
 })
 
 test('a token is named by the claim of the listener that accepts it', async (t) => {

@@ -12,7 +12,8 @@ const handler: FrameHandler = {
 async function setUp(
   limits: Partial<ConnectionLimits> = {},
   isHeld = false,
-  responseMemory = new MemoryBudget(1 << 20)
+  responseMemory = new MemoryBudget(1 << 20),
+  identify?: () => 'unknown'
 ) {
   const fake = new FakeWorld()
   const quotas = new ConnectionQuotas(() => ({
@@ -29,6 +30,7 @@ async function setUp(
     host: '127.0.0.1',
     port: 9092,
     handler,
+    identify,
     quotas,
     requestMemory: new MemoryBudget(1 << 20),
     responseMemory,
@@ -47,6 +49,12 @@ describe('a listener', () => {
     server.open()
     assert.equal(early.isPaused, false)
     assert.equal(fake.accept(new FakeSocket()).isPaused, false)
+  })
+
+  test('closes a connection whose certificate maps to no principal', async () => {
+    const { fake, server } = await setUp({}, false, undefined, () => 'unknown')
+    assert.equal(fake.accept(new FakeSocket()).isDestroyed, true)
+    assert.equal(server.connections.size, 0)
   })
 
   test('closes connections that are idle for too long and keeps the others', async () => {

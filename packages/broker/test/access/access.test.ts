@@ -249,6 +249,24 @@ test('are listed as authorized operations in responses to describe requests', as
   assert.equal(metadata.topics[0].topicAuthorizedOperations, (1 << AclOperation.READ) | (1 << AclOperation.DESCRIBE))
 })
 
+test("to describe a topic are needed to see it among all of a group's offsets", async (t) => {
+  const topics = ['topic', 'secret'].map((name) => ({ name, topicName: name, partitions: [] }))
+  const { groups } = broker.server
+  t.mock.method(groups, 'fetchOffsets', async () => ({ groupId: 'group', errorCode: 0, topics }))
+  t.mock.method(groups.share, 'describeOffsets', async () => ({ groupId: 'group', topics }))
+  await clear()
+  await create(
+    entry({ operation: AclOperation.DESCRIBE, type: ResourceType.GROUP, name: 'group' }, ALLOW),
+    entry({ operation: AclOperation.DESCRIBE, type: ResourceType.TOPIC, name: 'topic' }, ALLOW)
+  )
+
+  const body = { groups: [{ groupId: 'group', topics: null }] }
+  const offsets = await respond(brokerHandlers().get(9), 'alice', { version: 9, body })
+  assertFields(offsets, { groups: [{ topics: [{ name: 'topic' }] }] })
+  const shareOffsets = await respond(brokerHandlers().get(90), 'alice', { version: 0, body })
+  assertFields(shareOffsets, { groups: [{ topics: [{ topicName: 'topic' }] }] })
+})
+
 test('are checked for each topic of a request: refused topics get an error, the others are served', async () => {
   await clear()
   await create(entry({ operation: AclOperation.DESCRIBE, type: ResourceType.TOPIC, name: 'topic' }, ALLOW))
