@@ -19,25 +19,25 @@ const FAMILY_CHANCES: Readonly<Record<Family, number>> = {
 const ALL_ACTIONS = Object.entries(ACTIONS) as [ActionName, Action][]
 const ALL_PROGRAMS = Object.entries(PROGRAMS) as [ProgramKind, { weight: number }][]
 
-/** Leaves out the actions that the old release lacks. Everything else is the same for every release. */
+/** Leaves out what the old release lacks. Everything else is the same for every release. */
 export function generateScenario(seed: number, oldVersion: string): Scenario {
   // With separate dice, a new choice in one part does not change the other parts of a seed.
   const roll = (part: string) => new Dice(`${seed}/${part}`)
+  const isSupported = (since = '0') => oldVersion.localeCompare(since, 'en', { numeric: true }) >= 0
   const kind = roll('kind').weighted(ALL_PROGRAMS)
-  const program = chooseProgram(roll('program'), kind)
+  // Each side runs in its own release's simulator, and older ones cannot block a process.
+  const program = { ...chooseProgram(roll('program'), kind), ...(!isSupported('0.10') && { blockingMs: undefined }) }
   const names = program.kind === 'streams' && program.joins !== undefined ? ['a', 'b', 'ref'] : ['a', 'b']
   const topics = names.map((name) => [name, chooseTopic(roll(name), { isTable: name === 'ref' })] as const)
   const isCompacting = topics.some(([, { configs }]) => String(configs?.['cleanup.policy']).includes('compact'))
   const hasBacklog = topics.some(([, { backlog = 0 }]) => backlog > 1000)
   const steps = chooseSteps(roll('steps'), kind)
-  const isSupported = (step: Step) =>
-    oldVersion.localeCompare(ACTIONS[step.do].since ?? '0', 'en', { numeric: true }) >= 0
 
   const dice = roll('cluster')
   const scenario: Scenario = {
     program,
     topics: Object.fromEntries(topics),
-    steps: steps.filter((step) => isSupported(step) && names.includes(step.topic ?? 'a')),
+    steps: steps.filter((step) => isSupported(ACTIONS[step.do].since) && names.includes(step.topic ?? 'a')),
     members: dice.maybe(0.25, 2),
     brokers: dice.maybe(steps.some((step) => step.do === 'reassign') ? 1 : 0.08, 3),
     brokerSettings: {
