@@ -52,6 +52,12 @@ const isCutOff = (scenario: Scenario): boolean =>
 const sum = (outcome: Outcome, names: RegExp): number =>
   Object.entries(outcome).reduce((total, [name, amount = 0]) => total + (names.test(name) ? amount : 0), 0)
 
+/** A dead member subscribes to a dropped input until its session expires, which a freeze can delay by days. */
+const freezesWithDeadMember = (scenario: Scenario, outcome: Outcome): boolean =>
+  scenario.program.kind !== 'streams' &&
+  hasStep(scenario, 'freeze') &&
+  sum(outcome, /^warning of program: The group \S+ waits for another member/) > 0
+
 export const DIFFERENCES: readonly Difference[] = [
   {
     releases: ['0.9'],
@@ -143,7 +149,8 @@ export const DIFFERENCES: readonly Difference[] = [
     reason: 'The offsets of topics that a program reads do not expire, so it neither skips nor repeats their records.',
     names: /^(missing records below a committed offset|offsets absent in|lag in|result: (counts|windows|joins|pairs))/,
     applies(scenario, { old, new: outcome }, name) {
-      if (!outlastsOffsets(scenario) || !isFinalInput(scenario, name)) return false
+      const isInUse = isFinalInput(scenario, name) || freezesWithDeadMember(scenario, outcome)
+      if (!outlastsOffsets(scenario) || !isInUse) return false
       const count = (names: RegExp) => sum(outcome, names) - sum(old, names)
       return /^(offsets|lag)/.test(name) ? count(/^offsets absent/) < 0 : count(/^(missing \w+ of|repeated)/) < 0
     },
