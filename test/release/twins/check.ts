@@ -1,5 +1,6 @@
 // The comparison as tests. SEEDS chooses other seeds.
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { type TestContext, test } from 'node:test'
 import { parseSeeds } from '@odradek/testkit'
 import { hasCommit } from '../previous/overlay.ts'
@@ -30,6 +31,15 @@ export function testAgainstRelease({ commit, seeds, checksExamples }: CheckOptio
     for (const difference of checksExamples ? DIFFERENCES : [])
       if (difference.releases.at(-1) === old.version)
         await t.test(difference.reason, () => assertExample(comparison, difference))
+  })
+}
+
+export function testDifferenceReleases(commits: readonly string[]): void {
+  test('the example of each intended difference is played with one of the compared releases', (t) => {
+    if (!commits.every((commit) => requireCommit(t, commit))) return
+    const versions = commits.map((commit) => openCheckout(commit).version)
+    const unchecked = DIFFERENCES.filter(({ releases }) => !versions.includes(releases.at(-1) ?? ''))
+    assert.deepEqual(unchecked, [])
   })
 }
 
@@ -73,4 +83,9 @@ async function assertExample(comparison: Comparison, difference: Difference): Pr
   const improvements = findWorse({ old: plays.new, new: plays.old })
   const isCorrected = improvements.some(({ name }) => name === difference.corrects)
   assert.ok(isCorrected, `The old release is not worse in "${difference.corrects}": ${outcomes}`)
+  if (difference.kind !== 'contradicted-manual') return
+
+  const { page, quote } = difference.manual
+  const text = execFileSync('git', ['show', `${comparison.options.old.name}:${page}`], { cwd: ROOT, encoding: 'utf8' })
+  assert.ok(quote !== '' && text.includes(quote), `The old release's ${page} does not contain the quote`)
 }
