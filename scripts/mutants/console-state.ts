@@ -29,7 +29,7 @@ export const consoleStateMutants: readonly Mutant[] = [
     name: 'console state: a failed import omits the lines that it has not tried',
     breaks: 'every line of an import is stored or reported',
     file: 'packages/operations/src/records/import.ts',
-    edits: [['lines.slice(attempted)', 'lines.slice(0, 0)']],
+    edits: [['...untried]', '...untried.slice(0, 0)]']],
     killedBy: { file: 'packages/console/test/large-records.slow.test.ts', title: 'importing the unsent lines' }
   }
 ]

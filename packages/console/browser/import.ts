@@ -64,7 +64,7 @@ async function sendPiece(form: HTMLFormElement, lines: readonly string[], firstL
   if (numbers.length === 0) return { records: 0 }
 
   const keepsPartitions = new FormData(form).has('keepsPartitions')
-  const body = JSON.stringify({ lines: lines.join('\n'), firstLine, keepsPartitions })
+  const body = JSON.stringify({ lines: lines.join('\n'), firstLine, keepsPartitions, stopsAtFailure: true })
   const options = { method: 'POST', body, headers: { 'content-type': 'application/json' } }
   try {
     const response = await fetch(form.getAttribute('action') as string, options)

@@ -58,6 +58,24 @@ test('a dead letter that fits its topic only with compression is replayed', asyn
   assert.equal((await records('texts'))[0]?.value.length, 3_000_000)
 })
 
+test('by default, an import sends the lines that follow a rejected one, in order', async () => {
+  await create('lenient', { 'cleanup.policy': 'compact', 'max.message.bytes': '50000' })
+  const all = Array.from({ length: 3000 }, (_, index) => ({ key: `k${index}`, value: `${index}` }))
+  const faults: Record<number, object> = {
+    9: { value: 'keyless' },
+    1500: { key: 'k', valueBase64: incompressible(60_000).toString('base64') }
+  }
+  const lines = all.map((one, index) => JSON.stringify(faults[index] ?? one)).join('\n')
+
+  const { message, unsentLines } = await post('lenient/import', { lines })
+  assert.match(message, /^2 of 3000 records from line 1 on were not sent/)
+  assert.deepEqual(unsentLines, [10, 1501])
+  assert.deepEqual(
+    (await records('lenient')).map(({ value }) => value),
+    all.filter((_, index) => !(index in faults)).map(({ value }) => value)
+  )
+})
+
 test('importing the unsent lines after a rejection stores every line once, in the order of its partition', async () => {
   const faults = {
     keyless: { key: null },
@@ -73,7 +91,11 @@ test('importing the unsent lines after a rejection stores every line once, in th
     const toLines = (some: readonly (object | undefined)[]) => some.map((one) => JSON.stringify(one) ?? '').join('\n')
 
     const broken = all.map((one, index) => (index === 3000 ? { ...one, ...fault } : one))
-    const { message, unsentLines } = await post(`${topic}/import`, { lines: toLines(broken), firstLine: 11 })
+    const { message, unsentLines } = await post(`${topic}/import`, {
+      lines: toLines(broken),
+      firstLine: 11,
+      stopsAtFailure: true
+    })
     assert.match(message, /were not sent: Line 3011: /)
     const stored = (await records(topic)).map(({ value }) => Number(value))
     assert.deepEqual([...stored, ...unsentLines].sort(), all.map(({ value }) => Number(value)).sort())

@@ -50,7 +50,7 @@ import {
   wholeNumber
 } from '@odradek/operations'
 import { requireNoQueueGroups } from '@odradek/operations/queues'
-import { HttpError, readHeader } from '../http.ts'
+import { HttpError, readFlag, readHeader } from '../http.ts'
 import type { Call } from '../router.ts'
 import { type Fields, type Operation, openApi } from './openapi.ts'
 import { queueApiRoutes } from './queue-routes.ts'
@@ -373,6 +373,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     query: {
       format: text('default: jsonl', { enum: Object.keys(EXPORT_TYPES) }),
       from: text('oldest (default), an offset, or @TIME'),
+      undecoded: flag('true: end a table with a row about the records that the search could not check'),
       ...reading
     },
     run: async ({ clients, params, query, request }) => {
@@ -381,6 +382,7 @@ export const apiRoutes: readonly ApiRoute[] = [
         throw new HttpError(400, `format must be jsonl, csv or xlsx, not ${format}`)
       const pieces = exportRecords(clients, parseRecordQuery(params.topic, query), {
         format,
+        reportsUndecoded: readFlag(query, 'undecoded'),
         signal: request.signal
       })
       const first = (await pieces.next()).value ?? ''
@@ -397,7 +399,8 @@ export const apiRoutes: readonly ApiRoute[] = [
     fields: {
       lines: text('one record per line'),
       firstLine: whole('the number of the first line, for messages'),
-      keepsPartitions: flag('false: choose partitions by key; default: those that the lines name')
+      keepsPartitions: flag('false: choose partitions by key; default: those that the lines name'),
+      stopsAtFailure: flag('true: stop at a rejected line, so that a later import of the rest keeps the order')
     },
     required: ['lines'],
     run: async ({ clients, params, fields }) => {
@@ -409,7 +412,8 @@ export const apiRoutes: readonly ApiRoute[] = [
             topic: params.topic,
             lines: String(fields.lines),
             firstLine,
-            keepsPartitions
+            keepsPartitions,
+            stopsAtFailure: readBoolean(fields, 'stopsAtFailure', false)
           })
         }
       }

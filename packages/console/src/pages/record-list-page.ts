@@ -111,7 +111,7 @@ const only = (query: URLSearchParams, ...names: string[]) =>
 function toolbar(
   topic: string,
   query: URLSearchParams,
-  { records, endId, offline }: FoundRecords,
+  { records, endId, offline, undecoded }: FoundRecords,
   hasRegistry: boolean
 ): Html {
   const more = html`${hasRegistry && html`<p class="hint"><a href="${rooted(address('topics', topic, 'send'))}" data-example>Start from an example of the topic's schema</a></p>`}`
@@ -119,9 +119,10 @@ function toolbar(
   const isLive = parseStartPosition(query.get('from')) === 'newest' && !query.has('after') && offline.length === 0
   const exported = only(query, 'from', 'partition', 'search', 'committed')
   const downloads = (more = {}) => {
-    const link = (format: string, label: string) =>
-      html`<a href="${rooted(`${api}/export${withQuery(exported, { format, ...more })}`)}" download>${label}</a>`
-    return html`${link('jsonl', 'JSON lines')}, ${link('xlsx', 'Excel')} or ${link('csv', 'CSV')}`
+    const link = (format: string, label: string, own = {}) =>
+      html`<a href="${rooted(`${api}/export${withQuery(exported, { format, ...more, ...own })}`)}" download>${label}</a>`
+    const report = query.get('search') ? { undecoded: 'true' } : {}
+    return html`${link('jsonl', 'JSON lines')}, ${link('xlsx', 'Excel', report)} or ${link('csv', 'CSV', report)}`
   }
   const committedDownloads =
     !readFlag(query, 'committed') &&
@@ -142,7 +143,7 @@ function toolbar(
   return html`<div class="buttons">${follow}
 ${Array.from(groupIds, (groupId) => groupReplayButton({ topic, groupId }))}${replay}
 ${!INTERNAL_TOPICS.has(topic) && [action('Send a record', sendForm(address('topics', topic, 'records'), undefined, { more })), action('Import', importForm)]}
-<span class="hint export">Export as ${downloads()}${committedDownloads}</span></div>`
+<span class="hint export">Export as ${downloads()}${committedDownloads}${undecoded !== undefined && html`<br>An export omits the records that could not be checked.`}</span></div>`
 }
 
 function list(

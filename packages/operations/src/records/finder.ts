@@ -19,7 +19,7 @@ import type { LiveQuery } from './read.ts'
 
 export type Finder = (record: ConsumerRecord) => RecordView | undefined | Promise<RecordView | undefined>
 
-const NO_SCHEMA = 'The bytes are not JSON and refer to no schema, so their field names are unknown'
+export const NO_SCHEMA = 'The bytes are not JSON and refer to no schema, so their field names are unknown'
 
 /**
  * Creates a function that returns a record's view if the record matches the search. Decoded keys and values are

@@ -1,5 +1,5 @@
-// Imports JSON lines. The records are sent in rounds of one batch per partition, and a failure ends the import. In each
-// partition the unsent records therefore follow the sent ones, and importing them later keeps the order of the file.
+// Imports JSON lines. The records are sent in rounds of one batch per partition. With `stopsAtFailure`, the unsent
+// records of each partition therefore follow the sent ones, and importing them later keeps the order of the file.
 import { murmur2, OdradekError, toPositive } from '@odradek/base'
 import { createPartitioner } from '../cluster/actions.ts'
 import type { Clients } from '../cluster/clients.ts'
@@ -16,11 +16,15 @@ export interface Import {
   readonly firstLine: number
   /** Otherwise the partition is chosen by the key. */
   readonly keepsPartitions: boolean
+  /** Otherwise the lines after a rejected one are still sent. */
+  readonly stopsAtFailure?: boolean
 }
 
 interface Line {
   readonly number: number
   readonly record: RawRecord
+  /** Undefined if the producer is free to choose. */
+  readonly partition: number | undefined
 }
 
 interface Failure {
@@ -31,12 +35,14 @@ interface Failure {
 const LINES_MAX = 2 ** 20
 /** Less than the default `batch.size`. */
 const ROUND_BYTES = 15_000
+/** After this many failures, a rejected batch is no longer searched for the line that is at fault. */
+const SEARCHED_FAILURES_MAX = 100
 const RECORD_OVERHEAD_BYTES = 24
 /** A broker rejects the whole batch if one of its records has such an error. */
 const RECORD_ERRORS = /^(MESSAGE_TOO_LARGE|RECORD_LIST_TOO_LARGE|INVALID_RECORD|INVALID_TIMESTAMP)$/
 
 export class ImportError extends OdradekError {
-  /** Why the import stopped, without the counts of this request. */
+  /** The first failure, without the counts of this request. */
   readonly lineMessage: string
   /** The lines whose records were not acknowledged. All other lines were imported. */
   readonly unsentLines: readonly number[]
@@ -53,25 +59,35 @@ export class ImportError extends OdradekError {
 
 /** Sends nothing if a line is invalid. Returns the number of records. */
 export async function importRecords(clients: Clients, wanted: Import): Promise<number> {
-  const { topic, firstLine } = wanted
+  const { topic, firstLine, stopsAtFailure = false } = wanted
   const { length: count } = await readPartitions(clients.admin, topic)
   const lines = parseLines(wanted, count, await createPartitioner(clients, topic, count))
 
-  let attempted = 0
-  for (const round of splitIntoRounds(lines, count)) {
-    const failures = await sendRound(clients, topic, round)
-    attempted += round.length
-    if (failures.length === 0) continue
+  const failures: Failure[] = []
+  const untried: Line[] = []
+  // Each further round would wait for the delivery timeout of such a partition again.
+  const failedPartitions = new Set<Line['partition']>()
+  for (const round of splitIntoRounds(lines)) {
+    const isStopped = stopsAtFailure && failures.length > 0
+    const isHeld = (line: Line) => isStopped || failedPartitions.has(line.partition)
+    for (const line of round.filter(isHeld)) untried.push(line)
 
-    const [{ line, error }] = failures
-    const unsentLines = [...failures.map((one) => one.line), ...lines.slice(attempted)].map(({ number }) => number)
-    if (unsentLines.length === lines.length && /AUTHORIZATION_FAILED$/.test(error.code)) throw error
-    const uncertainLines = failures.filter((one) => one.error.outcome === 'unknown').map((one) => one.line.number)
-    const summary = `${unsentLines.length} of ${lines.length} records from line ${firstLine} on were not sent`
-    const lineMessage = `Line ${line.number}: ${error.message}`
-    throw new ImportError(`${summary}: ${lineMessage}`, { lineMessage, unsentLines, uncertainLines })
+    const sendable = round.filter((line) => !isHeld(line))
+    const faultsMax = stopsAtFailure ? 1 : SEARCHED_FAILURES_MAX - failures.length
+    for (const failure of await sendRound(clients, sendable, { topic, faultsMax })) {
+      failures.push(failure)
+      if (!isRecordError(failure)) failedPartitions.add(failure.line.partition)
+    }
   }
-  return lines.length
+  if (failures.length === 0) return lines.length
+
+  const [{ line, error }] = failures
+  const unsentLines = [...failures.map((one) => one.line), ...untried].map(({ number }) => number).sort((a, b) => a - b)
+  if (unsentLines.length === lines.length && /AUTHORIZATION_FAILED$/.test(error.code)) throw error
+  const uncertainLines = failures.filter((one) => one.error.outcome === 'unknown').map((one) => one.line.number)
+  const summary = `${unsentLines.length} of ${lines.length} records from line ${firstLine} on were not sent`
+  const lineMessage = `Line ${line.number}: ${error.message}`
+  throw new ImportError(`${summary}: ${lineMessage}`, { lineMessage, unsentLines, uncertainLines })
 }
 
 function parseLines(
@@ -89,16 +105,17 @@ function parseLines(
     const { key, value, headers, timestamp, partition: given } = read(Buffer.from(text), number)
     const kept = keepsPartitions ? given : undefined
     if (kept !== undefined && kept >= count) throw noPartition({ topic, partition: kept }, count)
-    return [{ number, record: { key, value, headers, timestamp, partition: kept ?? choosePartition(key) } }]
+    const chosen = kept ?? choosePartition(key)
+    const partition = chosen ?? (key == null ? undefined : toPositive(murmur2(Buffer.from(key))) % count)
+    return [{ number, partition, record: { key, value, headers, timestamp, partition: chosen } }]
   })
 }
 
-function* splitIntoRounds(lines: readonly Line[], partitionCount: number): Generator<Line[]> {
+function* splitIntoRounds(lines: readonly Line[]): Generator<Line[]> {
   const bytesByPartition = new Map<number | undefined, number>()
   let round: Line[] = []
   for (const line of lines) {
-    const { key, partition: given } = line.record
-    const partition = given ?? (key == null ? undefined : toPositive(murmur2(Buffer.from(key))) % partitionCount)
+    const { partition } = line
     const size = estimateSize(line.record)
     const before = bytesByPartition.get(partition)
     if (before !== undefined && before + size > ROUND_BYTES) {
@@ -117,8 +134,14 @@ function estimateSize({ key, value, headers }: RawRecord): number {
   return parts.reduce((sum, part) => sum + 2 + Buffer.byteLength(part ?? ''), RECORD_OVERHEAD_BYTES)
 }
 
-/** Returns the lines that were not acknowledged, beginning with the one that stopped the import. */
-async function sendRound(clients: Clients, topic: string, round: readonly Line[]): Promise<Failure[]> {
+const isRecordError = ({ error }: Failure): boolean => RECORD_ERRORS.test(error.code) && error.outcome !== 'unknown'
+
+/** Returns the lines that were not acknowledged. Rejected lines are resent singly, until `faultsMax` of them fail. */
+async function sendRound(
+  clients: Clients,
+  round: readonly Line[],
+  { topic, faultsMax }: { readonly topic: string; readonly faultsMax: number }
+): Promise<Failure[]> {
   const sends = round.map((line) =>
     clients.producer.send(topic, line.record).then(
       () => [],
@@ -128,15 +151,13 @@ async function sendRound(clients: Clients, topic: string, round: readonly Line[]
   // Skips linger.ms. The sends report the outcome.
   clients.producer.flush().catch(() => {})
   const failures = (await Promise.all(sends)).flat()
-  if (!failures.every(({ error }) => RECORD_ERRORS.test(error.code) && error.outcome !== 'unknown')) return failures
+  if (!failures.every(isRecordError)) return failures
 
-  // Sending the rejected records one by one finds the line that is at fault.
+  // Sending the rejected records one by one finds the lines that are at fault.
+  const faults: Failure[] = []
   for (const [index, { line }] of failures.entries()) {
-    try {
-      await writeRecord(clients, topic, { ...line.record, isCopy: true })
-    } catch (error) {
-      return [{ line, error: error as OdradekError }, ...failures.slice(index + 1)]
-    }
+    if (faults.length >= faultsMax || !faults.every(isRecordError)) return [...faults, ...failures.slice(index)]
+    await writeRecord(clients, topic, { ...line.record, isCopy: true }).catch((error) => faults.push({ line, error }))
   }
-  return []
+  return faults
 }

@@ -43,9 +43,6 @@ export interface InputRecord extends ProducerRecord<Uint8Array | string, Uint8Ar
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** An export's last line has this field if the search could not check some records. */
-export const UNDECODED_FIELD = 'odradek.undecoded'
-
 const fieldNames = [
   'topic',
   'partition',
@@ -56,8 +53,7 @@ const fieldNames = [
   'value',
   'valueBase64',
   'headers',
-  'jsonForm',
-  UNDECODED_FIELD
+  'jsonForm'
 ]
 
 const contentNames = ['key', 'keyBase64', 'value', 'valueBase64', 'payload', 'headers']

@@ -3,10 +3,11 @@ import { addAbortListener } from 'node:events'
 import type { ConsumerRecord } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
 import { readPartitions } from '../cluster/partitions.ts'
+import { Refusal } from '../refusal.ts'
 import { type Content, createViewer, type RecordView } from './contents.ts'
-import { createFinder } from './finder.ts'
+import { createFinder, NO_SCHEMA } from './finder.ts'
 import { type LiveQuery, readAll } from './read.ts'
-import { toJson, UNDECODED_FIELD } from './record-json.ts'
+import { toJson } from './record-json.ts'
 import { addUndecoded, describeUndecoded, type Undecoded } from './undecoded.ts'
 import { type Row, WORKBOOK_TYPE, writeWorkbook } from './workbook.ts'
 
@@ -25,17 +26,27 @@ export const EXPORT_TYPES: Readonly<Record<string, string>> = {
   xlsx: WORKBOOK_TYPE
 }
 
+interface ExportOptions {
+  readonly format: string
+  /** Ends a table with a row about the records that the search could not check. JSON lines contain only records. */
+  readonly reportsUndecoded?: boolean
+  readonly signal: AbortSignal
+}
+
 /**
  * JSON lines preserve every byte, and tables contain the displayed form. The first chunk is yielded after the first
- * record is read, so that a refusal precedes the response.
+ * match, so that a refusal precedes the response.
  */
 export async function* exportRecords(
   clients: Clients,
   query: LiveQuery,
-  { format, signal }: { format: string; signal: AbortSignal }
+  { format, reportsUndecoded = false, signal }: ExportOptions
 ): AsyncGenerator<string | Uint8Array> {
   let undecoded: Undecoded | undefined
+  let lacksSchema = false
+  let scanned = 0
   const countUndecoded = (reason: string) => {
+    lacksSchema ||= reason !== NO_SCHEMA
     undecoded = addUndecoded(undecoded, { count: 1, reason })
   }
   const find = query.search === undefined ? undefined : createFinder(query, clients.decoder, countUndecoded)
@@ -44,34 +55,36 @@ export async function* exportRecords(
   await readPartitions(clients.admin, query.topic)
 
   await using records = readAll(clients, { ...query, from: query.from === 'newest' ? 'oldest' : query.from }, signal)
-  const first = records.next()
-  // A caller that has gone never asks for the next chunk, so nothing else would close the consumer.
-  using _ = addAbortListener(signal, () => void records.return(undefined).catch(() => {}))
-  await first.catch((error) => {
-    if (!signal.aborted) throw error
-  })
-
-  async function* selected<T>(convert: (record: ConsumerRecord) => Promise<T>): AsyncGenerator<T> {
-    for (let next = await first; next.done !== true; next = await records.next()) {
-      if (find === undefined || (await find(next.value)) !== undefined) yield convert(next.value)
+  async function nextMatch(): Promise<ConsumerRecord | undefined> {
+    for (let next = await records.next(); next.done !== true; next = await records.next()) {
+      scanned++
+      if (find === undefined || (await find(next.value)) !== undefined) return next.value
     }
     signal.throwIfAborted()
+    return undefined
+  }
+
+  const first = nextMatch()
+  // A caller that has gone never asks for the next chunk, so nothing else would close the consumer.
+  using _ = addAbortListener(signal, () => void records.return(undefined).catch(() => {}))
+  const isEmpty = await first.then(
+    (record) => record === undefined,
+    (error) => {
+      if (!signal.aborted) throw error
+    }
+  )
+  // An empty file would claim that nothing matches. A few binary records among JSON ones do not make that claim wrong.
+  const hasReport = reportsUndecoded && format !== 'jsonl'
+  if (isEmpty && !hasReport && undecoded !== undefined && (lacksSchema || undecoded.count === scanned))
+    throw new Refusal('CONFLICT', `Nothing was exported. ${describeUndecoded(undecoded)}`)
+
+  async function* selected<T>(convert: (record: ConsumerRecord) => Promise<T>): AsyncGenerator<T> {
+    for (let record = await first; record !== undefined; record = await nextMatch()) yield convert(record)
   }
 
   async function* rows(): AsyncGenerator<Row> {
     yield* selected(row)
-    if (undecoded !== undefined) yield ['', '', '', '', describeUndecoded(undecoded), '']
-  }
-
-  // The report is a field of the last line, so that a file with matches contains only records.
-  async function* jsonLines(): AsyncGenerator<string> {
-    let last: string | undefined
-    for await (const line of selected(async (record) => toJson(record))) {
-      if (last !== undefined) yield `${last}\n`
-      last = line
-    }
-    if (undecoded !== undefined) last = JSON.stringify({ ...JSON.parse(last ?? '{}'), [UNDECODED_FIELD]: undecoded })
-    if (last !== undefined) yield `${last}\n`
+    if (hasReport && undecoded !== undefined) yield ['', '', '', '', describeUndecoded(undecoded), '']
   }
 
   if (format === 'xlsx') return yield* writeWorkbook(COLUMN_WIDTHS, rows())
@@ -79,7 +92,7 @@ export async function* exportRecords(
   // Excel reads UTF-8 only after a byte order mark.
   yield isCsv ? `\ufeff${Object.keys(COLUMN_WIDTHS)}\r\n` : ''
   let chunk = ''
-  for await (const line of isCsv ? rows() : jsonLines()) {
+  for await (const line of isCsv ? rows() : selected(async (record) => `${toJson(record)}\n`)) {
     chunk += typeof line === 'string' ? line : csvLine(line)
     if (chunk.length < CHUNK_LENGTH) continue
     yield chunk

@@ -13,7 +13,7 @@ import {
 } from '@odradek/operations'
 import { unzipSync } from 'fflate'
 import { selectTopics } from '../../src/records/topics-search.ts'
-import { OFFLINE, TILL, withAcls, withTopics } from '../support/setups.ts'
+import { OFFLINE, SECOND_PARTITION, TILL, withAcls, withTopics } from '../support/setups.ts'
 import { createRecords, type Setup, Shop } from '../support/shop.ts'
 
 const { signal } = new AbortController()
@@ -82,25 +82,36 @@ scenario('pages count each undecoded record once, and a live stream reports them
   }
 })
 
-scenario('an export reports undecoded records, and can still be imported', [], async (shop, clients) => {
+scenario('an export contains only records, unless a report is requested', [], async (shop, clients) => {
   await shop.send('pay', [...createRecords(2, { value: '{"id":1}' }), ...createRecords(3, { value: FRAMED })])
-  const exported = async (format: string, search: string) => {
-    const pieces = exportRecords({ ...clients, decoder: unreachable }, { ...PAY, search }, { format, signal })
+  await shop.send('pay', [{ value: Buffer.of(255, 1, 2) }, { value: '{"id":3}' }])
+  const exported = async (format: string, search: string, reportsUndecoded = false) => {
+    const options = { format, reportsUndecoded, signal }
+    const pieces = exportRecords({ ...clients, decoder: unreachable }, { ...PAY, search }, options)
     return Buffer.concat(await Array.fromAsync(pieces, (piece) => Buffer.from(piece)))
   }
-  const importLines = (lines: Buffer) =>
-    importRecords(clients, { topic: 'dead', lines: String(lines), firstLine: 1, keepsPartitions: true })
+  const report = /4 records could not be decoded.*the registry is down/
 
-  const report = /3 records could not be decoded.*the registry is down/
-  assert.match(String(await exported('csv', 'value.id = 2')), report)
-  const sheet = unzipSync(await exported('xlsx', 'value.id = 2'))['xl/worksheets/sheet1.xml']
+  for (const format of ['jsonl', 'csv']) {
+    assert.deepEqual(await exported(format, 'value.id = 1'), await exported(format, 'offset < 2'))
+    await assert.rejects(exported(format, 'value.id = 2'), { code: 'CONFLICT', message: report })
+  }
+  assert.equal(String(await exported('jsonl', 'value.id = 2 and offset > 4')), '')
+  const lines = String(await exported('jsonl', 'value.id = 1', true))
+  assert.equal(await importRecords(clients, { topic: 'dead', lines, firstLine: 1, keepsPartitions: true }), 2)
+
+  assert.match(String(await exported('csv', 'value.id = 1', true)), report)
+  const sheet = unzipSync(await exported('xlsx', 'value.id = 2', true))['xl/worksheets/sheet1.xml']
   assert.match(String(Buffer.from(sheet)), report)
+})
 
-  const [some, none] = [await exported('jsonl', 'value.id = 1'), await exported('jsonl', 'value.id = 2')]
-  for (const lines of [some, none]) assert.match(String(lines), /"odradek.undecoded":\{"count":3,.*is down"\}\}\n$/)
-  assert.equal(await importLines(some), 2)
-  await assert.rejects(importLines(none), { code: 'INPUT_INVALID' })
-  assert.doesNotMatch(String(await exported('jsonl', 'offset < 9')), /undecoded/)
+scenario('an import fills the partitions that have a leader', [SECOND_PARTITION, OFFLINE], async (_, clients) => {
+  const all = Array.from({ length: 400 }, (_, at) => JSON.stringify({ partition: at % 2, value: 'x'.repeat(500) }))
+  const wanted = { topic: 'orders', lines: all.join('\n'), firstLine: 1, keepsPartitions: true }
+  const startMs = clients.world.clock.now()
+
+  await assert.rejects(importRecords(clients, wanted), { unsentLines: all.flatMap((_, at) => (at % 2 ? [] : at + 1)) })
+  assert.ok(clients.world.clock.now() - startMs < 200_000, 'it waits for one delivery timeout')
 })
 
 scenario('a record shows how its transaction ended', [], async (shop, clients) => {
