@@ -2,6 +2,7 @@
 import type { Mutant } from './mutant.ts'
 
 const pages = 'packages/console/test/state-pages.slow.test.ts'
+const skippedJob = { file: 'packages/operations/test/console/unchecked.sim.ts', title: 'a skipped job is either' }
 
 export const consoleStateMutants: readonly Mutant[] = [
   {
@@ -31,5 +32,19 @@ export const consoleStateMutants: readonly Mutant[] = [
     file: 'packages/operations/src/records/import.ts',
     edits: [['...untried]', '...untried.slice(0, 0)]']],
     killedBy: { file: 'packages/console/test/large-records.slow.test.ts', title: 'importing the unsent lines' }
+  },
+  {
+    name: 'console state: a skipped job is not stored as failed',
+    breaks: 'a skipped job can be retried',
+    file: 'packages/operations/src/cluster/dead-letters.ts',
+    edits: [['failedTopic ?? deadLetterTopic', 'deadLetterTopic']],
+    killedBy: skippedJob
+  },
+  {
+    name: 'console state: a skipped job that is not stored as failed cannot be sent back',
+    breaks: 'a skipped job can be retried',
+    file: 'packages/operations/src/cluster/dead-letters.ts',
+    edits: [['if (!isUnlistedJob) await', 'await']],
+    killedBy: skippedJob
   }
 ]

@@ -8,6 +8,11 @@ import { Kafka } from '@odradek/client'
 import { startConsole } from '@odradek/testkit/console'
 import { startKafka } from 'odradek'
 
+const WITH_ACLS = {
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'allow.everyone.if.no.acl.found': true
+}
+
 test('offsets outside the log are explained, and deleted records do not count as waiting', async () => {
   await using kafka = await startKafka({ topics: ['orders'], logLevel: 'OFF' })
   await using client = new Kafka({ brokers: kafka.bootstrapServers })
@@ -33,14 +38,7 @@ test('offsets outside the log are explained, and deleted records do not count as
 })
 
 test('lists and verdicts say what ACLs hide', async () => {
-  await using kafka = await startKafka({
-    topics: ['orders'],
-    logLevel: 'OFF',
-    config: {
-      'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-      'allow.everyone.if.no.acl.found': true
-    }
-  })
+  await using kafka = await startKafka({ topics: ['orders'], logLevel: 'OFF', config: WITH_ACLS })
   await using client = new Kafka({ brokers: kafka.bootstrapServers })
   await using shown = await startConsole(client)
   const admin = client.admin()
@@ -63,6 +61,18 @@ test('lists and verdicts say what ACLs hide', async () => {
     assert.match(page, /1 group whose offsets could not be read/, path)
     assert.doesNotMatch(page, /There are no groups|No group is behind/, path)
   }
+})
+
+test('the overview reports a queue whose failed jobs it may not count', async () => {
+  await using kafka = await startKafka({ logLevel: 'OFF', config: WITH_ACLS })
+  await using client = new Kafka({ brokers: kafka.bootstrapServers })
+  await client.queue('mail', { partitions: 1 }).setUp()
+  await using shown = await startConsole(client)
+  assert.doesNotMatch(await shown.page('/'), /Not checked/)
+
+  const failed = { resourceType: 'TOPIC', resourceName: 'mail.jobs.failed' } as const
+  await client.admin().createAcls([{ ...failed, principal: 'User:ANONYMOUS', operation: 'DESCRIBE' }])
+  assert.match(await shown.page('/'), /Not checked: the failed jobs of .*1 queue/)
 })
 
 test('the overview reports failed connector tasks, and a worker that does not respond', async () => {

@@ -145,6 +145,7 @@ const clusterSchemas = {
     internalTopics: integer,
     partitions: integer,
     hiddenTopics: optional(text),
+    uncheckedTransactions: optional(text),
     quorum: optional(named('Quorum')),
     groups: optional(integer),
     problems: listOf(named('Finding'))
@@ -384,7 +385,8 @@ const groupSchemas = {
   }),
   Rebalances: objectOf<Rebalances>({
     rebalances: listOf(objectOf<Rebalance>({ timestamp: time, epoch: integer, causes: listOf(text) })),
-    sinceMs: optional(time)
+    sinceMs: optional(time),
+    isPartial: optional(flag)
   }),
   ResetTarget: objectOf<ResetTarget>({ ...partition, offset: integer, end: integer })
 }

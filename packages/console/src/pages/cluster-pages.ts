@@ -130,6 +130,7 @@ async function clusterPage({ clients, query }: Call): Promise<Page> {
 ${tiles(figures, figureLinks)}
 ${isOutdated && html`<p class="note">The partitions are being checked. This page reloads in a moment.</p>`}
 ${findingList(problems)}${stuck}${failedJobs}${failedConnectors}
+${view.uncheckedTransactions !== undefined && html`<p class="note">Not checked: long transactions (${view.uncheckedTransactions})</p>`}
 ${problems.length + stuck.length === 0 && !isOutdated && healthyNote(view.hiddenTopics)}
 ${listedAt(listedAtMs, query)}
 <p class="hint"><a href="${ROOT}/checkup">Run a checkup</a> of disks, the quorum, stuck groups and transactions. It takes a few seconds.</p>

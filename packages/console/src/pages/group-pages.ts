@@ -108,7 +108,7 @@ export const groupRoutes: readonly Route<Page | Redirect>[] = [
 const totalLag = (partitions: readonly GroupPartition[]): number | undefined =>
   sumKnown(partitions.filter(({ offset }) => offset !== undefined).map(({ lag }) => lag))
 
-function rebalancesPage(name: string, { rebalances, sinceMs }: Rebalances): Page {
+function rebalancesPage(name: string, { rebalances, sinceMs, isPartial }: Rebalances): Page {
   const items = rebalances.map(
     ({ timestamp, epoch, causes }) =>
       html`<li><small>${timeAt(timestamp)}, epoch ${epoch}</small>${causes.map((cause) => html`<div>${cause}</div>`)}</li>`
@@ -116,6 +116,7 @@ function rebalancesPage(name: string, { rebalances, sinceMs }: Rebalances): Page
   return {
     title: `Rebalances of ${name}`,
     main: html`${heading('groups', name, 'Rebalances')}
+${isPartial && html`<p class="note warning">The newest rebalances may be missing: the coordinator stopped responding. Reload the page.</p>`}
 <p class="hint">${counted(rebalances.length, 'rebalance')}${sinceMs !== undefined && html` since ${timeAt(sinceMs)}`}, the newest first. Compaction of __consumer_offsets removes old ones.</p>
 <ol class="timeline">${items}</ol>`
   }

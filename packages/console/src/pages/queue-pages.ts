@@ -101,13 +101,17 @@ ${pager(paging, 'queue', query)}${gap}`
 export async function failedJobNotes(clients: Call['clients']): Promise<Html[]> {
   const { topics } = await clients.catalog.read({ isFresh: false, mayBeOutdated: true })
   const available = topics.filter(({ offline }) => offline === 0).map(({ name }) => name)
-  const findings = await queueNotices(clients, available, { isQuick: true }).catch(() => undefined)
+  const unchecked: string[] = []
+  const onUnchecked = (queue: string) => void unchecked.push(queue)
+  const findings = await queueNotices(clients, available, { isQuick: true, onUnchecked }).catch(() => undefined)
   if (findings === undefined) return [html`<p class="note">Not checked: failed jobs.</p>`]
 
-  return findings.map(({ what, examples }) => {
+  const notes = findings.map(({ what, examples }) => {
     const links = examples.map((name) => html` <a href="${rooted(statePath(name, 'failed'))}">${name}</a>`)
     return html`<p class="note warning"><strong>${what}.</strong>${links}</p>`
   })
+  const gap = html`<p class="hint">Not checked: the failed jobs of <a href="${rooted('/queues')}">${counted(unchecked.length, 'queue')}</a>. This user may not read them, or their leader does not respond.</p>`
+  return unchecked.length === 0 ? notes : [...notes, gap]
 }
 
 function countNotes(queues: readonly QueueRow[]): Html {

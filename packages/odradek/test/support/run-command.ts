@@ -2,10 +2,17 @@
 import { Readable } from 'node:stream'
 import { main } from '../../src/main.ts'
 
-/** `text` has both outputs. */
+interface Options {
+  readonly cwd?: string
+  readonly input?: string
+  readonly signal?: AbortSignal
+  readonly onError?: (text: string) => void
+}
+
+/** `text` has both outputs, unless `onError` takes the standard error. */
 export async function runCommand(
   args: readonly string[],
-  { cwd = '/', input = '', signal = new AbortController().signal } = {}
+  { cwd = '/', input = '', signal = new AbortController().signal, onError }: Options = {}
 ): Promise<{ code: number; text: string }> {
   let text = ''
   const print = (more: string | Uint8Array): void => {
@@ -14,7 +21,7 @@ export async function runCommand(
 
   const code = await main(args, {
     out: print,
-    err: print,
+    err: onError ?? print,
     drained: async () => true,
     input: Readable.from([Buffer.from(input)]),
     signal,

@@ -2,25 +2,30 @@
 import { queueLayout } from '@odradek/client'
 import { BRIEFLY, type Clients } from '../cluster/clients.ts'
 import { identifyQueues } from '../queues/queue-names.ts'
+import { isUnsupported } from '../queues/share-progress.ts'
 import { counted, EXAMPLES_MAX, type Notice } from './finding.ts'
 
 const COUNTED_AT_ONCE = 8
 
 /**
  * `topics` must have reachable leaders. Queues that this user cannot read are skipped, because a monitoring account
- * usually has no Read permission. `isQuick` also skips queues that the brokers cannot count, as on Apache Kafka.
+ * usually has no Read permission. `isQuick` also skips queues that the brokers cannot count, as on Apache Kafka,
+ * and passes those whose count was denied or failed to `onUnchecked`.
  */
 export async function queueNotices(
   clients: Pick<Clients, 'admin' | 'openQueue'>,
   topics: readonly string[],
-  { isQuick = false } = {}
+  { isQuick = false, onUnchecked }: { isQuick?: boolean; onUnchecked?: (queue: string) => void } = {}
 ): Promise<Notice[]> {
   const available = new Set(topics)
   const names = (await identifyQueues(clients.admin, available)).filter((name) => available.has(`${name}.jobs.failed`))
 
   const count = async (name: string): Promise<number> => {
     const describing = clients.admin.describeBacklog(queueLayout(name).failedTopic, { isQueue: true, ...BRIEFLY })
-    const partitions = (await describing.catch(() => undefined))?.partitions
+    const backlog = await describing.catch((error) => {
+      if (isQuick && !isUnsupported(error)) onUnchecked?.(name)
+    })
+    const partitions = backlog?.partitions
     const reported = partitions?.length === 1 ? partitions[0].failedJobs : undefined
     if (reported !== undefined || isQuick) return reported ?? 0
 

@@ -1,5 +1,6 @@
 // The overview of the cluster: its brokers, and its current problems with advice.
 
+import { errorText } from '@odradek/base'
 import type { QuorumInfo } from '@odradek/client'
 import { unreachableBrokerFindings, unreachableBrokers } from '../checkup/brokers.ts'
 import { counted, createFinding, type Finding } from '../checkup/finding.ts'
@@ -8,6 +9,7 @@ import { Refusal } from '../refusal.ts'
 import { readClusterMetric } from './broker-metrics.ts'
 import type { Summary, SummaryQuery } from './catalog.ts'
 import { BRIEFLY, type Clients } from './clients.ts'
+import { firstCause } from './groups.ts'
 import { type Setting, toSettings } from './settings.ts'
 import { findOverdue, listOpenTransactions } from './transactions.ts'
 import { findTopicGap } from './whole-lists.ts'
@@ -37,6 +39,8 @@ export interface ClusterView {
   readonly isOutdated: boolean | undefined
   /** Why topics may be missing from the counts and problems. */
   readonly hiddenTopics: string | undefined
+  /** Why `problems` may lack long transactions. Not set while a broker is unreachable, which is a problem itself. */
+  readonly uncheckedTransactions?: string | undefined
   readonly quorum: QuorumInfo | undefined
   readonly groups: number | undefined
   /** The problems that are visible without further requests; a checkup finds more. */
@@ -64,7 +68,7 @@ export async function readCluster(clients: Clients, options: SummaryQuery): Prom
     clusterCounts(clients, cluster.nodes.find(({ id }) => !unreachable.includes(id))?.id, options),
     admin.describeMetadataQuorum(BRIEFLY).catch(() => undefined),
     isWhole ? admin.listGroups(BRIEFLY).catch(() => undefined) : undefined,
-    isWhole ? findLongTransactions(clients).catch(() => undefined) : undefined
+    isWhole ? findLongTransactions(clients).catch((error) => errorText(firstCause(error))) : undefined
   ])
   const { isOutdated, replicas: holders, problems } = summary
   return {
@@ -90,12 +94,13 @@ export async function readCluster(clients: Clients, options: SummaryQuery): Prom
     isOutdated,
     hiddenTopics: isWhole ? await describeHiddenTopics(clients, summary.topics) : undefined,
     groups: groups?.length,
+    ...(typeof transactions === 'string' && { uncheckedTransactions: transactions }),
     problems: [
       ...unreachableBrokerFindings(unreachable, cluster.nodes),
       ...(isOutdated ? [] : problems),
       ...(quorum === undefined ? [] : voterFindings(quorum)),
       ...(isWhole && groups === undefined ? [UNLISTED_GROUPS] : []),
-      ...longTransactions(transactions)
+      ...(typeof transactions === 'string' ? [] : longTransactions(transactions))
     ]
   }
 }

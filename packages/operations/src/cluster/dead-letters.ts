@@ -5,6 +5,7 @@ import { replayProgressGroup, topicPartitionKey } from '@odradek/base'
 import { queueLayout, type ReplayResult } from '@odradek/client'
 import { listDeniedTopics, permissionDenied, requireTopicPermission } from '@odradek/client/permissions'
 import { replayDeadLetters } from '@odradek/client/replay'
+import { findQueueCandidate } from '@odradek/protocol'
 import { requireGroupPermission } from '../permissions.ts'
 import { checkShareMove, requireNoQueueTopic } from '../queues/guards.ts'
 import { findQueueOfGroup } from '../queues/queue-names.ts'
@@ -20,6 +21,9 @@ import { readPartitions } from './partitions.ts'
 import { createTopic } from './topics.ts'
 import { lookUpTopics } from './whole-lists.ts'
 
+/** Marks a skipped job that is not among the failed jobs, so that only a replay can run it again. */
+const UNLISTED_JOB_HEADER = 'dlq.job.unlisted'
+
 export async function replay(
   clients: Clients,
   record: RecordView,
@@ -29,7 +33,8 @@ export async function replay(
   if (letter === undefined)
     throw new Refusal('USAGE', 'This record is not a dead letter: it has no header with an original topic')
   const { topic, partition } = letter
-  await requireNoQueueTopic(clients.admin, topic)
+  const isUnlistedJob = record.headers.some(({ key }) => key === UNLISTED_JOB_HEADER)
+  if (!isUnlistedJob) await requireNoQueueTopic(clients.admin, topic)
 
   const original = await findOriginal(clients, { record, letter }, signal)
   return { topic, ...(await sendRecord(clients, topic, copyRecord(original, partition))) }
@@ -238,7 +243,10 @@ export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSign
       ...copy.headers,
       ...Object.entries(facts).map(([key, value]) => ({ key: `dlq.${key}`, value: String(value) }))
     ]
-    const failedTopic = type === 'share' && topic === groupId ? await findFailedTopic(clients, groupId) : undefined
+    const queue = type === 'share' && topic === groupId ? findQueueCandidate(topic) : undefined
+    const failedTopic = queue && (await findFailedTopic(clients, groupId))
+    if (queue !== undefined && failedTopic === undefined && deadLetterTopic !== queueLayout(queue.name).failedTopic)
+      headers.push({ key: UNLISTED_JOB_HEADER, value: 'true' })
     for (const to of new Set([deadLetterTopic, failedTopic ?? deadLetterTopic])) {
       await sendRecord(clients, to, { ...copy, headers })
     }
@@ -247,7 +255,7 @@ export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSign
 }
 
 /**
- * Dead letters cannot be replayed to a queue, so a skipped job is also stored as a failed job, which can be retried.
+ * A skipped job is also stored as a failed job, so that the queue lists it and can retry it.
  * Undefined for other groups, and if this user may not write there.
  */
 async function findFailedTopic({ admin }: Clients, groupId: string): Promise<string | undefined> {

@@ -19,6 +19,8 @@ export interface Rebalances {
   readonly rebalances: readonly Rebalance[]
   /** The time of the first record that was read, if the log has earlier ones. */
   readonly sinceMs: number | undefined
+  /** True if the leader stopped responding before the end of the log, so the newest rebalances may be missing. */
+  readonly isPartial?: boolean | undefined
 }
 
 const TOPIC = '__consumer_offsets'
@@ -60,7 +62,11 @@ export async function readRebalances(
       if (found !== undefined && (named?.groupId ?? named?.group) === groupId) timeline.replay(found, record.timestamp)
     }
   }
-  return { rebalances: timeline.rebalances.toReversed(), sinceMs: start > first ? firstMs : undefined }
+  return {
+    rebalances: timeline.rebalances.toReversed(),
+    sinceMs: start > first ? firstMs : undefined,
+    ...((await consumer.position(one)) < end && { isPartial: true })
+  }
 }
 
 type Key = { readonly group?: string; readonly groupId?: string; readonly memberId?: string }

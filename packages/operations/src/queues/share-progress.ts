@@ -21,7 +21,11 @@ export interface ShareProgress {
 
 /** Records that arrive between two requests look like finished ones, so a busy partition needs several reads. */
 const READS_MAX = 5
-const BACKLOG_TIMEOUT_MS = 5000
+export const BACKLOG_TIMEOUT_MS = 5000
+
+/** True for the error of `describeBacklog` on Apache Kafka, which has no delayed records and does not count jobs. */
+export const isUnsupported = (error: Error & { readonly code?: string }): boolean =>
+  error.code === 'UNSUPPORTED_VERSION' || (error.cause instanceof Error && isUnsupported(error.cause))
 
 /** undefined on Apache Kafka, without permission to read the topic, or without a leader. */
 export async function tryBacklog(

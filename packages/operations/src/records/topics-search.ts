@@ -2,9 +2,9 @@
 // order of name, and returns a cursor. Nothing is kept between calls, so a search ends when its caller stops asking.
 //
 // Invariant: each selected topic is either searched to its end, or reported with what is missing.
-import { OdradekError } from '@odradek/base'
+import { errorText, OdradekError } from '@odradek/base'
 import type { Clients } from '../cluster/clients.ts'
-import { tryBacklog } from '../queues/index.ts'
+import { BACKLOG_TIMEOUT_MS, isUnsupported } from '../queues/share-progress.ts'
 import { Refusal } from '../refusal.ts'
 import type { RecordView } from './contents.ts'
 import { compileFilter } from './filter.ts'
@@ -125,15 +125,24 @@ async function searchTopic(clients: Clients, query: RecordQuery, signal: AbortSi
   signal.throwIfAborted()
   try {
     // Counted first, so that a record that becomes due during the search is either found or reported.
-    const backlog = query.after === '' ? await tryBacklog(clients.admin, query.topic, { limit: 1 }) : undefined
+    const delayed = query.after === '' ? await describeDelayed(clients, query.topic) : []
     const found = await readRecords(clients, query, signal)
     const gaps = found.offline.length === 0 ? [] : [`No leader is running for partition ${found.offline.join(', ')}`]
-    if (backlog?.delayed) gaps.push(`Delayed records that are not due yet: ${backlog.delayed}`)
-    return { found, gaps }
+    // The lookup needs every leader, so a missing one explains its failure.
+    return { found, gaps: gaps.length > 0 ? gaps : delayed }
   } catch (error) {
     signal.throwIfAborted()
     if (!(error instanceof OdradekError)) throw error
     return { gaps: [error.code === 'TOPIC_AUTHORIZATION_FAILED' ? 'You lack the Read permission' : error.message] }
+  }
+}
+
+async function describeDelayed({ admin }: Clients, topic: string): Promise<string[]> {
+  try {
+    const { delayed } = await admin.describeBacklog(topic, { limit: 1, timeoutMs: BACKLOG_TIMEOUT_MS })
+    return delayed === 0 ? [] : [`Delayed records that are not due yet: ${delayed}`]
+  } catch (error) {
+    return isUnsupported(error as Error) ? [] : [`Delayed records could not be counted: ${errorText(error)}`]
   }
 }
 

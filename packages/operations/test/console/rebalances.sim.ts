@@ -51,7 +51,8 @@ async function read(records: NewRecord[], { isLeaderSilent = false } = {}): Prom
 
     const { world } = cluster.machine('operator')
     const clients = clientsOf(cluster.connect(world), {}, world)
-    const { rebalances } = await readRebalances(clients, 'g', new AbortController().signal)
+    const { rebalances, isPartial = false } = await readRebalances(clients, 'g', new AbortController().signal)
+    assert.equal(isPartial, isLeaderSilent)
     lines = rebalances.map((one) => `${one.epoch} ${one.causes.join('; ').split(':')[0]}`).reverse()
   })
   return lines
