@@ -392,6 +392,7 @@ class Embedded implements EmbeddedKafka {
   get httpUrl(): string {
     const url = this.#http?.url
     if (url !== undefined) return this.#isOpen.http ? urlForClients(url, this.host) : url
+    if (this.#http !== undefined) throw new OdradekError('CONFIG_INVALID', `HTTP service: ${this.#http.text}`)
     throw new OdradekError('CONFIG_INVALID', 'There is no HTTP service: pass http: true to startKafka() to enable it')
   }
 
@@ -454,12 +455,14 @@ class Embedded implements EmbeddedKafka {
     if (listener === undefined) return undefined
     const { serveNodeRest } = await import('@odradek/server/node-rest')
     const registry = this.brokers[0].schemaRegistry?.access
-    return await serveNodeRest(servers.map(planConsole), {
+    const http = await serveNodeRest(servers.map(planConsole), {
       listener,
       registry,
       isInProcess: true,
       brokerClock: this.clock
     })
+    if (http.url === undefined) servers[0].world.logger.log('ERROR', 'kafka.server.Http', `HTTP service: ${http.text}`)
+    return http
   }
 
   stop(): Promise<void> {

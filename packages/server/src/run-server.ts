@@ -232,7 +232,8 @@ async function openServices(
   for (const warning of services.warnings) logger.log('WARN', 'kafka.server.Services', warning)
   if (shown !== undefined) logger.log('INFO', 'kafka.server.Console', `Console: ${shown.text}`)
   if (registry !== undefined) logger.log('INFO', 'kafka.server.SchemaRegistry', `Schema registry: ${registry.text}`)
-  if (http !== undefined) logger.log('INFO', 'kafka.server.Http', `HTTP service: ${http.text}`)
+  if (http !== undefined)
+    logger.log(http.url === undefined ? 'ERROR' : 'INFO', 'kafka.server.Http', `HTTP service: ${http.text}`)
   return services
 }
 

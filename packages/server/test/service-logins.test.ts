@@ -1,12 +1,14 @@
 // Logins at the services of an embedded node, through real sockets. test/interop/security has more layouts.
 import assert from 'node:assert/strict'
+import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Kafka } from '@odradek/client'
 import { Logins } from '@odradek/operations/logins'
 import { freePort } from '@odradek/testkit/ports'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
-import { until } from './fakes.ts'
+import { CertificateFolder } from '../src/certificates.ts'
+import { temporaryFolder, until } from './fakes.ts'
 import { basic } from './secured-cluster.ts'
 
 const PLAIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required'
@@ -92,4 +94,32 @@ test("the services accept the inter-broker listener's unsigned tokens only if th
       assert.equal(await status(basic('ann:right')), 200, url)
     }
   }
+})
+
+test('a node whose HTTP service would accept only unsigned tokens starts without it, and logs an error', async (t) => {
+  const folder = temporaryFolder(t)
+  const keyStore = new CertificateFolder(folder).issue('node')
+  const module = 'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required'
+  const [port, errors] = [await freePort(), [] as string[]]
+  await using node = await startKafka({
+    logLevel: 'ERROR',
+    logger: { ...console, error: (message: string) => void errors.push(message) },
+    config: {
+      listeners: `LOCAL://127.0.0.1:0,BROKERS://127.0.0.1:0,CLIENTS://127.0.0.1:0,CONTROLLER://127.0.0.1:0`,
+      'listener.security.protocol.map': 'LOCAL:PLAINTEXT,BROKERS:SASL_PLAINTEXT,CLIENTS:SSL,CONTROLLER:PLAINTEXT',
+      'inter.broker.listener.name': 'BROKERS',
+      'sasl.mechanism.inter.broker.protocol': 'OAUTHBEARER',
+      'sasl.enabled.mechanisms': 'OAUTHBEARER',
+      'listener.name.brokers.oauthbearer.sasl.jaas.config': `${module} unsecuredLoginStringClaim_sub=node;`,
+      'ssl.client.auth': 'required',
+      'ssl.keystore.type': 'PEM',
+      'ssl.keystore.location': keyStore,
+      'ssl.truststore.type': 'PEM',
+      'ssl.truststore.location': join(folder, 'ca.pem'),
+      'odradek.http.listener': `127.0.0.1:${port}`
+    }
+  })
+  assert.match(errors.join(), /HTTP service: none, .*odradek\.services\.listener\.names/)
+  assert.throws(() => node.httpUrl, /unsigned OAuth tokens/)
+  await assert.rejects(fetch(`http://127.0.0.1:${port}/topics`))
 })

@@ -17,6 +17,7 @@ import {
   describeListeners,
   type FollowedListeners,
   followedListeners,
+  hasOnlyUnsafeTokens,
   reviewNode,
   type ServiceName,
   type ServiceReview
@@ -42,6 +43,7 @@ export interface ConsolePlan {
     readonly listenerTls?: Readonly<Record<string, string>> | undefined
     /** The listeners that check the service's OAuth tokens. */
     readonly tokens?: readonly NodeClient[] | undefined
+    readonly hasOnlyUnsafeTokens?: boolean
   }
   /** For display: the listeners that the services follow. */
   readonly followed?: string | undefined
@@ -111,7 +113,13 @@ function planFor(server: ServingNode, followed: FollowedListeners): ConsolePlan 
   return {
     listener: config.consoleListener,
     registry: { ...planRegistry(server, followed), tokens },
-    http: { listener: config.httpListener, properties: config.httpProperties, listenerTls, tokens: httpTokens },
+    http: {
+      listener: config.httpListener,
+      properties: config.httpProperties,
+      listenerTls,
+      tokens: httpTokens,
+      hasOnlyUnsafeTokens: hasOnlyUnsafeTokens(config, followed)
+    },
     followed: describeListeners(followed),
     isSecured: config.brokerListeners.some(({ securityProtocol }) => securityProtocol !== 'PLAINTEXT'),
     reviews: reviewNode(config, followed),

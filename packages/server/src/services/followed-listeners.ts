@@ -209,3 +209,9 @@ export const reviewNode = (config: BrokerConfig, followed: FollowedListeners): R
     hosts: serviceHosts(config),
     isNamed: config.get('odradek.services.listener.names').length > 0
   })
+
+/** A listener accepts tokens, but none counts for the HTTP service, because they are unsigned. */
+export const hasOnlyUnsafeTokens = (config: BrokerConfig, { httpTokens }: FollowedListeners): boolean =>
+  httpTokens.length === 0 &&
+  config.get('odradek.services.listener.names').length === 0 &&
+  readListenerFacts(config).some(takesTokens)
