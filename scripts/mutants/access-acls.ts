@@ -379,5 +379,15 @@ export const aclMutants: readonly Mutant[] = [
       file: 'packages/broker/test/access/access.test.ts',
       title: "to describe a topic are needed to see it among all of a group's offsets"
     }
+  },
+  {
+    name: 'access: a narrowed role keeps its permission on the cluster through another grant',
+    breaks,
+    file: 'packages/operations/src/access/roles.ts',
+    edits: [['.map(narrow)', '']],
+    killedBy: {
+      file: 'packages/operations/test/roles.test.ts',
+      title: 'keeping the narrow form also narrows the grants of that role with other names'
+    }
   }
 ]

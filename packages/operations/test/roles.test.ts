@@ -105,6 +105,22 @@ test('keeping the narrow form removes only the permission on the cluster', () =>
   assert.deepEqual(removed.map(roleAclKey), ['CLUSTER LITERAL ALTER kafka-cluster'])
 })
 
+test('keeping the narrow form also narrows the grants of that role with other names', () => {
+  const withoutGroup: Grant = { role: 'mirror-target', names: { source: ['west'] } }
+  const east: Grant = { role: 'mirror-target', names: { source: ['east'] } }
+  for (const [grant, other] of [
+    [withoutGroup, MIRROR],
+    [MIRROR, east]
+  ]) {
+    const { removed, others } = revoke(grant, [other], ['mirror-target'])
+    assert.deepEqual(removed.map(roleAclKey), ['CLUSTER LITERAL ALTER kafka-cluster'])
+    assert.ok(others.every(({ isBroken }) => !isBroken))
+  }
+
+  const { kept } = revoke(MIRROR, [east], ['mirror-target --source east'])
+  assert.ok(kept.map(roleAclKey).includes('CLUSTER LITERAL ALTER kafka-cluster'))
+})
+
 test('a role that the user does not hold is not revoked without a decision', () => {
   const administrator = toAcls([MIRROR]).filter(({ resourceType }) => resourceType === 'CLUSTER')
   assert.match(String(planRevocation({ principal, grant: MIRROR }, administrator).question), /only some/)

@@ -109,7 +109,15 @@ export function planRevocation(
   const isRemaining = (acl: RoleAcl) => isHeld(acl) && !isPresent(acl)
   const isImplied = (acl: RoleAcl) =>
     acl.operation === 'DESCRIBE' && IMPLYING_DESCRIBE.some((operation) => isRemaining({ ...acl, operation }))
-  const overlaps = [...findOverlaps(grant, granted), ...listNarrowForm(grant, present)]
+  const narrowForm = listNarrowForm(grant, present)
+  // All grants of a role share the permission that its narrow form omits, so keeping that form narrows them all.
+  const isNarrowing = narrowForm.length > 0 && keep?.includes(grant.role)
+  const narrow = (other: Overlap): Overlap => {
+    if (!isNarrowing || other.grant.role !== grant.role || keep?.includes(formatGrant(other.grant))) return other
+    const shared = other.shared.filter(isAmong(narrowForm[0].shared))
+    return { ...other, grant: { ...other.grant, isNarrow: true }, shared }
+  }
+  const overlaps = [...findOverlaps(grant, granted).map(narrow), ...narrowForm]
   const others = overlaps
     .filter(({ shared }) => !shared.every(isImplied))
     .map((other) => ({ ...other, label: formatGrant(other.grant) }))
