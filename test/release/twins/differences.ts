@@ -240,6 +240,10 @@ export const DIFFERENCES: readonly Difference[] = [
         scenario.topics[topic]?.configs?.['max.compaction.lag.ms'] !== undefined && isCompacted(scenario, topic)
       const isHigher = (amount: string) => (outcome[amount] ?? 0) > (old[amount] ?? 0)
       if (hasDeadline('ref') && isHigher('rebuilds of ref') && isCutOff(scenario)) return true
+      // A task that resumes late joins its input with a table that has lost its old values and tombstones.
+      const resumesLate = hasStep(scenario, 'resume', 'start') && hasStep(scenario, 'age', 'freeze')
+      const joinsTable = Reflect.get(scenario.program, 'joins') === 'table'
+      if (name === 'result: joins' && joinsTable && hasDeadline('ref') && resumesLate) return true
 
       const inputs = ['a', 'b'].filter(hasDeadline)
       if (name.startsWith('result')) return inputs.length > 0 || (name.endsWith(' ref') && hasDeadline('ref'))
