@@ -2,6 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { partial } from '@odradek/testkit/partial'
 import { accessRoutes } from '../src/pages/access/access-page.ts'
+import { framed } from '../src/pages/frame.ts'
+import { html } from '../src/pages/html.ts'
 import type { Page } from '../src/pages/page-parts.ts'
 import type { Call } from '../src/router.ts'
 
@@ -38,4 +40,11 @@ test('a search finds entries on any page, and stays text', async () => {
   const page = await render(1001, 'search="><b>')
   assert.match(page, /No ACL matches the search/)
   assert.doesNotMatch(page, /"><b>/)
+})
+
+test("the breadcrumbs of a form's response lead only to the Access page", () => {
+  for (const path of ['/access/acls/preset', '/access/acls/remove', '/access/users/remove', '/access/revoke']) {
+    const page = framed({ title: '', main: html`` }, { path, clients: undefined }).render()
+    assert.match(page, /"Breadcrumbs"><a href="[^"]*\/access">Access<\/a><\/nav>/, path)
+  }
 })

@@ -89,6 +89,25 @@ describe('the console in a browser', { skip: program === undefined && 'no Chromi
     await browser.until(`${newest} === 'while paused'`)
   })
 
+  test('a laptop shows the menu in one row, and long keys and values uncut', { timeout: 60_000 }, async (t) => {
+    const laptop = { width: 1280, height: 800, deviceScaleFactor: 1, mobile: false }
+    await browser.call('Emulation.setDeviceMetricsOverride', laptop)
+    t.after(() => browser.call('Emulation.clearDeviceMetricsOverride', {}))
+    const name = 'kafka-1.example:9092,kafka-2.example:9092,kafka-3.example:9092'
+    // These two add menu entries, and are never called.
+    const services = { connectUrl: url, schemaRegistry: () => assert.fail() }
+    await using named = await startConsole(client, { ...services, user: 'alice' }, { name })
+    await client.admin().createTopics(['wordy'])
+    await client.producer().send('wordy', { key: 'k'.repeat(300), value: 'v'.repeat(3000) })
+
+    const menuRows = "new Set([...document.querySelectorAll('header nav a')].map((one) => one.offsetTop)).size"
+    const areCut = "[...document.querySelectorAll('td > span')].map((one) => one.scrollHeight > one.clientHeight + 2)"
+    for (const path of ['/topics/wordy/keys', '/search?search=kkk&topics=wordy']) {
+      await browser.goTo(named.url + path)
+      assert.deepEqual(await browser.evaluate(`[${menuRows}, ${areCut}]`), [1, [false, false]], path)
+    }
+  })
+
   test("a long error leaves a failed job's buttons in view", { timeout: 60_000 }, async (t) => {
     const laptop = { width: 1280, height: 800, deviceScaleFactor: 1, mobile: false }
     await browser.call('Emulation.setDeviceMetricsOverride', laptop)

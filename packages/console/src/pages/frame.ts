@@ -50,7 +50,9 @@ function breadcrumbs(path: string): Html | false {
   const [to, label] = menu.find(([entry]) => entry === menuEntry(path)) ?? []
   if (to === undefined || to === path) return false
   const links = [html`<a href="${rooted(to)}">${label}</a>`]
-  if (part !== undefined) links.push(html`<a href="${ROOT}/${first}/${name}">${decoded(name)}</a>`)
+  // Below /access, the second step names a form and not a page.
+  if (part !== undefined && first !== 'access')
+    links.push(html`<a href="${ROOT}/${first}/${name}">${decoded(name)}</a>`)
   if (part === 'records' && rest !== undefined) links.push(html`<a href="${ROOT}/${first}/${name}/records">Records</a>`)
   return html`<nav class="crumbs" aria-label="Breadcrumbs">${links}</nav>`
 }
