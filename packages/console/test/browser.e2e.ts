@@ -89,6 +89,22 @@ describe('the console in a browser', { skip: program === undefined && 'no Chromi
     await browser.until(`${newest} === 'while paused'`)
   })
 
+  test("Last night is the browser's night", { timeout: 60_000 }, async (t) => {
+    await browser.call('Emulation.setTimezoneOverride', { timezoneId: 'Asia/Kolkata' })
+    t.after(() => browser.call('Emulation.setTimezoneOverride', { timezoneId: '' }))
+    await browser.goTo(`${url}/events`)
+    await browser.evaluate(`{
+      Date = class extends Date {
+        constructor(...parts) { super(...(parts.length > 0 ? parts : ['2026-11-30T20:00Z'])) }
+      }
+      Array.from(document.querySelectorAll('button')).find((one) => one.textContent === 'Last night').click()
+    }`)
+    await browser.until("location.search !== ''")
+
+    const query = new URLSearchParams(String(await browser.evaluate('location.search')))
+    assert.deepEqual([query.get('from'), query.get('to')], ['2026-11-30 18:00+05:30', '2026-12-01 09:00+05:30'])
+  })
+
   test('a laptop shows the menu in one row, and long keys and values uncut', { timeout: 60_000 }, async (t) => {
     const laptop = { width: 1280, height: 800, deviceScaleFactor: 1, mobile: false }
     await browser.call('Emulation.setDeviceMetricsOverride', laptop)

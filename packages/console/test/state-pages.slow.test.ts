@@ -169,6 +169,16 @@ test('the events of a range are paged without a gap, and the page reports where 
   )
 })
 
+test('Warnings only omits the other events, and a message stays text', async () => {
+  async function* replayMetadataLog(): AsyncIterable<HistoryBatch> {
+    const events = (['INFO', 'WARN'] as const).map((level) => ({ timestampMs: 0, offset: 0, level, message: '<b>' }))
+    yield { baseOffset: 0, timestampMs: 0, events }
+  }
+  await using mixed = await startConsole(kafka, { replayMetadataLog })
+
+  assert.deepEqual(rowsOf(await mixed.page('/events?warnings=true')), [`${iso(0)} warning &lt;b&gt;`])
+})
+
 test('a user without ClusterAction sees no event, although the console could read them', async () => {
   const admin = kafka.admin()
   const described = await admin.describeCluster()
