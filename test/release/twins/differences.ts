@@ -279,5 +279,30 @@ export const DIFFERENCES: readonly Difference[] = [
       topics: { a: { recordsPerStep: 2 } },
       steps: [{ do: 'burst' }]
     }
+  },
+  {
+    releases: ['0.10'],
+    kind: 'false-outcome',
+    reason: 'A loop that pauses and polls handles its records instead of throwing, so it can repeat and delay them.',
+    names: /^(repeated records|ms )/,
+    applies: ({ program }, { old, new: outcome }) =>
+      program.kind === 'consumer' &&
+      program.style === 'stream' &&
+      program.whileWorking === 'poll' &&
+      sum(outcome, /^error of program: ILLEGAL_STATE/) === 0 &&
+      sum(old, /^error of program: ILLEGAL_STATE/) > 0,
+    corrects: 'error of program: ILLEGAL_STATE',
+    example: {
+      program: {
+        kind: 'consumer',
+        style: 'stream',
+        whileWorking: 'poll',
+        acksManually: true,
+        commit: 'never',
+        settings: { autoOffsetReset: 'earliest' }
+      },
+      topics: { a: { backlog: 10 } },
+      steps: [{ do: 'deploy' }]
+    }
   }
 ]
