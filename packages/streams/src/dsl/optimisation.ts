@@ -173,10 +173,14 @@ function mergedRepartition(graph: LogicalGraph, changer: GraphNode, nodes: reado
 /** The nodes between a change of the key and its repartition topics. */
 function findPassed(changer: GraphNode, repartitions: readonly GraphNode[]): GraphNode[] {
   const below = new Set(changer.children)
-  for (const node of below) for (const child of node.children) below.add(child)
+  for (const node of below) {
+    for (const child of node.children) below.add(child)
+  }
 
   const above = new Set(repartitions.flatMap(({ parents }) => [...parents]))
-  for (const node of above) for (const parent of node.parents) above.add(parent)
+  for (const node of above) {
+    for (const parent of node.parents) above.add(parent)
+  }
   return [...above.intersection(below)].filter((node) => !repartitions.includes(node))
 }
 

@@ -182,7 +182,8 @@ export class TopologyBuilder {
   /** Replaces one source by others in the copartitioned sets. */
   replaceCopartitioned(source: string, by: readonly string[]): void {
     for (const group of this.#copartitioned) {
-      if (group.delete(source)) for (const each of by) group.add(each)
+      if (!group.delete(source)) continue
+      for (const each of by) group.add(each)
     }
   }
 
@@ -256,7 +257,9 @@ export class TopologyBuilder {
     for (const node of this.nodes.values()) {
       this.#add(node)
       if (node.kind !== 'processor') continue
-      for (const store of node.stores) if (!this.globalStores.has(store)) this.#connect(node.name, store)
+      for (const store of node.stores) {
+        if (!this.globalStores.has(store)) this.#connect(node.name, store)
+      }
     }
   }
 
