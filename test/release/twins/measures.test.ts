@@ -35,6 +35,14 @@ test('the most serious finding comes first', () => {
   )
 })
 
+test('a longer delivery is not worse if fewer records are missing', () => {
+  const old = [{ 'missing records of a': 2 }]
+  const find = (missingCount: number) =>
+    findWorse({ old, new: [{ 'missing records of a': missingCount, 'ms until the last records': 60_000 }] })
+  assert.equal(find(1).length, 0)
+  assert.equal(find(2).length, 1)
+})
+
 test('an amount without a measure is an error', () => {
   assert.throws(() => findWorse({ old: [{ lost: 1 }], new: [{}] }), /No measure/)
 })

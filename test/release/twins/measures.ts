@@ -49,12 +49,21 @@ function findMeasure(name: string): Measure {
   return measure
 }
 
+/** A record that is never delivered has no delay, so a release that delivers more may show a longer one. */
+function isComparable(name: string, plays: Plays): boolean {
+  if (name !== 'ms until the last records' && name !== 'ms of the longest delivery') return true
+  const countMissing = (outcome: Outcome) =>
+    (outcome['missing records of a'] ?? 0) + (outcome['missing records of b'] ?? 0)
+  return Math.max(...plays.new.map(countMissing)) >= Math.min(...plays.old.map(countMissing))
+}
+
 /** Returns the amounts in which every new play is worse than every old one, the most serious first. */
 export function findWorse(plays: Plays): Finding[] {
   const names = Object.keys({ ...plays.old[0], ...plays.new[0] })
   const rank = (name: string) => MEASURES.indexOf(findMeasure(name))
 
   return names
+    .filter((name) => isComparable(name, plays))
     .sort((left, right) => rank(left) - rank(right))
     .flatMap((name) => {
       const { exceeds, mustBeEqual } = findMeasure(name)
