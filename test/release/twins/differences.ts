@@ -52,6 +52,12 @@ const isCutOff = (scenario: Scenario): boolean =>
 const sum = (outcome: Outcome, names: RegExp): number =>
   Object.entries(outcome).reduce((total, [name, amount = 0]) => total + (names.test(name) ? amount : 0), 0)
 
+/** The offsets of a dropped input last for one more retention period. */
+function changesInputsLate(scenario: Scenario): boolean {
+  const index = scenario.steps.findLastIndex((step) => step.do === 'changeInputs')
+  return index >= 0 && !outlastsOffsets({ ...scenario, steps: scenario.steps.slice(index) })
+}
+
 /** A dead member subscribes to a dropped input until its session expires, which a freeze can delay by days. */
 const freezesWithDeadMember = (scenario: Scenario, outcome: Outcome): boolean =>
   scenario.program.kind !== 'streams' &&
@@ -149,7 +155,8 @@ export const DIFFERENCES: readonly Difference[] = [
     reason: 'The offsets of topics that a program reads do not expire, so it neither skips nor repeats their records.',
     names: /^(missing records below a committed offset|offsets absent in|lag in|result: (counts|windows|joins|pairs))/,
     applies(scenario, { old, new: outcome }, name) {
-      const isInUse = isFinalInput(scenario, name) || freezesWithDeadMember(scenario, outcome)
+      const isInUse =
+        isFinalInput(scenario, name) || changesInputsLate(scenario) || freezesWithDeadMember(scenario, outcome)
       if (!outlastsOffsets(scenario) || !isInUse) return false
       const count = (names: RegExp) => sum(outcome, names) - sum(old, names)
       return /^(offsets|lag)/.test(name) ? count(/^offsets absent/) < 0 : count(/^(missing \w+ of|repeated)/) < 0
