@@ -12,4 +12,4 @@ export const addUndecoded = (sum: Undecoded | undefined, more: Undecoded): Undec
 })
 
 export const describeUndecoded = ({ count, reason }: Undecoded): string =>
-  `${count.toLocaleString('en-US')} ${count === 1 ? 'record' : 'records'} could not be decoded, so the search could not check ${count === 1 ? 'it' : 'them'}. ${reason}.`
+  `${count} ${count === 1 ? 'record' : 'records'} could not be decoded, so the search could not check ${count === 1 ? 'it' : 'them'}. ${reason}.`

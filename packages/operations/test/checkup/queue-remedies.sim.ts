@@ -1,8 +1,9 @@
 // The doctor reports a forgotten pause, but not the backlog that a pause or a limit causes.
 import assert from 'node:assert/strict'
+import { examineGroup } from '@odradek/operations'
 import { examineCluster } from '@odradek/operations/checkup'
 import { controlQueue } from '@odradek/operations/queues'
-import { assertHealthy, follow } from '../support/follow-remedy.ts'
+import { assertHealthy, examinedBy, follow } from '../support/follow-remedy.ts'
 import { scenario } from '../support/site.ts'
 
 const HOUR_MS = 3_600_000
@@ -40,3 +41,23 @@ scenario('the remedy for a forgotten pause', { brokers: 1, isCombined: true, set
     controlQueue(site.clients, name, (paused) => paused.resume())
   )
 })
+
+scenario(
+  "the remedy for a pause that holds a queue's group",
+  { brokers: 1, isCombined: true, settings },
+  async (site) => {
+    const queue = site.kafka.queue('sms')
+    const stop = new AbortController()
+    const working = queue.work(() => {}, { signal: stop.signal })
+    await site.pass(10_000)
+    stop.abort()
+    await working
+    await queue.pause()
+    await queue.add(1)
+
+    const group = examinedBy(site, () => examineGroup(site.clients, 'sms.jobs'))
+    await follow(group, 'groups-queue-held', /odradek queue resume (\S+)/, (name) =>
+      controlQueue(site.clients, name, (paused) => paused.resume())
+    )
+  }
+)

@@ -216,6 +216,26 @@ scenario('the remedies for replicas on one machine', { brokers: 1 }, async (site
   await assertHealthy(site)
 })
 
+scenario('the remedies for an offset beyond the end, and for an unchecked partition', THREE, async (site) => {
+  const { admin } = site.clients
+  const group = examinedBy(site, () => examineGroup(site.clients, 'billing'))
+  await admin.alterConsumerGroupOffsets('billing', [{ ...START, offset: 1000 }])
+  await follow(group, 'groups-beyond-end', /reset the offset/, () =>
+    admin.alterConsumerGroupOffsets('billing', [START])
+  )
+
+  const described = await admin.describeConsumerGroups(['billing'])
+  const id = described.get('billing')?.coordinator.id === 1 ? 2 : 1
+  await admin.createTopics([{ name: 'alone', replicasAssignments: { 0: [id] } }])
+  await admin.alterConsumerGroupOffsets('billing', [{ ...START, topic: 'alone' }])
+  await site.kill(id)
+  await follow(group, 'groups-unchecked', /Run odradek doctor/, async () => {
+    const { findings } = await examineCluster(site.clients)
+    assert.ok(findings.some(({ examples }) => examples.join().includes('alone')))
+    await site.start(id)
+  })
+})
+
 scenario('the remedies for one group', ONE, async (site) => {
   const { kafka, clients } = site
   const group = examinedBy(site, () => examineGroup(clients, 'billing'))

@@ -134,7 +134,7 @@ export function everyonePart(acls: readonly Required<AclBinding>[], query: URLSe
   const common = acls.filter(({ principal }) => principal === EVERYONE)
   if (common.length === 0) return undefined
 
-  const denialsFirst = common.toSorted((a, b) => b.permission.localeCompare(a.permission))
+  const denialsFirst = common.toSorted((a, b) => Number(b.permission === 'DENY') - Number(a.permission === 'DENY'))
   const page = paginate(denialsFirst, wholeNumber(query.get('common-page'), 'common-page', { least: 1 }) ?? 1)
   const rows = table(ACLS.columns, page.items.map(ACLS.row), '', { query, current: '', columns: {} })
   return html`<h3>For every user</h3>${rows}${page.pages > 1 && pager(page, 'ACL', query, 'common-page')}`
