@@ -60,6 +60,15 @@ export const readerMutants: readonly Mutant[] = [
     killedBy: { file: guardTest, title: 'a reader that is behind the end is not up to date' }
   },
   {
+    name: 'readers: a loaded partition has no age while another one loads',
+    breaks,
+    file: guard,
+    edits: [
+      ['ageMs: freshness.isLoading &&', 'ageMs: this.#followed.values().some((it) => it.freshness.isLoading) &&']
+    ],
+    killedBy: { file: guardTest, title: 'a loaded partition that misses a tombstone' }
+  },
+  {
     name: 'readers: a lagging reader counts as up to date',
     breaks,
     file: guard,

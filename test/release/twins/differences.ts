@@ -52,6 +52,15 @@ const isCutOff = (scenario: Scenario): boolean =>
 const sum = (outcome: Outcome, names: RegExp): number =>
   Object.entries(outcome).reduce((total, [name, amount = 0]) => total + (names.test(name) ? amount : 0), 0)
 
+const RELOAD_WARNING = /^warning of program: The brokers removed records of ref before .* built from it is lo/
+
+/** A quota stalls the load of a global table for longer than tombstones last, and no load is repeated twice. */
+const repeatsThrottledLoad = (scenario: Scenario, old: Outcome, outcome: Outcome): boolean =>
+  scenario.fetchBytesPerSecond !== undefined &&
+  (sum(outcome, RELOAD_WARNING) > 0 || (hasStep(scenario, 'age') && isCompacted(scenario, 'ref'))) &&
+  sum(outcome, /^rebuilds of ref/) > sum(old, /^rebuilds of ref/) &&
+  sum(outcome, /^rebuilds of ref/) <= 2 * sum(old, /^rebuilds of ref/)
+
 /** The offsets of a dropped input last for one more retention period. */
 function changesInputsLate(scenario: Scenario): boolean {
   const index = scenario.steps.findLastIndex((step) => step.do === 'changeInputs')
@@ -133,6 +142,24 @@ export const DIFFERENCES: readonly Difference[] = [
     }
   },
   {
+    releases: ['0.9', '0.10'],
+    kind: 'message',
+    reason: 'A global table warns when a partition that may have missed deletions restarts the load of the others.',
+    names: RELOAD_WARNING,
+    applies: (scenario) =>
+      Reflect.get(scenario.program, 'joins') === 'globalTable' &&
+      (scenario.fetchBytesPerSecond !== undefined || isCutOff(scenario)),
+    example: {
+      program: { kind: 'streams', joins: 'globalTable' },
+      topics: {
+        a: { partitions: 2 },
+        ref: { backlog: 1500, keys: 1000, configs: { 'cleanup.policy': 'compact', ...EAGER_CLEANING } }
+      },
+      steps: [{ do: 'age', ms: 2 * DAY }],
+      fetchBytesPerSecond: 1000
+    }
+  },
+  {
     releases: ['0.9'],
     kind: 'lost-data',
     reason: 'A Streams source that starts at the end commits its starting offsets, so that a stop skips no records.',
@@ -171,13 +198,13 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     releases: ['0.9'],
     kind: 'false-outcome',
-    reason: 'A global table or a standby that was cut off for longer than delete.retention.ms is rebuilt.',
+    reason: 'A global table or a standby that was cut off or throttled for longer than delete.retention.ms is rebuilt.',
     names: new RegExp(`${REBUILD.source}|${DELAY.source}`),
     applies: (scenario, { old, new: outcome }, name) =>
       followsTopics(scenario) &&
       sum(outcome, /^(rebuilds|restored)/) > sum(old, /^(rebuilds|restored)/) &&
       (REBUILD.test(name) || scenario.fetchBytesPerSecond !== undefined) &&
-      isCutOff(scenario) &&
+      (isCutOff(scenario) || repeatsThrottledLoad(scenario, old, outcome)) &&
       (hasStep(scenario, 'age', 'freeze') || JSON.stringify(scenario).includes('delete.retention.ms')),
     corrects: 'wrong rows',
     example: {

@@ -169,8 +169,10 @@ export class GuardedReader {
     const { history } = this.#options
     if (history === undefined) return false
     const key = history.key(followed.state)
-    const isRebuilt = this.#followed.values().some(({ state, reason }) => reason && history.key(state) === key)
-    if (isRebuilt || history.onLate(key, findLateness(followed, this.#clock.now())) === 'rebuild') return false
+    const group = [...this.#followed.values().filter(({ state }) => history.key(state) === key)]
+    if (group.some(({ reason }) => reason !== undefined)) return false
+    const discardsLoad = group.some((other) => other !== followed && other.freshness.isLoading)
+    if (history.onLate(key, findLateness(followed, this.#clock.now()), { discardsLoad }) === 'rebuild') return false
     followed.freshness.isSuspect = true
     followed.wasLate = true
     return true

@@ -57,8 +57,11 @@ export class RebuildHistory {
     return this.#options.scope === 'topic' ? topic : partitionKey(topic, partition)
   }
 
-  /** Records that a state may have missed records, and decides whether it is rebuilt at once. */
-  onLate(key: string, lateness: Lateness): 'rebuild' | 'defer' {
+  /**
+   * Records that a state may have missed records, and decides whether it is rebuilt at once. A first rebuild causes a
+   * warning only if it discards the unfinished load of another partition, which prolongs the owner's wait.
+   */
+  onLate(key: string, lateness: Lateness, { discardsLoad = false } = {}): 'rebuild' | 'defer' {
     const nowMs = this.#world.clock.now()
     let entry = this.#entries.get(key)
     // A load may take longer than the memory lasts.
@@ -69,6 +72,7 @@ export class RebuildHistory {
 
     if (!this.#options.canDefer || entry.count < REBUILDS_MAX[lateness]) {
       if (entry.count > 0) this.#warn(key, 'is rebuilt again', lateness)
+      else if (discardsLoad) this.#warn(key, 'is loaded again', lateness)
       countRebuild(entry, nowMs)
       return 'rebuild'
     }

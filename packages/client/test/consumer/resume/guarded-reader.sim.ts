@@ -6,6 +6,7 @@ import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import { readTopicCleanup } from '../../../src/consumer/resume/evidence.ts'
 import { GuardedReader } from '../../../src/consumer/resume/guarded-reader.ts'
 import { INSPECT } from '../../../src/consumer/resume/inspection.ts'
+import { RebuildHistory } from '../../../src/consumer/resume/rebuild-history.ts'
 import { KafkaError } from '../../../src/errors.ts'
 import { ParkingLog } from '../../../src/share/worker/apache/parking-log.ts'
 
@@ -146,6 +147,41 @@ for (const isLoading of [true, false]) {
       assert.deepEqual(reader.stale, [{ ...partition, reason: 'too-old' }])
     }))
 }
+
+test('a loaded partition that misses a tombstone while another one loads is rebuilt, with a warning', () =>
+  withCluster(
+    { settings: { ...settings, 'log.cleaner.delete.retention.ms': '100' }, topics: { t: 2 } },
+    async (cluster) => {
+      const producer = cluster.kafka.producer()
+      const write = (key: string, value: string | null) => producer.send('t', { partition: 0, key, value })
+      await write('deleted', 'v')
+      const node = cluster.sim.node('reader')
+      const consumer = cluster.connect(node.world).consumer()
+      const { world, warnings } = cluster.machine('owner')
+      const history = new RebuildHistory(world, { scope: 'topic', canDefer: true })
+      const reader = new GuardedReader(consumer, { readTombstoneRetentionMs: () => 100, history })
+      const loading = { topic: 't', partition: 1 }
+      consumer.assign([partition, loading])
+      for (const each of [partition, loading]) reader.seekToBeginning(each)
+      consumer.pause([loading])
+      const read = async (): Promise<string[]> => {
+        const keys: string[] = []
+        for (let polls = 0; polls < 5; polls++) {
+          for (const { rawKey } of await reader.poll({ timeoutMs: 500 })) keys.push(String(rawKey))
+        }
+        return keys
+      }
+      assert.deepEqual(await read(), ['deleted'])
+
+      node.suspend()
+      await cluster.sleep(600)
+      await write('deleted', null)
+      for (const key of 'abcde') await cluster.sleep(1000).then(() => write(key, 'v'))
+      node.resume()
+      assert.deepEqual([await read(), reader.stale], [[], [{ ...partition, reason: 'too-old' }]])
+      assert.match(warnings.join(), /is loaded again\. Raise the topic's delete\.retention\.ms/)
+    }
+  ))
 
 function openParkingLog({ kafka }: Pick<SimulatedCluster, 'kafka'>) {
   const options = { cluster: kafka.consumer()[INSPECT].cluster, jobsTopic: 'jobs', groupId: 'g' }
