@@ -61,6 +61,19 @@ const repeatsThrottledLoad = (scenario: Scenario, old: Outcome, outcome: Outcome
   sum(outcome, /^rebuilds of ref/) > sum(old, /^rebuilds of ref/) &&
   sum(outcome, /^rebuilds of ref/) <= 2 * sum(old, /^rebuilds of ref/)
 
+/** A rebuild moves the commits. What is uncommitted at an outage is not counted again if retention deletes it. */
+function losesFewerCounts(scenario: Scenario, old: Outcome, outcome: Outcome): boolean {
+  const retentionMs = Number(scenario.topics.a?.configs?.['retention.ms'] ?? -1)
+  const change = (names: RegExp) => sum(outcome, names) - sum(old, names)
+  return (
+    retentionMs >= 0 &&
+    scenario.steps.some((step) => step.do === 'killBroker' && (step.ms ?? 0) > retentionMs) &&
+    change(/^warning of program: ID Uncommitted records/) < 0 &&
+    change(/^repeated/) <= 0 &&
+    change(/^result: counts/) > 0
+  )
+}
+
 /** The offsets of a dropped input last for one more retention period. */
 function changesInputsLate(scenario: Scenario): boolean {
   const index = scenario.steps.findLastIndex((step) => step.do === 'changeInputs')
@@ -202,9 +215,9 @@ export const DIFFERENCES: readonly Difference[] = [
     names: new RegExp(`${REBUILD.source}|${DELAY.source}`),
     applies: (scenario, { old, new: outcome }, name) =>
       followsTopics(scenario) &&
-      sum(outcome, /^(rebuilds|restored)/) > sum(old, /^(rebuilds|restored)/) &&
       (REBUILD.test(name) || scenario.fetchBytesPerSecond !== undefined) &&
-      (isCutOff(scenario) || repeatsThrottledLoad(scenario, old, outcome)) &&
+      ((isCutOff(scenario) && sum(outcome, /^(rebuilds|restored)/) > sum(old, /^(rebuilds|restored)/)) ||
+        repeatsThrottledLoad(scenario, old, outcome)) &&
       (hasStep(scenario, 'age', 'freeze') || JSON.stringify(scenario).includes('delete.retention.ms')),
     corrects: 'wrong rows',
     example: {
@@ -233,11 +246,11 @@ export const DIFFERENCES: readonly Difference[] = [
     releases: ['0.9'],
     kind: 'false-outcome',
     reason: 'A global table is emptied and read again when its topic is recreated.',
-    names: REBUILD,
-    applies: ({ program, steps }) =>
-      program.kind === 'streams' &&
-      program.joins === 'globalTable' &&
-      steps.some((step) => step.do === 'recreateTopic' && step.topic === 'ref'),
+    names: new RegExp(`${REBUILD.source}|^result: counts`),
+    applies: (scenario, { old, new: outcome }, name) =>
+      Reflect.get(scenario.program, 'joins') === 'globalTable' &&
+      scenario.steps.some((step) => step.do === 'recreateTopic' && step.topic === 'ref') &&
+      (REBUILD.test(name) || losesFewerCounts(scenario, old, outcome)),
     corrects: 'wrong rows',
     example: {
       program: { kind: 'streams', joins: 'globalTable' },
