@@ -216,8 +216,8 @@ export const DIFFERENCES: readonly Difference[] = [
     applies: (scenario, { old, new: outcome }, name) =>
       followsTopics(scenario) &&
       (REBUILD.test(name) || scenario.fetchBytesPerSecond !== undefined) &&
-      ((isCutOff(scenario) && sum(outcome, /^(rebuilds|restored)/) > sum(old, /^(rebuilds|restored)/)) ||
-        repeatsThrottledLoad(scenario, old, outcome)) &&
+      [/^rebuilds of ref/, /^(rebuilds|restored)/].some((names) => sum(outcome, names) > sum(old, names)) &&
+      (isCutOff(scenario) || repeatsThrottledLoad(scenario, old, outcome)) &&
       (hasStep(scenario, 'age', 'freeze') || JSON.stringify(scenario).includes('delete.retention.ms')),
     corrects: 'wrong rows',
     example: {
