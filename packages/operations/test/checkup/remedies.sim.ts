@@ -225,7 +225,7 @@ scenario('the remedies for an offset beyond the end, and for an unchecked partit
   )
 
   const described = await admin.describeConsumerGroups(['billing'])
-  const id = described.get('billing')?.coordinator.id === 1 ? 2 : 1
+  const id = described.get('billing')?.coordinator?.id === 1 ? 2 : 1
   await admin.createTopics([{ name: 'alone', replicasAssignments: { 0: [id] } }])
   await admin.alterConsumerGroupOffsets('billing', [{ ...START, topic: 'alone' }])
   await site.kill(id)
