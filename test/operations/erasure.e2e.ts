@@ -93,11 +93,11 @@ test('an erased value leaves the files where the guide says so, and only there',
   ]
   const expectCopies = (text: string, places: string[]) =>
     eventually(async () => {
-      // The brokers' periodic jobs wait for real file operations, so they need further ticks.
-      await cluster.clock.advance(5000)
+      // A round of retention that was under way during a jump of the clock repeats five minutes after its real I/O.
+      await cluster.clock.advance(30_000)
       const found = findCopies(root, text).map((folder) => PLACES.findLast((place) => folder.includes(place)) ?? folder)
       assert.deepEqual(new Set(found), new Set(places))
-    }, 10_000)
+    }, 30_000)
   assert.equal(steps.length, 6)
 
   // Store the value everywhere.
