@@ -1,6 +1,6 @@
 // Where an outcome is deliberately worse than that of an earlier release, or differs from it.
 import type { WrongResult } from '../previous/differences.ts'
-import { DAY, hasStep, isCompacted, MINUTE, type Outcome, type Scenario } from './scenario.ts'
+import { DAY, hasStep, isCompacted, MINUTE, type Outcome, type Scenario, type TopicPlan } from './scenario.ts'
 import { EAGER_CLEANING } from './settings.ts'
 
 interface Scope {
@@ -85,6 +85,20 @@ const freezesWithDeadMember = (scenario: Scenario, outcome: Outcome): boolean =>
   scenario.program.kind !== 'streams' &&
   hasStep(scenario, 'freeze') &&
   sum(outcome, /^warning of program: The group \S+ waits for another member/) > 0
+
+/** The old release commits nothing, so each restart skips the record without a timestamp that ends the new one. */
+function keepsFailing(scenario: Scenario, old: Outcome, outcome: Outcome): boolean {
+  const crashes = /^error of program: PROCESSING_FAILED/
+  const skips = ([topic, { lacksTimestamps }]: [string, TopicPlan]) =>
+    lacksTimestamps && (old[`offsets absent in ${topic}`] ?? 0) > (outcome[`offsets absent in ${topic}`] ?? 0)
+  return (
+    scenario.program.kind === 'streams' &&
+    startsAtEnd(scenario) &&
+    Object.entries(scenario.topics).some(skips) &&
+    sum(old, crashes) > 0 &&
+    sum(outcome, crashes) > sum(old, crashes)
+  )
+}
 
 export const DIFFERENCES: readonly Difference[] = [
   {
@@ -187,6 +201,67 @@ export const DIFFERENCES: readonly Difference[] = [
       program: { kind: 'streams', settings: { autoOffsetReset: 'latest' } },
       topics: { a: { backlog: 10 } },
       steps: [{ do: 'stop' }, { do: 'burst' }, { do: 'start' }]
+    }
+  },
+  {
+    releases: ['0.9'],
+    kind: 'lost-data',
+    reason:
+      'A Streams source that starts at the end fails again on a record without a timestamp instead of skipping it.',
+    names:
+      /^(missing records of|repeated records|ms of the longest delivery|warning of program: The group \S+ waits for another)/,
+    applies(scenario, { old, new: outcome }, name) {
+      if (!keepsFailing(scenario, old, outcome)) return false
+      // A static member that fails does not leave its group.
+      if (name.startsWith('warning')) return Reflect.get(scenario.program, 'isStatic') === true
+      // The lag must cover the records that the application has not reached.
+      return !name.startsWith('missing') || (outcome[name] ?? 0) <= (outcome[`lag in ${name.split(' ').at(-1)}`] ?? 0)
+    },
+    corrects: 'missing records of a',
+    example: {
+      program: { kind: 'streams', reads: 'ab', joins: 'table', settings: { autoOffsetReset: 'latest' } },
+      topics: { a: {}, b: {}, ref: { lacksTimestamps: true } },
+      steps: [
+        { do: 'stop' },
+        { do: 'burst' },
+        { do: 'start' },
+        { do: 'stop' },
+        { do: 'burst', topic: 'ref' },
+        { do: 'start' }
+      ]
+    }
+  },
+  {
+    releases: ['0.9'],
+    kind: 'false-outcome',
+    reason: 'An application that closes just after an outage leaves its group, so a reset to the end is not refused.',
+    names: /^missing records below a committed offset/,
+    applies(scenario, { old, new: outcome }, name) {
+      const change = (names: RegExp) => sum(outcome, names) - sum(old, names)
+      return (
+        scenario.steps.some((step) => step.do === 'resetOffsets' && step.to === 'latest') &&
+        change(/^warning of program: The coordinator could not be notified/) < 0 &&
+        change(/^error of resetOffsets: UNKNOWN_MEMBER_ID/) < 0 &&
+        change(/^missing \w+ of/) <= 0 &&
+        // The reset skips only what remains as lag with the old release.
+        (outcome[name] ?? 0) - (old[name] ?? 0) <= -change(/^lag in/)
+      )
+    },
+    corrects: 'error of resetOffsets: UNKNOWN_MEMBER_ID',
+    example: {
+      program: {
+        kind: 'streams',
+        windows: true,
+        repartitions: true,
+        settings: { commitIntervalMs: 1000, groupProtocol: 'streams' }
+      },
+      topics: { a: { partitions: 3, backlog: 60, recordsPerStep: 2 } },
+      steps: [
+        { do: 'killBroker', broker: 1, ms: 90_000 },
+        { do: 'changeTopology', to: 'counts' },
+        { do: 'resetOffsets', to: 'latest' }
+      ],
+      members: 2
     }
   },
   {

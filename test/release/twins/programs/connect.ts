@@ -112,7 +112,10 @@ export async function runConnect(plan: ConnectPlan, member: Member): Promise<voi
   controls.pause = () => request(herder.setTarget(GROUP_ID, 'PAUSED'))
   controls.resume = () => request(herder.setTarget(GROUP_ID, 'RUNNING'))
   controls.rewind = async () => {
-    await request(herder.setTarget(GROUP_ID, 'STOPPED'))
+    // A follower must not resume the connector before the leader has altered its offsets.
+    let isStopped = false
+    await request(herder.setTarget(GROUP_ID, 'STOPPED').then(() => (isStopped = true)))
+    if (!isStopped) return
     await member.sleep(3000)
     await request(herder.alterOffsets(GROUP_ID, undefined))
     await controls.resume?.()
