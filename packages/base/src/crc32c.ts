@@ -4,10 +4,7 @@
 type NativeCrc32c = (input: Uint8Array, initial?: number) => number
 
 const POLYNOMIAL = 0x82f63b78
-/**
- * Below this many bytes the tables are faster than the call into native code and the view it needs
- * (docs/internals/protocol-records.md).
- */
+/** Below this many bytes the tables are faster than the call into native code and the view it needs. */
 const NATIVE_BYTES_MIN = 224
 /**
  * Loading the native package costs milliseconds and a megabyte, so the tables handle large ranges up to this total,
