@@ -362,8 +362,9 @@ export class ConsumerRunner {
     }
     // Unresolved messages are read again.
     const wanted = work.next ?? from
-    const isIncomplete = work.version === version && wanted !== work.end
-    if (isIncomplete && this.isRunning && this.#owns(work)) {
+    if (work.version !== version) return
+    work.position = wanted
+    if (wanted !== work.end && this.isRunning && this.#owns(work)) {
       this.#init.native.seek(work, { offset: wanted, inTopicId: work.topicId })
     }
   }

@@ -24,6 +24,8 @@ export class PartitionWork {
   committed: number | undefined
   /** The offset where reading began; undefined until it is known. */
   start: number | undefined
+  /** Where the native consumer continues. `next` is beyond it if a message is resolved after `eachBatch` has returned. */
+  position: number | undefined
   /** The offset of the last delivered message. */
   #last: number | undefined
   /** The offset at which reading continues after the last message, past any transaction markers and aborted records. */
@@ -66,8 +68,10 @@ export class PartitionWork {
 
   /** The position of an idle partition moves back if its topic was recreated. The old offsets would skip messages. */
   onPosition(offset: number): void {
-    const isIdle = this.batch === undefined && this.busy === undefined
-    if (isIdle && offset < (this.next ?? this.start ?? 0)) this.next = this.start = this.committed = undefined
+    if (this.batch === undefined && this.busy === undefined) {
+      if (offset < (this.position ?? 0)) this.next = this.start = this.committed = undefined
+      this.position = offset
+    }
     this.start ??= offset
   }
 
@@ -91,7 +95,7 @@ export class PartitionWork {
     this.version += 1
     this.batch = undefined
     this.records = []
-    this.next = this.end = offset
+    this.next = this.end = this.position = offset
     this.start = this.committed = undefined
     this.failures = 0
   }

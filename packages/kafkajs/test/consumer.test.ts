@@ -252,3 +252,34 @@ test('a rebalance commits no starting offset of a deleted topic into its success
   await notify('onRevoked')
   assert.deepEqual(commits, ['0@0'])
 })
+
+test('an offset that is resolved after eachBatch has returned is committed', async (t) => {
+  const later: (() => void)[] = []
+  const { consumer, native, deliver, notify, commits } = await subscribed(t)
+  await consumer.run({
+    eachBatchAutoResolve: false,
+    eachBatch: async ({ resolveOffset }) => void later.push(() => resolveOffset('6'))
+  })
+  native.consumedOffsets = () => [{ topic: 'a', partition: 0, offset: 7 }]
+  await deliver({ 0: [5, 6] })
+
+  native.consumedOffsets = () => [{ topic: 'a', partition: 0, offset: 5 }]
+  later[0]()
+  await deliver({})
+  await notify('onRevoked')
+  assert.deepEqual(commits, ['0@7'])
+})
+
+test('a rebalance commits no resolved offset of a deleted topic into its successor', async (t) => {
+  const { native, deliver, finish, notify, commits } = await running(t)
+  native.commitSync = refuse('REBALANCE_IN_PROGRESS')
+  native.consumedOffsets = () => [{ topic: 'a', partition: 0, offset: 7 }]
+  await deliver({ 0: [6] })
+  await finish()
+
+  native.commitSync = async (offsets: unknown) => commits.push(JSON.stringify(offsets))
+  native.consumedOffsets = () => [{ topic: 'a', partition: 0, offset: 0 }]
+  await deliver({})
+  await notify('onRevoked')
+  assert.deepEqual(commits, [])
+})
