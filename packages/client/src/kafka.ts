@@ -85,6 +85,8 @@ export interface KafkaOptions extends ClientOptions<Omit<AdminSettings, 'bootstr
 
 export type AdminOptions = ClientOptions<AdminSettings>
 
+type PlainQueueOptions<V, In> = QueueOptions<V, In> & { readonly results?: undefined }
+
 /** The methods of a created client that Kafka uses. */
 interface Closeable {
   close(...args: never[]): Promise<void>
@@ -189,16 +191,17 @@ export class Kafka implements AsyncDisposable {
 
   /** @deprecated JSON stores a Date as a string, and a Map or Set as `{}`. Use JSON types, or pass a serde as `value`. */
   queue<V = unknown>(name: IfNotJson<V, string>): Queue<V>
+  /** Creates a job queue client, with `add` and `work`. All queues of this `Kafka` object share their connections. */
+  queue<V = unknown, In = V>(name: string, options?: PlainQueueOptions<V, In>): Queue<V, In>
+  // TypeScript compares an override or a stub with each overload, with `any` for all type parameters. `Erased` detects
+  // that, so that they need not return a ResultQueue.
   /** Creates the client of a queue whose jobs have results, with `submit`, `status` and `result`. */
-  queue<V = unknown, R = unknown, In = V, Out = R>(
+  queue<V = unknown, R = unknown, In = V, Out = R, Erased = unknown>(
     name: string,
     options: ResultQueueOptions<V, R, In, Out>
-  ): ResultQueue<V, R, In, Out>
-  /** Creates a job queue client, with `add` and `work`. All queues of this `Kafka` object share their connections. */
-  queue<V = unknown, In = V>(
-    name: string,
-    options?: QueueOptions<V, In> & { readonly results?: undefined }
-  ): Queue<V, In>
+  ): 0 extends 1 & Erased ? Queue<V, In> : ResultQueue<V, R, In, Out>
+  // Repeated, because options of type `any` select the first overload that fits, and `ReturnType` selects the last.
+  queue<V = unknown, In = V>(name: string, options?: PlainQueueOptions<V, In>): Queue<V, In>
   queue<V, In>(
     name: string,
     options: QueueOptions<V, In> & Partial<ResultQueueOptions<V, unknown, In>> = {}

@@ -1,7 +1,7 @@
 // The compiler checks this file. Its functions do not run.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type JobHandler, Kafka, type Queue, type QueueOptions, string } from '@odradek/client'
+import { type JobHandler, Kafka, type Queue, type QueueOptions, type ResultQueue, string } from '@odradek/client'
 
 async function checkTypes<Options extends QueueOptions>(kafka: Kafka, options: Options, handler: JobHandler<number>) {
   const plain: Queue[] = [kafka.queue('a', options), kafka.queue<string, string>('b'), kafka.queue<number>('c', {})]
@@ -20,8 +20,22 @@ async function checkTypes<Options extends QueueOptions>(kafka: Kafka, options: O
   await typed.work(() => 1)
 }
 
+/** What programs without results do with the method. */
+function checkOverloads(kafka: Kafka, plain: Queue<string>) {
+  class Tenant extends Kafka {
+    override queue<V = unknown, In = V>(name: string, options?: QueueOptions<V, In>): Queue<V, In> {
+      return super.queue(`tenant.${name}`, options)
+    }
+  }
+  const wrapper: Pick<Kafka, 'queue'> = { queue: (name: string) => kafka.queue<never>(name, {}) }
+  const configured = kafka.queue<string, string>('a', JSON.parse('{}'))
+  const same: [typeof configured, ReturnType<typeof kafka.queue<string>>] = [plain, plain]
+  const annotated: ResultQueue<number, string> = kafka.queue('a', { results: {} })
+  return [Tenant, wrapper, same, annotated]
+}
+
 test('the options of results are checked', async () => {
-  void checkTypes
+  void [checkTypes, checkOverloads]
   await using kafka = new Kafka({ brokers: '127.0.0.1:1' })
   for (const results of [true, null, { retentionMs: 0 }, { type: string() }, { value: 'json' }]) {
     assert.throws(() => kafka.queue('a', { results: results as never }), { code: 'INVALID_CONFIG' })
