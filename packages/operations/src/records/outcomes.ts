@@ -2,7 +2,7 @@
 // so the offsets are read again at that level: a record that is missing there was aborted.
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer } from '@odradek/client'
-import { BRIEFLY, type Clients, type Partition } from '../cluster/clients.ts'
+import { BRIEFLY, type Clients } from '../cluster/clients.ts'
 import type { RecordView } from './contents.ts'
 
 /** A poll that only skips aborted records does not return before its timeout. */
@@ -22,11 +22,8 @@ export async function withOutcomes(
   const isLate = () => world.clock.monotonicMs() > endMs
   await using consumer = openConsumer({ 'isolation.level': 'read_committed', 'auto.offset.reset': 'none' })
   try {
-    for (const [partition, own] of Map.groupBy(unknown, (record) => record.partition)) {
-      const waiting = own.toSorted((a, b) => a.offset - b.offset)
-      for await (const [record, outcome] of readOutcomes(consumer, { topic, partition }, { waiting, isLate, signal })) {
-        outcomes.set(record, outcome)
-      }
+    for await (const [record, outcome] of readOutcomes(consumer, { topic, records: unknown, isLate, signal })) {
+      outcomes.set(record, outcome)
     }
   } catch {
     // The records are still worth showing, with their outcome marked as unknown.
@@ -35,29 +32,46 @@ export async function withOutcomes(
   return records.map((record) => (outcomes.has(record) ? { ...record, transaction: outcomes.get(record) } : record))
 }
 
+interface Lookup {
+  readonly topic: string
+  readonly records: readonly RecordView[]
+  readonly isLate: () => boolean
+  readonly signal: AbortSignal
+}
+
+/** Reads all partitions together, because each new assignment would wait for the previous fetch. */
 async function* readOutcomes(
   consumer: Consumer,
-  one: Partition,
-  { waiting, isLate, signal }: { waiting: readonly RecordView[]; isLate: () => boolean; signal: AbortSignal }
+  { topic, records, isLate, signal }: Lookup
 ): AsyncGenerator<[RecordView, RecordView['transaction']]> {
-  if (isLate()) return
-  const lastStableOffset = (await consumer.endOffsets([one], { ...BRIEFLY, signal })).get(topicPartitionKey(one)) ?? 0
-  consumer.assign([one])
+  const partitions = Array.from(new Set(records.map(({ partition }) => partition)), (partition) => ({
+    topic,
+    partition
+  }))
+  const lastStableOffsets = await consumer.endOffsets(partitions, { ...BRIEFLY, signal })
+  const isStable = ({ partition, offset }: RecordView) =>
+    offset < (lastStableOffsets.get(topicPartitionKey({ topic, partition })) ?? 0)
+  for (const record of records.filter((record) => !isStable(record))) yield [record, 'pending']
 
-  let position = -1
-  let committed = new Set<number>()
-  for (const record of waiting) {
-    if (record.offset >= lastStableOffset) {
-      yield [record, 'pending']
-      continue
-    }
+  const stable = records.filter(isStable).sort((a, b) => a.offset - b.offset)
+  const waiting = Map.groupBy(stable, ({ partition }) => partition)
+  consumer.assign(partitions.filter(({ partition }) => waiting.has(partition)))
+  for (const [partition, [first]] of waiting) consumer.seek({ topic, partition }, first.offset)
 
-    if (position < record.offset) consumer.seek(one, record.offset)
-    while (position <= record.offset) {
-      if (isLate()) return
-      committed = new Set(Array.from(await consumer.poll({ timeoutMs: POLL_MS, signal }), ({ offset }) => offset))
-      position = await consumer.position(one)
+  while (waiting.size > 0 && !isLate()) {
+    const committed = new Set(Array.from(await consumer.poll({ timeoutMs: POLL_MS, signal }), recordKey))
+    for (const [partition, own] of waiting) {
+      const one = { topic, partition }
+      const position = await consumer.position(one)
+      const passed = own.splice(0, own.findLastIndex(({ offset }) => offset < position) + 1)
+      for (const record of passed) yield [record, committed.has(recordKey(record)) ? 'committed' : 'aborted']
+
+      if (own.length === 0) {
+        waiting.delete(partition)
+        consumer.pause([one])
+      } else if (position < own[0].offset) consumer.seek(one, own[0].offset)
     }
-    yield [record, committed.has(record.offset) ? 'committed' : 'aborted']
   }
 }
+
+const recordKey = ({ partition, offset }: Pick<RecordView, 'partition' | 'offset'>): string => `${partition}:${offset}`

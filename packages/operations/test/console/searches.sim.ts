@@ -133,6 +133,26 @@ scenario('a record shows how its transaction ended', [], async (shop, clients) =
   assert.equal((await readRecord(clients, { topic: 'pay', partition: 0, offset: 1 }, signal)).transaction, 'aborted')
 })
 
+scenario('a page knows the transactions of records from many partitions', [], async (shop, clients) => {
+  const numPartitions = 150
+  await shop.create('wide', ...Array.from({ length: numPartitions }, () => [1]))
+  const producer = shop.cluster.kafka.producer({ transactionalId: 'wide' })
+  await producer.initTransactions()
+  for (const value of ['committed', 'aborted', 'aborted', 'committed']) {
+    producer.beginTransaction()
+    await Promise.all(
+      Array.from({ length: numPartitions }, (_, partition) => producer.send('wide', { partition, value }))
+    )
+    await (value === 'aborted' ? producer.abortTransaction() : producer.commitTransaction())
+  }
+  await shop.cluster.sleep(1000)
+
+  const query = { topic: 'wide', from: 'oldest', search: 'offset != 2', limit: 3 * numPartitions } as const
+  const { records } = await readRecords(clients, query, signal)
+  assert.equal(records.length, query.limit)
+  assert.equal(records.filter(({ value, transaction }) => transaction !== value?.text).length, 0)
+})
+
 test('a topic selects the retry topics, dead letters and failed jobs that are named after it', () => {
   const related = ['dlq.orders', 'orders', 'orders-dlt', 'orders.billing.retry.1', 'orders.failed', 'orders.replay']
   const others = ['_schemas', 'mail.jobs', 'mail.jobs.failed', 'orders-eu', 'orders.deadlines', 'preorders.dlq']
