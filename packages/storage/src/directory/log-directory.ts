@@ -154,6 +154,8 @@ export class LogDirectory {
 
   /** After a crash, the end offset of a deleted log would suggest that someone else has removed its folder. */
   async forgetDeletedLogs(): Promise<void> {
+    // Waits for the queued renames, so that all partitions of a topic share one write.
+    await this.renames.run(async () => undefined)
     if (this.isOffline) return
     await Promise.all([this.#recoveryPointWrites.run(), this.#highWatermarkWrites.run()]).catch((error: unknown) =>
       this.failUnlessFull(error, 'writing the checkpoints')

@@ -64,3 +64,22 @@ test('a clean stop syncs each file with new content once, and nothing of an unch
   await manager.shutdown({ clean: true })
   assert.deepEqual(synced, [])
 })
+
+test('logs that are deleted together leave the checkpoints in a few writes', async () => {
+  const world = memoryWorld()
+  const { disk } = world
+  const manager = await openManager(world)
+  const logs = await Promise.all(Array.from({ length: 50 }, (_, at) => createLog(manager, logConfig(), 'topic', at)))
+  const written: string[] = []
+  const [rename, write] = [disk.rename.bind(disk), disk.writeFileAtomic.bind(disk)]
+  disk.rename = (from, to) => new Promise(setImmediate).then(() => rename(from, to))
+  disk.writeFileAtomic = (path, data, options) => {
+    if (path.endsWith('/recovery-point-offset-checkpoint')) written.push(String(data))
+    return new Promise(setImmediate).then(() => write(path, data, options))
+  }
+
+  await Promise.all(logs.map((log) => manager.delete(log.topicPartition)))
+  assert.ok(written.length <= 3, `${written.length} writes`)
+  assert.equal(written.at(-1), '0\n0\n')
+  await manager.shutdown({ clean: true })
+})
