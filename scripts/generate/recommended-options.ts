@@ -368,6 +368,15 @@ const storedData: Recommendation[] = [
     rule: { applies: /^connector\.class=PostgresSource/m, follows: /unlogged\.changes=(evolve|snapshot)/ }
   },
   {
+    name: 'unreadable.tables',
+    of: 'the PostgreSQL source',
+    release: '0.11',
+    default: '`fail`',
+    recommended: '`pause`, with an alert on `odradek_postgres_stalled_seconds`',
+    harm: 'One table that the role may not read stops all tables, and the slot retains WAL until you restart the task.',
+    rule: { applies: /^connector\.class=PostgresSource/m, follows: /unreadable\.tables=pause/ }
+  },
+  {
     name: 'columns.follow.source',
     of: 'the PostgreSQL and Iceberg sinks',
     release: '0.6',

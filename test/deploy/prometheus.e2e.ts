@@ -98,6 +98,7 @@ const FAULTS: readonly (readonly [alerts: string, series: Readonly<Record<string
     }
   ],
   ['KafkaConnectorTaskFailed', { 'kafka_connect_worker_connector_failed_task_count connector="a"': fault(0, 1) }],
+  ['KafkaPostgresTablePaused', { 'odradek_postgres_stalled_seconds connector="a",table="public.t"': fault(0, 60) }],
   ['KafkaConnectorTasksUnassigned', { 'odradek_connect_unassigned_tasks connector="a"': fault(0, 2) }],
   ['KafkaNoSingleActiveController', { [ACTIVE]: fault(1, 0), odradek_connect_unassigned_tasks: fault(0, 2) }],
   ['KafkaConnectWorkerCutOff', { odradek_connect_heartbeat_age_seconds: fault(29, 31) }],

@@ -16,7 +16,7 @@ import type { Origin } from './record-source.ts'
 import type { Session } from './session.ts'
 import { followSignal } from './signals.ts'
 import type { Snapshot } from './snapshots/blocking.ts'
-import { catchDenial, describeDenial } from './snapshots/unreadable.ts'
+import { catchDenial, toFailure } from './snapshots/unreadable.ts'
 import { readFacts, type TableFacts } from './tables/facts.ts'
 import { applyDescription, applyPartitionChange, applyTableName } from './tables/logged.ts'
 import { Drift, hasEquivalentType, type TableShape } from './tables/shape.ts'
@@ -574,7 +574,8 @@ export class Changes {
   /** A snapshot has only the current rows, so it replaces no event of an outbox or an archive. */
   #canRepair(table: CatalogTable): boolean {
     const { settings } = this.#session
-    return settings.resnapshots && settings.hasSnapshots && settings.isSnapshotted(table)
+    const takesSnapshots = settings.resnapshots && settings.hasSnapshots && settings.isSnapshotted(table)
+    return takesSnapshots && settings.pausesUnreadableTables
   }
 
   #oweRepair({ id }: CatalogTable): undefined {
@@ -584,17 +585,14 @@ export class Changes {
   /** Undefined if the role may not read the table. A later snapshot then delivers the rows. */
   async #select(table: CatalogTable, statement: string, values: readonly Text[]): Promise<Text[][] | undefined> {
     const { database, settings, unreadable } = this.#session
-    const isInTransaction = this.#snapshot !== undefined
-    const rows = await catchDenial(database, { isInTransaction }, () => database.query(statement, values)).catch(
-      (error) => {
-        // The next session reads the catalog again, and finds the table or the column gone.
-        throw error instanceof SqlError && ['42P01', '42703'].includes(error.state)
-          ? new RetriableError(error.message)
-          : error
-      }
-    )
+    const rows = await catchDenial(database, () => database.query(statement, values)).catch((error) => {
+      // The next session reads the catalog again, and finds the table or the column gone.
+      throw error instanceof SqlError && ['42P01', '42703'].includes(error.state)
+        ? new RetriableError(error.message)
+        : error
+    })
     if (rows instanceof SqlError) {
-      if (!this.#canRepair(table)) throw new SqlError(describeDenial(settings, table, rows), rows.state)
+      if (!this.#canRepair(table)) throw toFailure(settings, table, rows)
       unreadable.onDenied(table, rows)
       return this.#oweRepair(table)
     }

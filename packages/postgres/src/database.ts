@@ -68,6 +68,8 @@ const PROTOCOL_VIOLATION = '08P01'
 /** The errors of a pooler that time does not cure. */
 const POOLER_REFUSAL =
   /authentication|password|^login |no such|does not exist|not allowed|supported|required|rejected|config error|invalid|packet|pkt/
+/** SQLSTATEs of a statement that must run outside a transaction, such as a procedure that commits. */
+const NEEDS_OWN_TRANSACTION = ['25001', '2D000']
 const ENDS_TRANSACTION = /^(?:COMMIT|ROLLBACK(?! TO))/
 /** A query of the catalog met a table that was being dropped. The server has no SQLSTATE for that. */
 const DROPPED = /^(?:could not open relation with OID|cache lookup failed)/
@@ -119,6 +121,9 @@ export class Database {
   /** Applied to each transaction, including that of a single statement. */
   settings: ServerSettings = {}
   #isInTransaction = false
+  #isBusy = false
+  #pingTimer: { cancel(): void } | undefined
+  #ping: Promise<unknown> | undefined
   readonly #client: Client
   readonly #access: Access
   readonly #destroy = (): void => this.#client.connection.stream.destroy()
@@ -168,6 +173,35 @@ export class Database {
     return this.#client.processID ?? 0
   }
 
+  get isInTransaction(): boolean {
+    return this.#isInTransaction
+  }
+
+  /** Sends an empty statement at this interval while the connection is idle, until it is closed. */
+  keepAlive(intervalMs: number): void {
+    this.#pingTimer = this.#access.world.timers.schedule(intervalMs, () => {
+      this.keepAlive(intervalMs)
+      if (this.#isBusy || this.#isInTransaction) return
+      // The next statement reports the loss of the connection.
+      this.#ping ??= this.#client
+        .query({ text: ';', values: [] })
+        .catch(() => undefined)
+        .finally(() => {
+          this.#ping = undefined
+        })
+    })
+  }
+
+  /** Runs a user's statements, which may begin and end their own transactions. */
+  async runScript(text: string): Promise<void> {
+    const statement = { text, values: [] }
+    const before = settingsStatement(this.settings, 'transaction')
+    await this.#send(customQuery(statement, { before })).catch((error) => {
+      if (!(error instanceof SqlError && NEEDS_OWN_TRANSACTION.includes(error.state))) throw error
+      return this.#send(statement)
+    })
+  }
+
   /** A transaction must start with a text that begins with BEGIN, and end with COMMIT or ROLLBACK. */
   async query(text: string, values: readonly Text[] = []): Promise<Text[][]> {
     return (await this.#run(text, values)).rows
@@ -206,10 +240,14 @@ export class Database {
   }
 
   async #send(query: Parameters<Client['query']>[0]): Promise<Result> {
+    this.#isBusy = true
     try {
+      if (this.#ping !== undefined) await this.#ping
       return await this.#client.query(query)
     } catch (error) {
       throw this.#explain(error as Error, true)
+    } finally {
+      this.#isBusy = false
     }
   }
 
@@ -222,6 +260,7 @@ export class Database {
   async close(): Promise<void> {
     const { signal, world } = this.#access
     signal.removeEventListener('abort', this.#destroy)
+    this.#pingTimer?.cancel()
     const timer = world.timers.schedule(CLOSE_MS, this.#destroy)
     await this.#client.end()
     timer.cancel()

@@ -168,10 +168,10 @@ export class Follower {
       await publishTables(session, false).catch(ignoreContention)
       return await readCatalog(session, changes.position).catch(ignoreContention)
     })
-    await reportMissingDeletes(session)
     this.#pollDueMs = world.clock.monotonicMs() + (poll === undefined ? POLL_RETRY_MS : settings.tablePollMs)
     if (poll === undefined) return
 
+    await reportMissingDeletes(session, poll.tables)
     changes.position = withRestrictions(settings, changes.position, poll.tables)
     this.#pending = { poll, readAt: changes.position }
   }
@@ -209,7 +209,7 @@ function ignoreContention(error: unknown): undefined {
 async function heartbeat(session: Session, position: Position): Promise<SourceRecord[]> {
   const { heartbeatQuery, hasHeartbeatRecords } = session.settings
   try {
-    if (heartbeatQuery !== '') await session.database.query(heartbeatQuery)
+    if (heartbeatQuery !== '') await session.database.runScript(heartbeatQuery)
   } catch (error) {
     if (!(error instanceof SqlError)) throw error
     session.warn(`heartbeat.action.query failed: ${error.message}`)

@@ -5,6 +5,7 @@ import { RetriableError } from '@odradek/connect'
 import { sqlName, TABLE_NAME, TABLES, type TableName } from './catalog.ts'
 import { quoteName, SqlError } from './database.ts'
 import type { Session } from './session.ts'
+import type { TableFacts } from './tables/facts.ts'
 
 /** Another connector made the same change, or the table was dropped meanwhile. */
 const RACES = ['42710', '23505', '42P01']
@@ -18,10 +19,19 @@ export async function hasPublication({ database, settings }: Session): Promise<b
   return (await database.query('SELECT 1 FROM pg_publication WHERE pubname = $1', [settings.publication])).length > 0
 }
 
-export async function reportMissingDeletes({ database, settings, warn }: Session): Promise<void> {
+/** Warns once rows have been deleted. A standby does not count them. */
+export async function reportMissingDeletes(
+  { database, settings, warn }: Session,
+  tables: readonly TableFacts[]
+): Promise<void> {
   const { publication, needsDeletes } = settings
-  if (!needsDeletes) return
-  const rows = await database.query('SELECT FROM pg_publication WHERE pubname = $1 AND NOT pubdelete', [publication])
+  if (!needsDeletes || tables[0]?.publishing?.operations.includes('delete') !== false) return
+
+  const ids = tables.flatMap((table) => [table, ...table.partitions].map(({ id }) => id))
+  const rows = await database.query(
+    'SELECT FROM unnest($1::oid[]) id WHERE pg_stat_get_tuples_deleted(id) > 0 OR pg_is_in_recovery() LIMIT 1',
+    [`{${ids.join()}}`]
+  )
   if (rows.length > 0)
     warn(
       `the publication ${publication} does not publish deletes, so consumers keep deleted rows. Add delete to its publish option or, if this is intended, add d to skipped.operations`

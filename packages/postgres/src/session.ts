@@ -55,8 +55,13 @@ export const SOURCE_SETTINGS: ServerSettings = {
 }
 /** This timeout runs between transactions, so only a session can disable it. */
 const STAY_CONNECTED = { idle_session_timeout: '0' }
+const IDLE_TIMEOUT = "SELECT setting FROM pg_settings WHERE name = 'idle_session_timeout'"
+const PINGS_PER_TIMEOUT = 3
 
-/** A replication connection always has a session to itself. Another one changes its session only if that is so. */
+/**
+ * A replication connection always has a session to itself. Another one changes its session only if that is so. Behind a
+ * pooler, it avoids being idle for too long instead.
+ */
 export async function connect(access: Access, options: { readonly replication?: 'database' } = {}): Promise<Database> {
   const database = await Database.open(access, options)
   try {
@@ -66,7 +71,9 @@ export async function connect(access: Access, options: { readonly replication?: 
     }
 
     const isOwnSession = `pg_backend_pid() = ${database.announcedProcessId}`
-    await database.query(`${settingsStatement(STAY_CONNECTED, 'session')} AND ${isOwnSession}`)
+    const applied = await database.query(`${settingsStatement(STAY_CONNECTED, 'session')} AND ${isOwnSession}`)
+    const timeoutMs = applied.length > 0 ? 0 : Number((await database.query(IDLE_TIMEOUT))[0]?.[0])
+    if (timeoutMs > 0) database.keepAlive(Math.ceil(timeoutMs / PINGS_PER_TIMEOUT))
     database.settings = SOURCE_SETTINGS
     return database
   } catch (error) {

@@ -140,6 +140,10 @@ export const sourceSettings = defineSettings(
       ...setting.oneOf(['warn', 'snapshot', 'evolve'], 'warn'),
       doc: 'Whether the source warns or updates the topic when rows change without being logged, as with ALTER TABLE. With evolve, sinks apply defaults, drops and renames from record headers, without a snapshot.'
     },
+    'unreadable.tables': {
+      ...setting.oneOf(['fail', 'pause'], 'fail'),
+      doc: 'What happens if the role may not read a table. With fail, the task fails, after a minute of retries if an incremental snapshot needs the table. With pause, only that table waits until it can be read.'
+    },
     'resnapshot.tables': {
       ...setting.matching(setting.stringOrEmpty(), /^(?:[^&=]+=[^&=]+(?:&|$))*$/, 'SCHEMA.TABLE=TOKEN, separated by &'),
       doc: 'Set by odradek resnapshot: SCHEMA.TABLE=TOKEN, separated by &. A table gets one new snapshot whenever its token changes.'

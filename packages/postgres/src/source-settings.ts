@@ -38,6 +38,7 @@ export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRu
   // Offsets are stored without heartbeats too, or the log would fill the disk.
   const heartbeatMs = read.get('heartbeat.interval.ms')
   const skipped = read.get('skipped.operations')
+  const resnapshots = read.get('unlogged.changes') !== 'warn'
   return {
     format,
     unknown: read.unknown,
@@ -66,8 +67,10 @@ export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRu
     snapshotsAtEachStart: snapshotMode === 'always',
     canStartAnew: snapshotMode === 'when_needed' || snapshotMode === 'always' || read.get('slot.drop.on.stop'),
     skipped: new Set(list(skipped)),
-    needsDeletes: !list(skipped).includes('d') && !hasTransformThatDropsDeletes(settings),
-    resnapshots: read.get('unlogged.changes') !== 'warn',
+    resnapshots,
+    /** Only a source that keeps its topics equal to their tables does. An archive may omit deletes on purpose. */
+    needsDeletes: resnapshots && !list(skipped).includes('d') && !hasTransformThatDropsDeletes(settings),
+    pausesUnreadableTables: read.get('unreadable.tables') === 'pause',
     /** Whether the topic must stay correct for consumers that ignore the headers. */
     resendsRows: read.get('unlogged.changes') === 'snapshot',
     resnapshotTokens: new Map(new URLSearchParams(read.get('resnapshot.tables'))),

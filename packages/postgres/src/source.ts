@@ -202,6 +202,6 @@ async function* copySnapshot(session: Session, snapshot: Snapshot, start: Start)
     return yield* snapshot.copy(position)
   } catch (error) {
     // A privilege was revoked after the snapshot began. The next one postpones that table.
-    throw isDenied(error) ? new RetriableError(error.message) : error
+    throw isDenied(error) && session.settings.pausesUnreadableTables ? new RetriableError(error.message) : error
   }
 }

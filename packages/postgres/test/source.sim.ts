@@ -386,6 +386,21 @@ test('heartbeats come at their interval and after the snapshot, even when their 
   assert.equal(server.open.size, 0)
 })
 
+test('behind a pooler, a connection is never idle for as long as idle_session_timeout', async (t) => {
+  const server = new FakePrimary(t).create('a')
+  const timesMs: number[] = []
+  server.intercept = (text) => {
+    timesMs.push(server.world.clock.monotonicMs())
+    if (text.includes('pg_backend_pid() = 0')) return []
+    return text.includes("name = 'idle_session_timeout'") && [['3000']]
+  }
+  const task = await server.start()
+  await task.pass(30_000)
+  await task.stop()
+  assert.ok(timesMs.every((timeMs, i) => i === 0 || timeMs - timesMs[i - 1] < 3000))
+  assert.deepEqual([task.warnings, server.open.size], [[], 0])
+})
+
 test('a table without a replica identity is published only on explicit request', async (t) => {
   for (const [settings, outcome] of [
     [{}, read('b1')],

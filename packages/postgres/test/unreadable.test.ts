@@ -10,6 +10,8 @@ import { readSourceSettings } from '../src/source-settings.ts'
 import { refusal } from './fake-driver.ts'
 import { FakePrimary, SETTINGS, UNCHANGED } from './fake-primary.ts'
 
+const PAUSE = { 'unreadable.tables': 'pause' }
+
 function deny(server: FakePrimary, table: string): void {
   server.intercept = (text) => text.includes(`FROM ONLY "public"."${table}"`) && refusal('42501')
 }
@@ -18,11 +20,38 @@ function grant(server: FakePrimary): void {
   server.intercept = () => undefined
 }
 
+test('by default, a table that the initial snapshot cannot read fails the task before any record', async (t) => {
+  const server = new FakePrimary(t).create('a', [1]).create('b', [1])
+  deny(server, 'b')
+  await assert.rejects(server.run(), /GRANT SELECT ON "public"."b"/)
+  grant(server)
+  assert.deepEqual(await server.run(), ['r a1 old', 'r b1 old'])
+})
+
+test('a new table that stays unreadable fails the task after a minute, unless it may pause', async (t) => {
+  for (const settings of [{}, PAUSE]) {
+    const server = new FakePrimary(t).create('a')
+    const task = await server.start(settings)
+    deny(server, 'b')
+    server.create('b', [1])
+    await task.pass(50_000)
+    server.commit(['a', 1, 'new'])
+    await task.pass(500)
+    assert.deepEqual(task.events(), ['c a1 new'])
+
+    const stopped = task.pass(40_000).then(() => task.stop())
+    await (settings === PAUSE ? stopped : assert.rejects(stopped, /GRANT SELECT ON "public"."b"/))
+    task.store()
+    grant(server)
+    assert.deepEqual(await server.run(settings), ['r b1 old'])
+  }
+})
+
 test('a table that the initial snapshot cannot read is copied later, even after a restart', async (t) => {
   for (const format of ['odradek', 'debezium']) {
     const server = new FakePrimary(t).create('a', [1]).create('b', [1])
     deny(server, 'a')
-    const task = await server.start({ 'record.format': format })
+    const task = await server.start({ ...PAUSE, 'record.format': format })
     server.commit(['b', 2, 'new'])
     await task.pass(5000)
     await task.stop()
@@ -41,7 +70,7 @@ test('a privilege that is revoked during the initial snapshot pauses only its ta
     deny(server, 'a')
     return refusal('42501')
   })
-  const task = await server.start()
+  const task = await server.start(PAUSE)
   await task.pass(1000)
   assert.deepEqual(task.events(), ['r b1 old'])
   grant(server)
@@ -52,7 +81,7 @@ test('a privilege that is revoked during the initial snapshot pauses only its ta
 
 test('a change whose large value cannot be read is withheld, and a snapshot replaces it', async (t) => {
   const server = new FakePrimary(t).create('a', [1, 2]).create('b')
-  const settings = { 'unlogged.changes': 'snapshot', 'unavailable.value.reselect': 'true' }
+  const settings = { ...PAUSE, 'unlogged.changes': 'snapshot', 'unavailable.value.reselect': 'true' }
   const task = await server.start(settings)
   await task.pass(500)
   deny(server, 'a')
@@ -68,9 +97,10 @@ test('a change whose large value cannot be read is withheld, and a snapshot repl
 })
 
 test('a change that no snapshot may replace fails the task, and arrives after the grant', async (t) => {
-  const copies = { 'unlogged.changes': 'snapshot' }
+  const copies = { ...PAUSE, 'unlogged.changes': 'snapshot' }
   for (const more of [
-    {},
+    PAUSE,
+    { 'unlogged.changes': 'snapshot' },
     { ...copies, 'snapshot.mode': 'no_data' },
     { ...copies, 'snapshot.include.collection.list': 'public.b' }
   ]) {
@@ -101,7 +131,7 @@ test('a paused table has a metric until it is read or dropped, and its warning i
   const tables = new UnreadableTables(
     partial({ clock: { monotonicMs: () => nowMs } }),
     partial({ log: (_: string, level?: string) => level === 'WARN' && warnings.push(nowMs) }),
-    readSourceSettings(SETTINGS)
+    readSourceSettings({ ...SETTINGS, ...PAUSE })
   )
   const onDenied = () => tables.onDenied({ id: 1, schema: 'public', name: 'a' }, new SqlError('denied', '42501'))
   for (; nowMs < 1_000_000; nowMs += 10_000) onDenied()

@@ -26,7 +26,9 @@ export const postgresMutants: readonly Mutant[] = [
     name: "pipelines: a PostgreSQL connector's settings outlast their transaction",
     breaks: 'a connector leaves no state in a pooled session',
     file: 'packages/postgres/src/database.ts',
-    edits: [["settingsStatement(this.settings, 'transaction')", "settingsStatement(this.settings, 'session')"]],
+    edits: [
+      ["'' : settingsStatement(this.settings, 'transaction')", "'' : settingsStatement(this.settings, 'session')"]
+    ],
     killedBy: {
       file: 'packages/postgres/test/sink.test.ts',
       title: 'each transaction of the sink is durable and has its search path, and the session is unchanged'

@@ -2,7 +2,7 @@
 // before the next poll. The source's role owns nothing.
 import assert from 'node:assert/strict'
 import { COPIES, follow } from './follow.ts'
-import { postgresTest, type TestDatabase } from './server.ts'
+import { postgresTest, standbyTest, type TestDatabase } from './server.ts'
 
 const [OLDEST, NEWEST] = ([13, 18] as const).map((version) => ({ version, isRestricted: true }))
 const QUIET = { records: [], warnings: '' }
@@ -92,6 +92,50 @@ postgresTest(
 )
 
 postgresTest(
+  'an existing table that is filled under a savepoint and then attached gets a snapshot',
+  async (database) => {
+    const { copied } = await start(
+      database,
+      `CREATE TABLE t (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE p1 (LIKE t);
+       CREATE ${PUBLICATION} FOR TABLE t, zz WITH (publish_via_partition_root = true)`
+    )
+    const fill = 'SAVEPOINT s; INSERT INTO p1 VALUES (1); RELEASE s'
+    assert.equal(await copied(`BEGIN; ${fill}; ALTER TABLE t ATTACH PARTITION p1 FOR VALUES IN (1); COMMIT`), 'r1')
+  },
+  [OLDEST, NEWEST]
+)
+
+postgresTest(
+  'a partition whose bounds the role may not evaluate is not inspected',
+  async (database) => {
+    const { copied } = await start(
+      database,
+      `CREATE SCHEMA types; REVOKE ALL ON SCHEMA types FROM reader; CREATE TYPE types.region AS ENUM ('eu', 'us');
+       CREATE TABLE t (id types.region PRIMARY KEY) PARTITION BY LIST (id);
+       CREATE ${PUBLICATION} FOR TABLE t, zz WITH (publish_via_partition_root = true)`
+    )
+    await database.sql("CREATE TABLE eu (LIKE t); INSERT INTO eu VALUES ('eu')")
+    assert.equal(await copied("ALTER TABLE t ATTACH PARTITION eu FOR VALUES IN ('eu')"), 'reu')
+  },
+  [OLDEST, NEWEST]
+)
+
+standbyTest('on a standby, rows of the transaction that adds their partition cause a warning', async (databases) => {
+  const after = await follow(databases.primary, {
+    ...databases.standby.source,
+    ...COPIES,
+    'publication.autocreate.mode': 'disabled'
+  })
+  await after(`CREATE TABLE t (id int PRIMARY KEY) PARTITION BY LIST (id); ${ALL}`)
+  await databases.primary.sql('CREATE TABLE p1 PARTITION OF t FOR VALUES IN (1)')
+  assert.deepEqual(await after('INSERT INTO t VALUES (1)'), { records: ['c 1 - 1'], warnings: '' })
+  const { warnings } = await after(
+    'CREATE TABLE p2 (LIKE t); INSERT INTO p2 VALUES (2); ALTER TABLE t ATTACH PARTITION p2 FOR VALUES IN (2)'
+  )
+  assert.match(warnings, /If it was not attached empty/)
+})
+
+postgresTest(
   'a table that was a partition for a while gets a snapshot, and so does its former root',
   async (database) => {
     const { copied } = await start(
@@ -122,6 +166,10 @@ postgresTest(
     const hidden = await after(`${omit}; ${restore}`)
     assert.deepEqual([hidden.records, await after('SELECT')], [[], QUIET])
     assert.match(hidden.warnings, /publication dbz_publication was altered/)
+    assert.deepEqual(
+      await after(`CREATE ROLE ${database.name} SUPERUSER; ALTER ${PUBLICATION} OWNER TO ${database.name}`),
+      QUIET
+    )
   },
   [OLDEST, NEWEST]
 )
@@ -147,6 +195,10 @@ postgresTest(
     }
     await database.sql('ALTER TABLE small SET UNLOGGED; UPDATE small SET id = 3; ALTER TABLE small SET LOGGED')
     assert.match((await after(grant)).warnings, /public.small was rewritten/)
+
+    await database.sql("ALTER TABLE large ALTER note TYPE varchar(9000) USING 'new'")
+    const migrated = await after('ALTER TABLE large ALTER note SET NOT NULL')
+    assert.deepEqual([[...new Set(migrated.records)], migrated.warnings], [['r 2 - 2|new'], ''])
   },
   [OLDEST, NEWEST]
 )

@@ -19,8 +19,8 @@ import { createNodeWorld } from '@odradek/world/node'
 import { freePort } from '../../interop/support/brokers.ts'
 import { Server } from './instance.ts'
 import { Pooler } from './pooler.ts'
-import { sink } from './reader.ts'
-import { findPgBouncer, findPostgres, managedTest, soon, TestDatabase } from './server.ts'
+import { Reader, sink } from './reader.ts'
+import { findPgBouncer, findPostgres, managedTest, postgresTest, soon, TestDatabase } from './server.ts'
 
 const MIRROR = { 'insert.mode': 'upsert', 'pk.mode': 'record_key', 'pk.fields': 'id', 'delete.enabled': 'true' }
 const polling = ownConnectors(createNodeWorld(), '1').find(({ name }) => name.includes('Polling')) as SourceConnector
@@ -104,7 +104,7 @@ managedTest('currentSchema applies to tables and triggers, and each commit is du
 })
 
 managedTest(
-  'early dates survive the polling source and the sink with the same calendar, whatever the defaults of the database',
+  'early dates survive the polling source and the sink if the header or the settings state the calendar, whatever the defaults of the database',
   async (database) => {
     await database.sql(`CREATE SCHEMA shop; CREATE TABLE shop.items (day date, at timestamp, instant timestamptz);
       CREATE TABLE shop.topic (LIKE shop.items);
@@ -113,12 +113,21 @@ managedTest(
       ALTER DATABASE ${database.name} SET DateStyle = 'German'; ALTER DATABASE ${database.name} SET TimeZone = 'Asia/Tokyo'`)
     const shop = inSchema(database, 'shop')
     const calendar = (name?: string): Settings => (name ? { ...shop, 'date.calendar.system': name } : shop)
-    for (const [read, written, isEqual] of [
-      [undefined, 'legacy', true],
-      ['PROLEPTIC_GREGORIAN', undefined, true],
-      [undefined, undefined, false]
+    const flat = ({ value, valueSchema }: SourceRecord): GivenRecord => ({ value, valueSchema })
+    const withHeaders = (record: SourceRecord): GivenRecord => ({ ...flat(record), headers: record.headers ?? [] })
+    const inEnvelope = ({ value, valueSchema }: SourceRecord): GivenRecord => ({
+      value: { op: 'c', before: null, after: value, source: {} },
+      valueSchema: valueSchema && { type: 'STRUCT', fields: [{ name: 'after', schema: valueSchema }] }
+    })
+    for (const [read, convert, written, isEqual] of [
+      [undefined, withHeaders, undefined, true],
+      [undefined, withHeaders, 'legacy', true],
+      [undefined, flat, 'legacy', true],
+      [undefined, flat, undefined, false],
+      ['PROLEPTIC_GREGORIAN', withHeaders, undefined, true],
+      ['PROLEPTIC_GREGORIAN', inEnvelope, 'legacy', true]
     ] as const) {
-      const records = (await poll(calendar(read))).map(({ value, valueSchema }) => ({ value, valueSchema }))
+      const records = (await poll(calendar(read))).map(convert)
       await database.sql('TRUNCATE shop.topic')
       assert.deepEqual(await writeTo(sink, calendar(written), records), [])
       assert.equal((await database.sql('TABLE shop.items EXCEPT TABLE shop.topic')).length === 0, isEqual)
@@ -142,6 +151,26 @@ managedTest('the sink warns of a delete that row security ignores, until its rol
   await next.write({ key: 1, value: null })
   assert.deepEqual([next.warnings, await database.sql('TABLE topic')], [[], []])
 })
+
+postgresTest(
+  "a heartbeat query may end transactions, and later queries keep the source's settings",
+  async (database) => {
+    await database.sql(`CREATE SCHEMA copy; CREATE TABLE copy.beats (n int); CREATE TABLE t (id int PRIMARY KEY);
+    CREATE PROCEDURE beat() LANGUAGE plpgsql AS $$ BEGIN INSERT INTO copy.beats VALUES (0); COMMIT; END $$;
+    ALTER DATABASE ${database.name} SET DateStyle = 'German'`)
+    for (const [id, query] of ['BEGIN; INSERT INTO copy.beats VALUES (1); COMMIT', 'CALL beat()'].entries()) {
+      await database.sql(`TRUNCATE copy.beats; DROP TABLE IF EXISTS days; TRUNCATE t; INSERT INTO t VALUES (${id})`)
+      const beats = { 'heartbeat.interval.ms': '100', 'heartbeat.action.query': query, 'table.poll.interval.ms': '100' }
+      await using reader = new Reader({ ...database.source, ...beats, 'slot.name': `${database.name}_${id}` })
+      await reader.expect(`r ${id} - ${id}`)
+      await database.sql('INSERT INTO t VALUES (9)')
+      await reader.expect('c 9 - 9')
+      await database.sql("CREATE TABLE days (day date PRIMARY KEY); INSERT INTO days VALUES ('1970-01-03')")
+      await reader.expect('r 2 - 2')
+      assert.deepEqual([await database.sql('SELECT count(*) > 0 FROM copy.beats'), reader.warnings], [['t'], []])
+    }
+  }
+)
 
 test("the connectors leave a pooler's session as they found it", async (context) => {
   const { database } = (await startPooled(context)) ?? {}

@@ -4,7 +4,11 @@ import { Reader, summary } from './reader.ts'
 import { postgresTest, type Setup, type TestDatabase } from './server.ts'
 
 const SETUPS: Setup[] = [13, 18].map((version) => ({ version, isRestricted: true }) as Setup)
-const SETTINGS = { 'publication.autocreate.mode': 'disabled', 'table.poll.interval.ms': '200' }
+const SETTINGS = {
+  'publication.autocreate.mode': 'disabled',
+  'table.poll.interval.ms': '200',
+  'unreadable.tables': 'pause'
+}
 const OPEN = `ALTER ROLE reader NOBYPASSRLS; CREATE TABLE open (id int PRIMARY KEY); INSERT INTO open VALUES (1);
   CREATE PUBLICATION dbz_publication FOR ALL TABLES`
 const DENIALS = {
@@ -80,7 +84,7 @@ for (const [cause, denial] of Object.entries(DENIALS)) {
 }
 
 postgresTest(
-  'a publication without deletes causes a warning, unless the settings drop them too',
+  'a publication without deletes causes a warning once a topic that should equal its table keeps a deleted row',
   async (database) => {
     await database.sql(`${OPEN} WITH (publish = 'insert, update')`)
     const outbox = { transforms: 'outbox', 'transforms.outbox.type': 'io.debezium.transforms.outbox.EventRouter' }
@@ -91,11 +95,16 @@ postgresTest(
       await reader.take(1)
       return reader.warnings.some((text) => text.includes('does not publish deletes'))
     }
-    assert.equal(await warnsWith({}), true)
-    assert.equal(await warnsWith({ 'skipped.operations': 't,d' }), false)
-    assert.equal(await warnsWith(outbox), false)
-    await database.sql("ALTER PUBLICATION dbz_publication SET (publish = 'insert, update, delete')")
+    const copies = { 'unlogged.changes': 'evolve' }
+    assert.equal(await warnsWith(copies), false)
+    await database.sql('DELETE FROM open WHERE id = 1')
+    await database.shows("SELECT pg_stat_get_tuples_deleted('open'::regclass)", ['1'])
+    assert.equal(await warnsWith(copies), true)
     assert.equal(await warnsWith({}), false)
+    assert.equal(await warnsWith({ ...copies, 'skipped.operations': 't,d' }), false)
+    assert.equal(await warnsWith({ ...copies, ...outbox }), false)
+    await database.sql("ALTER PUBLICATION dbz_publication SET (publish = 'insert, update, delete')")
+    assert.equal(await warnsWith(copies), false)
   },
   SETUPS
 )

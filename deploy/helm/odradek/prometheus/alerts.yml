@@ -298,6 +298,15 @@ groups:
           runbook: docs/guides/connect.md#manage-connectors
           runbook_url: file:///usr/local/lib/node_modules/odradek/docs/guides/connect.md#manage-connectors
 
+      - alert: KafkaPostgresTablePaused
+        expr: odradek_postgres_stalled_seconds{kafka_cluster!=""} > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The connector {{ $labels.connector }} may not read the table {{ $labels.table }}, so its topic is incomplete."
+          runbook: docs/guides/connect-postgres.md#use-a-managed-database
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/guides/connect-postgres.md#use-a-managed-database
+
       # The workers' leader reports the series. It is 0 for paused and stopped connectors, and during a rebalance delay.
       - alert: KafkaConnectorTasksUnassigned
         expr: |-

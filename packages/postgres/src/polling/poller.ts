@@ -9,6 +9,7 @@ import {
   type Schema,
   type SourceRecord
 } from '@odradek/connect'
+import { isEarlyDate, JULIAN_HEADER } from '../calendar.ts'
 import type { Mapping } from '../columns/source-types.ts'
 import type { Database, Text } from '../database.ts'
 import { type Column, columnMapping, describeColumns, parseColumnUs } from './columns.ts'
@@ -132,7 +133,7 @@ export class Poller {
   }
 
   #record({ schema: valueSchema, fields }: Layout, row: readonly Text[], offset: ConnectObject): SourceRecord {
-    const { input, partition } = this.#options
+    const { input, partition, settings } = this.#options
     const entries = fields.map(({ name, index, schema, parse }) => {
       const text = row[index]
       try {
@@ -145,6 +146,15 @@ export class Poller {
         )
       }
     })
-    return { topic: input.topic, value: objectFromEntries(entries), valueSchema, partition, offset, hasJavaText: true }
+    const record = {
+      topic: input.topic,
+      value: objectFromEntries(entries),
+      valueSchema,
+      partition,
+      offset,
+      hasJavaText: true
+    }
+    const isJulian = settings.hasJulianDates && entries.some(([, value]) => isEarlyDate(value))
+    return isJulian ? { ...record, headers: [JULIAN_HEADER] } : record
   }
 }

@@ -13,6 +13,7 @@ import {
   type Schema
 } from '@odradek/connect'
 import { checkTextKey } from '@odradek/connectors/shared'
+import { JULIAN_HEADER } from '../calendar.ts'
 import { checkedName, type TableNames, tableNames } from './sink-dialect.ts'
 import type { SinkSettings } from './sink-settings.ts'
 
@@ -34,6 +35,7 @@ export interface Row {
   readonly isDescribed?: boolean
   /** Whether `table` is a staging table. */
   readonly isStaged?: boolean | undefined
+  readonly hasJulianDates?: boolean
   readonly key: readonly Cell[]
   readonly others: readonly Cell[]
   /** The fields that have a placeholder. */
@@ -55,11 +57,13 @@ export function toRow(record: SinkRecord, settings: SinkSettings): Row | undefin
     return name === cell.field ? cell : { name, field: cell.name, schema: cell.schema, value: cell.value }
   }
   const { valueSchema } = record
+  const hasJulianDates = isJulian(record, settings)
   const rowSchema = event && valueSchema ? (findField(valueSchema, 'after')?.schema ?? null) : valueSchema
   if (record.value === null || event?.op === 'd') {
     if (!settings.canDelete) return undefined
     const before = event !== undefined && isObject(event.before) ? toCells(rowSchema, event.before) : []
-    return { action: 'delete', table: table(), key: primaryKeyCells(record, before, settings).map(named), others: [] }
+    const key = primaryKeyCells(record, before, settings).map(named)
+    return { action: 'delete', table: table(), hasJulianDates, key, others: [] }
   }
   const value = event === undefined ? record.value : (event.after ?? null)
   if (!isObject(value))
@@ -83,7 +87,13 @@ export function toRow(record: SinkRecord, settings: SinkSettings): Row | undefin
   }
   const omitted = placeholders.length > 0 ? placeholders : undefined
   const action = mode === 'upsert' && omitted !== undefined ? 'patch' : mode
-  return { action, table: table(), isChange: event !== undefined, key, others, omitted }
+  return { action, table: table(), isChange: event !== undefined, hasJulianDates, key, others, omitted }
+}
+
+/** Change events are always Gregorian, whatever the setting. */
+function isJulian({ value, headers }: SinkRecord, settings: SinkSettings): boolean {
+  if (settings.hasJulianDates) return !isChangeEvent(value)
+  return headers.some((header) => header.name === JULIAN_HEADER.name && header.value === JULIAN_HEADER.value)
 }
 
 /** The table of a record that `toRow` ignores. Undefined if the name depends on the record's value. */

@@ -121,7 +121,7 @@ export class SinkTables {
       const column = columns?.get(name)
       const remedy = i < row.key.length ? ' for the key' : ': add it, or set auto.evolve=true'
       if (column === undefined) throw new DataError(`the table ${table} has no column ${quoteName(name)}${remedy}`)
-      const text = this.#usualText(cell, column)
+      const text = this.#usualText(cell, row, column)
       return text === undefined ? this.#adaptedText(cell, row, { table, column }) : text
     })
     if (values.length === 0 && action !== 'truncate') throw new DataError('the record has no field to write')
@@ -151,17 +151,17 @@ export class SinkTables {
     return [...key, ...others].map((name) => this.#known.get(table)?.get(name)?.declared ?? 'text')
   }
 
-  #format({ schema, value }: Typed, target: Target): Text {
-    const { zone, hasJulianDates } = this.#settings
+  #format({ schema, value }: Typed, { hasJulianDates = false }: Row, target: Target): Text {
+    const { zone } = this.#settings
     return toSqlText(schema, inCalendar(inZone(schema, value, target, zone), hasJulianDates), target)
   }
 
   /** Undefined unless the column has the type that the sink would choose, and so keeps the value. */
-  #usualText(cell: Cell, column: TargetColumn): Text | undefined {
+  #usualText(cell: Cell, row: Row, column: TargetColumn): Text | undefined {
     const isUsual = column.modifier < 0 && hasType(column, sqlColumnType(cell.schema, cell.value))
     if (!isUsual || column.type === 'jsonb') return undefined
 
-    const text = this.#format(cell, column)
+    const text = this.#format(cell, row, column)
     return column.type === 'time' && hasDuration(text) ? undefined : text
   }
 
@@ -173,8 +173,8 @@ export class SinkTables {
     const adapted = choosesTypes ? adapt(cell, column) : cell
     const isCounting = column.category === 'N' && !knowsTimes(row, this.#settings)
     const seen = isCounting ? { ...adapted, schema: withoutTimes(adapted.schema) } : adapted
-    const wider = findWiderType(seen, column, (item) => this.#format(item, { ...column, isArray: false }) ?? '')
-    if (wider === undefined) return this.#format(adapted, column)
+    const wider = findWiderType(seen, column, (item) => this.#format(item, row, { ...column, isArray: false }) ?? '')
+    if (wider === undefined) return this.#format(adapted, row, column)
 
     const type = sqlColumnType(adapted.schema, adapted.value)
     const misfit = `the column ${quoteName(cell.name)} of ${table} has the type ${column.declared}, which does not keep a value of the type ${type}`
@@ -185,7 +185,7 @@ export class SinkTables {
     const isRejected = wider.startsWith('interval') || (choosesTypes && !isIntended)
     if (isRejected) throw new DataError(`${misfit}: ${remedy} and restart the task`)
     this.#warn(`${misfit}; to keep such values, ${remedy}`)
-    return this.#format(adapted, column)
+    return this.#format(adapted, row, column)
   }
 
   async #choose({ existing, created }: TableNames): Promise<string> {

@@ -29,6 +29,7 @@ import {
   INFINITE_TIMESTAMPS,
   isUnsigned
 } from '@odradek/connectors/shared'
+import { isEarlyDate } from '../calendar.ts'
 import type { Text } from '../database.ts'
 import { bitsText, geometryText } from './sink-geometry.ts'
 
@@ -48,7 +49,6 @@ type Format = (value: ConnectValue) => string
 
 export const JSON_DOCUMENT = 'io.debezium.data.Json'
 const DAY_MS = 86_400_000
-const FIRST_GREGORIAN_MS = Date.UTC(1582, 9, 15)
 /** In days since 1970. */
 const JULIAN_MARCH_OF_YEAR_0 = -719_470
 const VARIABLE_DECIMAL = 'io.debezium.data.VariableScaleDecimal'
@@ -175,7 +175,7 @@ export function inZone(
 export function inCalendar(value: ConnectValue, hasJulianDates: boolean): ConnectValue {
   if (!hasJulianDates) return value
   if (Array.isArray(value)) return value.map((item: ConnectValue) => inCalendar(item, true))
-  if (!(value instanceof Date) || !(value.getTime() < FIRST_GREGORIAN_MS)) return value
+  if (!isEarlyDate(value)) return value
 
   // Julian years, counted from March, repeat after 1461 days.
   const days = Math.floor(value.getTime() / DAY_MS)

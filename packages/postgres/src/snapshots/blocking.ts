@@ -38,7 +38,7 @@ import {
   openTable,
   selectColumns
 } from './table-reading.ts'
-import { catchDenial, describeDenial } from './unreadable.ts'
+import { catchDenial, toFailure } from './unreadable.ts'
 
 const COMPARED_VALUES_MAX = 10_000
 
@@ -113,8 +113,9 @@ export class Snapshot {
     }
     const kept = captured.map(({ mark }) => mark).filter((mark) => copied.has(mark))
     // A new connector that can read nothing most likely has the wrong role, and its status should say so.
-    if (position.scope === undefined && denied.length > 0 && denied.length === captured.length)
-      throw new SqlError(describeDenial(settings, denied[0].table, denied[0].error), denied[0].error.state)
+    const hasWrongRole = position.scope === undefined && denied.length === captured.length
+    if (denied.length > 0 && (hasWrongRole || !settings.pausesUnreadableTables))
+      throw toFailure(settings, denied[0].table, denied[0].error)
 
     const wanted = [...tables, ...denied.map(({ table }) => table)]
     const stale = position.requests.filter(
@@ -348,7 +349,7 @@ function openReadable(
   position: Position,
   published: PublishedTable
 ): Promise<OpenTable | SqlError | undefined> {
-  return catchDenial(session.database, { isInTransaction: true }, async () => {
+  return catchDenial(session.database, async () => {
     const table = await openTable(session, published)
     if (table !== undefined) await checkReadable(session, table, await createEnvelopes(session, position, table))
     return table

@@ -1,7 +1,8 @@
 // The tables that the role may not read, because it lacks a privilege or row security applies to it.
 //
-// Whatever a snapshot can replace is owed as a chunked snapshot request in the offset, which is retried until it
-// succeeds. The stream continues. Only the times of retries and warnings are kept in memory.
+// A chunked snapshot request stays in the offset, and is retried while the stream continues. By default, the task fails
+// if that takes too long. With `unreadable.tables=pause` it never does, and whatever else a snapshot can replace becomes
+// such a request. Only the times of retries and warnings are kept in memory.
 
 import type { Metric, SourceContext } from '@odradek/connect'
 import type { World } from '@odradek/world'
@@ -9,6 +10,8 @@ import { type Database, quoteName, SqlError } from '../database.ts'
 import type { SourceSettings } from '../source-settings.ts'
 
 const RETRY_MAX_MS = 10_000
+/** Long enough for a migration that creates a table and then grants access to it. */
+const FAILURE_DELAY_MS = 60_000
 const WARNING_INTERVAL_MS = 900_000
 
 interface Table {
@@ -28,11 +31,8 @@ interface Pause {
 export const isDenied = (error: unknown): error is SqlError => error instanceof SqlError && error.state === '42501'
 
 /** Returns the error if the role may not read a table. An open transaction stays usable. */
-export async function catchDenial<T>(
-  database: Database,
-  { isInTransaction }: { isInTransaction: boolean },
-  read: () => Promise<T>
-): Promise<T | SqlError> {
+export async function catchDenial<T>(database: Database, read: () => Promise<T>): Promise<T | SqlError> {
+  const { isInTransaction } = database
   if (isInTransaction) await database.query('SAVEPOINT reading')
   const result = await read().catch(async (error) => {
     if (!isDenied(error)) throw error
@@ -43,10 +43,14 @@ export async function catchDenial<T>(
   return result
 }
 
-export function describeDenial({ address }: SourceSettings, table: Table, error: SqlError): string {
+function describeDenial({ address }: SourceSettings, table: Table, error: SqlError): string {
   const [role, schema] = [quoteName(address.user), quoteName(table.schema)]
   return `${error.message}. For a missing privilege, run GRANT USAGE ON SCHEMA ${schema} TO ${role}; GRANT SELECT ON ${schema}.${quoteName(table.name)} TO ${role}. For row security, run ALTER ROLE ${role} BYPASSRLS`
 }
+
+/** The error that fails the task. */
+export const toFailure = (settings: SourceSettings, table: Table, error: SqlError): SqlError =>
+  new SqlError(describeDenial(settings, table, error), error.state)
 
 /** Shared by the sessions of a task. */
 export class UnreadableTables {
@@ -67,10 +71,14 @@ export class UnreadableTables {
     return pause !== undefined && this.#clock.monotonicMs() < pause.retryDueMs
   }
 
+  /** Throws if the table may not wait any longer. */
   onDenied(table: Table, error: SqlError): void {
     const nowMs = this.#clock.monotonicMs()
     const name = `${table.schema}.${table.name}`
     const { sinceMs = nowMs, warningDueMs = nowMs } = this.#pauses.get(table.id) ?? {}
+    if (!this.#settings.pausesUnreadableTables && nowMs - sinceMs >= FAILURE_DELAY_MS)
+      throw toFailure(this.#settings, table, error)
+
     const isWarningDue = nowMs >= warningDueMs
     if (isWarningDue)
       this.#context.log(

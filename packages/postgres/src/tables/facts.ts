@@ -89,7 +89,7 @@ const publishing = (schemaEntries: string): string => `json_build_object(
       FROM pg_publication_rel e WHERE e.prpubid = o.oid AND e.prrelid = above.id) entries (entry) ORDER BY 1),
   'operations', array_remove(ARRAY[CASE WHEN pubinsert THEN 'insert' END, CASE WHEN pubupdate THEN 'update' END,
     CASE WHEN pubdelete THEN 'delete' END, CASE WHEN pubtruncate THEN 'truncate' END], NULL),
-  'options', concat(pubviaroot, to_jsonb(o) ->> 'pubgencols'), 'alteredBy', o.xmin::text)`
+  'options', concat(pubviaroot, to_jsonb(o) ->> 'pubgencols', pubowner), 'alteredBy', o.xmin::text)`
 
 /** A partitioned table stores initial values only in its partitions. JSON hides that `prattrs` needs version 15. */
 const facts = (schemaEntries: string): string => `

@@ -6,11 +6,14 @@ import { RetriableError } from '@odradek/connect'
 import { sqlName } from '../catalog.ts'
 import { SqlError, type Text } from '../database.ts'
 import type { Session } from '../session.ts'
+import { catchDenial } from '../snapshots/unreadable.ts'
 import type { Partition, TableFacts } from './facts.ts'
 import type { TableShape } from './shape.ts'
 
-/** A rewrite puts its rows at the start of the file. */
-const REWRITTEN_ROWS_MAX = 1000
+/** The rows of a rewrite, or of the transaction that created a table, are at the start of the file. */
+const FIRST_ROWS_MAX = 1000
+
+const RECENT_ROWS = 'has an attached partition with only recent rows. If it was not attached empty'
 
 /** The transaction and the command number that wrote a catalog row. */
 interface Evidence {
@@ -23,6 +26,7 @@ interface Evidence {
 interface PartitionEvidence extends Evidence {
   readonly id: number
   readonly isCreatedTogether: boolean
+  readonly isOnStandby: boolean
   /** The command number that created the partition. */
   readonly creation: string
   /** A condition on the rows of the captured table. */
@@ -41,12 +45,12 @@ const IS_FROM_EARLIER_TRANSACTION = 'age(xmin) NOT BETWEEN 0 AND age($1::xid)'
 /** The partitions in $2 that are not empty. */
 const PARTITIONS = `
   SELECT inhrelid::int8 AS id, ${EVIDENCE('i')}, i.xmin = creation.xmin AS "isCreatedTogether", creation.cmin::text AS creation,
-    coalesce(pg_get_partition_constraintdef(inhrelid), 'true') AS bounds
+    coalesce(pg_get_partition_constraintdef(inhrelid), 'true') AS bounds, pg_is_in_recovery() AS "isOnStandby"
   FROM pg_class c, pg_inherits i JOIN pg_attribute creation ON attrelid = inhrelid AND attname = 'ctid'
   WHERE c.oid = $1 AND inhrelid = ANY ($2::oid[]) AND EXISTS (SELECT FROM pg_partition_tree(inhrelid) WHERE pg_relation_size(relid) > 0)`
 
-/** ATTACH PARTITION updates every column. A column that is as old as its table therefore proves PARTITION OF. */
-const ATTACHED_PARTITIONS = `${PARTITIONS} AND NOT (i.xmin = creation.xmin AND EXISTS (
+/** ATTACH PARTITION updates every column. A column that is as old as its table therefore proves PARTITION OF, except on a standby. */
+const ATTACHED_PARTITIONS = `${PARTITIONS} AND NOT (NOT pg_is_in_recovery() AND i.xmin = creation.xmin AND EXISTS (
   SELECT FROM pg_attribute a WHERE a.attrelid = inhrelid AND a.attnum > 0 AND a.xmin = creation.xmin AND a.cmin = creation.cmin))`
 
 /**
@@ -91,15 +95,30 @@ async function inspectNewPartitions(session: Session, table: TableFacts, known: 
   let doubt: string | undefined
   for (const partition of await readPartitions(session, ATTACHED_PARTITIONS, table, added)) {
     const { id, bounds, isCreatedTogether, transaction, command } = partition
+    if (isCreatedTogether && partition.isOnStandby) {
+      if (partition.isReadable && (await hasRowsOfAttachment(session, table, partition))) doubt = RECENT_ROWS
+      continue
+    }
+
     const rows = `${sqlName(table)} WHERE (${bounds}) AND (${IS_FROM_EARLIER_TRANSACTION} OR ${IS_FROM_EARLIER_COMMAND})`
-    if (canInspect(table, partition) ? await hasRows(session, rows, [transaction, command]) : !isCreatedTogether)
-      return withFinding(table, id, { hasBroughtRows: true })
+    // A transaction that wrote before the attachment may have filled the table under a savepoint, which has a later id.
+    const mayHideRows = !partition.isReadable || partition.isOnStandby || command !== '0'
+    const hasBroughtRows =
+      (mayHideRows && !isCreatedTogether) ||
+      (partition.isReadable && (await hasRows(session, rows, [transaction, command])))
+    if (hasBroughtRows) return withFinding(table, id, { hasBroughtRows })
 
     // Ids follow the start of transactions, so a row with a later id may have been committed before the attachment.
-    if (!isCreatedTogether || !canInspect(table, partition) || (await mayHaveSavepointRows(session, table, partition)))
-      doubt = 'has an attached partition with only recent rows. If it was not attached empty'
+    if (!isCreatedTogether || !partition.isReadable || (await mayHaveSavepointRows(session, table, partition)))
+      doubt = RECENT_ROWS
   }
   return { ...table, doubt }
+}
+
+/** Without command numbers, a row of the attaching transaction may precede or follow the attachment. */
+function hasRowsOfAttachment(session: Session, table: TableFacts, partition: PartitionEvidence): Promise<boolean> {
+  const first = `(SELECT xmin FROM ${sqlName(table)} WHERE (${partition.bounds}) LIMIT ${FIRST_ROWS_MAX}) first`
+  return hasRows(session, `${first} WHERE xmin = $1::xid`, [partition.transaction])
 }
 
 /**
@@ -125,24 +144,35 @@ async function inspectNewFiles(
   let table = start
   for (const partition of await readPartitions(session, PARTITIONS, table, moved)) {
     const rows = `${sqlName(table)} WHERE (${partition.bounds}) AND ${IS_FROM_EARLIER_TRANSACTION}`
-    if (canInspect(table, partition) && (await hasRows(session, rows, [horizon])))
+    if (partition.isReadable && (await hasRows(session, rows, [horizon])))
       table = withFinding(table, partition.id, { hasKeptRows: true })
   }
   return table
 }
 
+/** `isReadable` of the result is whether the partition's rows can be inspected. */
 async function readPartitions(
-  { database }: Session,
+  session: Session,
   text: string,
   table: TableFacts,
   partitions: readonly Partition[]
 ): Promise<PartitionEvidence[]> {
   if (partitions.length === 0) return []
-  return await database.objects(text, [String(table.id), `{${partitions.map(({ id }) => id).join()}}`])
+
+  const { database } = session
+  const ids = `{${partitions.map(({ id }) => id).join()}}`
+  const found: PartitionEvidence[] = []
+  for (const partition of await database.objects<PartitionEvidence>(text, [String(table.id), ids])) {
+    // The bounds may name a type or a function that the role may not use.
+    const probe = () => hasRows(session, `${sqlName(table)} WHERE (${partition.bounds})`, [])
+    const isReadable = canSelect(table, partition) && !((await catchDenial(database, probe)) instanceof SqlError)
+    found.push({ ...partition, isReadable })
+  }
+  return found
 }
 
 /** PostgreSQL cannot prune by the bounds of a hash partition, and a query must not reach a foreign server. */
-const canInspect = (table: TableFacts, { isReadable, bounds }: PartitionEvidence): boolean =>
+const canSelect = (table: TableFacts, { isReadable, bounds }: PartitionEvidence): boolean =>
   isReadable && !table.hasUnloggedPartition && !bounds.includes('satisfies_hash_partition(')
 
 const withFinding = (table: TableFacts, id: number, finding: Partial<Partition>): TableFacts => ({
@@ -161,7 +191,7 @@ async function isRewritten(session: Session, table: TableFacts, known: TableShap
   if (transaction === null || table.columns.some(({ alteredBy }) => alteredBy === transaction)) return false
   if (usesToast) return table.toast !== known.toast
 
-  const firstRows = `(SELECT xmin, cmin FROM ${sqlName(table)} LIMIT ${REWRITTEN_ROWS_MAX}) first`
+  const firstRows = `(SELECT xmin, cmin FROM ${sqlName(table)} LIMIT ${FIRST_ROWS_MAX}) first`
   if (!file.isReadable) return false
   if (await hasRows(session, `${firstRows} WHERE ${IS_FROM_SAME_COMMAND}`, [transaction, file.command])) return true
 

@@ -7,7 +7,7 @@ import { quoteName, SqlError } from '../database.ts'
 import { copiedMarks, type Position, type SnapshotRequest } from '../position.ts'
 import { captureScope } from '../publication.ts'
 import type { Session } from '../session.ts'
-import { catchDenial } from '../snapshots/unreadable.ts'
+import { catchDenial, toFailure } from '../snapshots/unreadable.ts'
 import { readWatermark } from '../snapshots/watermark.ts'
 import type { SourceSettings } from '../source-settings.ts'
 import { findTopic } from '../topics.ts'
@@ -56,7 +56,7 @@ export async function readCatalog(session: Session, position: Position, lsn?: bi
     facts.push(known?.id === table.id ? await inspectTable(session, table, known, position.horizon) : table)
   }
   const requested = facts.filter((table) => hasNewRequest(settings, position, table))
-  const tooSmall = await findTooSmall(session, { captured, tables: requested }, { isInTransaction: lsn !== undefined })
+  const tooSmall = await findTooSmall(session, { captured, tables: requested })
   const scope = await captureScope(session)
   const readLsn = lsn ?? (await readWatermark(session))
   const topicIds = await context.topicIds?.(facts.map((table) => findTopic(settings, table)))
@@ -78,21 +78,21 @@ function hasNewRequest(settings: SourceSettings, position: Position, table: Tabl
 
 /** The ids of the tables with too few rows for a loading record. A table that cannot be read may be one. */
 async function findTooSmall(
-  { database }: Session,
-  { captured, tables }: Pick<CatalogPoll, 'captured' | 'tables'>,
-  options: { isInTransaction: boolean }
+  { database, settings }: Session,
+  { captured, tables }: Pick<CatalogPoll, 'captured' | 'tables'>
 ): Promise<Set<number>> {
   const ids = new Set<number>()
   for (const table of tables) {
     // An incremental snapshot publishes a single row twice. A blocking one does not.
     const rowsMin = table.key.length > 0 ? 1 : 2
     const filter = captured.find(({ id }) => id === table.id)?.rowFilter ?? 'true'
-    const rows = await catchDenial(database, options, () =>
+    const rows = await catchDenial(database, () =>
       database.query(`SELECT FROM ${sqlName(table)} WHERE ${filter} LIMIT ${rowsMin}`)
     ).catch((error) => {
       // The table was dropped or renamed after the catalog was read.
       throw error instanceof SqlError && error.state === '42P01' ? new RetriableError(error.message) : error
     })
+    if (rows instanceof SqlError && !settings.pausesUnreadableTables) throw toFailure(settings, table, rows)
     if (rows instanceof SqlError || rows.length < rowsMin) ids.add(table.id)
   }
   return ids
@@ -360,14 +360,15 @@ function reportDoubts(
 ): void {
   if (state.owed === Drift.ROWS && state.cause !== undefined) return
 
-  if (table.doubt !== undefined)
+  const hasNewSnapshot = state.owed !== Drift.NONE && state.cause !== undefined
+  if (table.doubt !== undefined && !hasNewSnapshot)
     context.log(
       `the table ${qualifiedName(table)} ${table.doubt}, its topic lacks changes. In that case, run ${formatResnapshot(state.topic)}`,
       'WARN'
     )
   if (hasHiddenAlteration({ from: earlier.shape.publishing, to: table.publishing }))
     warn(
-      `the publication ${settings.publication} was altered by transaction ${table.publishing?.alteredBy}. A new owner is harmless. If it had another name or other options for a while, its topics may lack changes. In that case, run ${formatResnapshot('TOPIC')} for each`
+      `the publication ${settings.publication} was altered by transaction ${table.publishing?.alteredBy}. If it had another name or other options for a while, its topics may lack changes. In that case, run ${formatResnapshot('TOPIC')} for each`
     )
 }
 

@@ -9,7 +9,7 @@ export interface Publishing {
   readonly routes: readonly string[]
   /** The publication's `publish` option. */
   readonly operations: readonly string[]
-  /** Its other options. */
+  /** Its other options, and its owner. */
   readonly options: string
   /** The transaction that last changed its options, name or owner. */
   readonly alteredBy: string
@@ -30,7 +30,7 @@ export function hasLeftPublication({ from, to }: Interval): boolean {
 export const listRestoredOperations = ({ from, to }: Interval): string[] =>
   to?.operations.filter((operation) => from?.operations.includes(operation) === false) ?? []
 
-/** An option that was changed and restored leaves the same trace as a new owner. */
+/** Whether the publication has a new version that no visible change explains, as when an option was changed and restored. */
 export function hasHiddenAlteration({ from, to }: Interval): boolean {
   if (from === undefined || to === undefined || hasLeftPublication({ from, to })) return false
   return from.alteredBy !== to.alteredBy && from.options === to.options && `${from.operations}` === `${to.operations}`

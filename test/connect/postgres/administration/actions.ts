@@ -146,7 +146,7 @@ export const MAINTENANCE: readonly Action[] = [
     needs: isListed
   }),
   simple(
-    'a new owner of the publication',
+    'another owner of the publication for a while',
     () => `${ALTER_PUBLICATION} OWNER TO pg_monitor; ${ALTER_PUBLICATION} OWNER TO postgres`,
     {
       needs: isListed,
