@@ -103,6 +103,14 @@ const batch = (baseOffset: number, count: number, extra: object = {}) =>
     ...extra
   })
 
+test('decompressed records keep their values when later batches are read, in every codec', () => {
+  for (const compression of COMPRESSION_TYPES) {
+    const out: ConsumerRecord[] = []
+    read(Buffer.concat([batch(0, 2, { compression }), batch(2, 2, { compression })])).take(4, {}, out)
+    assert.equal(out.map(({ value }) => value).join(), 'v0,v1,v2,v3', compression)
+  }
+})
+
 test('records before the requested offset are skipped, in batches of every codec, a few at a time', () => {
   for (const compression of COMPRESSION_TYPES) {
     const fetched = read(Buffer.concat([batch(0, 5, { compression }), batch(5, 3, { compression })]), { from: 3 })

@@ -46,6 +46,9 @@ export type RecordHooks = Required<Pick<RecordSource<unknown, unknown>, 'onAck' 
 
 const RECORDS_AT = 61
 
+const SCRATCH_BYTES = 1024 * 1024
+let scratch: Buffer | undefined
+
 export class FetchedRecords {
   readonly state: PartitionState
   /** `fetchVersion` of the partition state when the response arrived. */
@@ -257,12 +260,8 @@ export class FetchedRecords {
     }
 
     const compressed = batch.buffer.subarray(batch.position + RECORDS_AT, batch.end)
-    const bytes = batch.count === 0 ? Buffer.alloc(0) : this.#decompress(batch, compressed, outputBytesMax)
+    const bytes = batch.count === 0 ? Buffer.alloc(0) : decompressRecords(batch, compressed, outputBytesMax)
     this.#reader = new RecordReader(bytes, 0, bytes.length)
-  }
-
-  #decompress(batch: RecordBatch, compressed: Buffer, outputBytesMax: number): Buffer {
-    return decompress(batch.compression, compressed, { outputBytesMax, largeWindowBytesMax: outputBytesMax })
   }
 
   /**
@@ -288,6 +287,14 @@ export class FetchedRecords {
     const message = `The records of ${at} cannot be read (seek past them to continue): ${error.message}${hint}`
     return new KafkaError(error.errorCode, { message, cause: error, retriable: false })
   }
+}
+
+/** Copies the output from a shared buffer, because buffers of a guessed size cause more garbage collections. */
+function decompressRecords({ compression }: RecordBatch, compressed: Buffer, outputBytesMax: number): Buffer {
+  scratch ??= Buffer.allocUnsafeSlow(SCRATCH_BYTES)
+  const options = { outputBytesMax, largeWindowBytesMax: outputBytesMax, room: scratch }
+  const bytes = decompress(compression, compressed, options)
+  return bytes.buffer === scratch.buffer ? Buffer.from(bytes) : bytes
 }
 
 /** Markers and aborted records are not gaps. A batch of an old format does not tell what it lacks. */
