@@ -133,6 +133,15 @@ const WAITING_MAX = 10_000
 const LINGER_MS = 1_000
 /** However short `idleMs` is, the caller that has opened a connection must get to use it. */
 const EXPIRY_MS_MIN = 1_000
+/** The requests with which a group member keeps its membership or its share session. */
+const SESSION_APIS: ReadonlySet<number | undefined> = new Set([
+  ApiKey.JOIN_GROUP,
+  ApiKey.HEARTBEAT,
+  ApiKey.CONSUMER_GROUP_HEARTBEAT,
+  ApiKey.SHARE_GROUP_HEARTBEAT,
+  ApiKey.STREAMS_GROUP_HEARTBEAT,
+  ApiKey.SHARE_FETCH
+])
 const DEFAULT_SOFTWARE = { name: 'odradek', version: VERSION }
 
 export class ClientConnection {
@@ -164,7 +173,7 @@ export class ClientConnection {
   #throttledUntilMs = 0
   #lastActiveMs = 0
   #lastActiveWallMs = 0
-  #hasShareSession = false
+  #hasSession = false
   #timer: TimerHandle | undefined
   #timerAtMs = Infinity
   #closeError: OdradekError | undefined
@@ -254,12 +263,14 @@ export class ClientConnection {
 
   /**
    * True if the connection has been idle for `idleMs`. After the process was frozen, a caller can run before the timer,
-   * and the monotonic clock may have stood still, so the wall clock counts too. It does not count for a share session:
-   * a step of the clock would close the connection, and the broker would release the session's records.
+   * and the monotonic clock may have stood still, so the wall clock counts too.
+   *
+   * Only the timer closes a connection with a session. The broker would release the records of a share session. And a
+   * member's overdue commit would be rejected on the new connection, before the member has learned that it must rejoin.
    */
   get isExpired(): boolean {
-    if (this.inFlight > 0 || this.#outgoing.length > 0 || this.#isDraining) return false
-    const wallMs = this.#hasShareSession ? 0 : this.#world.clock.now() - this.#lastActiveWallMs
+    if (this.#hasSession || this.inFlight > 0 || this.#outgoing.length > 0 || this.#isDraining) return false
+    const wallMs = this.#world.clock.now() - this.#lastActiveWallMs
     return Math.max(this.#now() - this.#lastActiveMs, wallMs) >= Math.max(this.#idleMs, EXPIRY_MS_MIN)
   }
 
@@ -313,7 +324,7 @@ export class ClientConnection {
     } catch (error) {
       return Promise.reject(error)
     }
-    if (request.apiKey === ApiKey.SHARE_FETCH) this.#hasShareSession = true
+    if (SESSION_APIS.has(request.apiKey)) this.#hasSession = true
     if (options.buffers !== undefined) this.#reader.pool = options.buffers
     const decodeResponse: Decode = (frame, offset) => {
       options.onBorrowed?.(this.#lend(frame))

@@ -85,6 +85,25 @@ test('a step of the wall clock releases no records of a share consumer', () =>
     await kafka.close()
   }))
 
+test('a member of a classic group resumes without a warning after a long freeze', () =>
+  withCluster({ topics: { a: 1 } }, async (cluster) => {
+    const { world, warnings } = cluster.machine('service')
+    const producer = cluster.kafka.producer()
+    const consumer = cluster
+      .connect(world)
+      .consumer({ groupId: 'g', groupProtocol: 'classic', autoOffsetReset: 'earliest' })
+    const values = new Set<string>()
+    void consumer.run('a', ({ value }) => void values.add(String(value)))
+    await producer.send('a', { value: 'before' })
+    await cluster.until(() => values.has('before'))
+
+    // The automatic commit of the record is due after the freeze, when the broker has expired the member.
+    cluster.sim.skip(20 * 60_000)
+    await producer.send('a', { value: 'after' })
+    await cluster.until(() => values.has('after'))
+    assert.deepEqual(warnings, [])
+  }))
+
 test('a client that keeps no idle connections still sends', () =>
   withCluster({ topics: { a: 1 } }, async (cluster) => {
     const { kafka } = connect(cluster, 0)
