@@ -76,3 +76,15 @@ test('a reset that the old release refused excuses only the lag that it removes'
   assert.equal(check({}), true)
   for (const changes of [{ [name]: 5 }, { 'missing records of a': 1 }, refusal]) assert.equal(check(changes), false)
 })
+
+test('a new leader may leave fewer jobs waiting only within the rate', () => {
+  const difference = DIFFERENCES.find(({ reason }) => /the rate allows/.test(reason))
+  assert.ok(difference)
+  const name = 'result: waiting jobs'
+  // With the last records, the scenario has 157 jobs.
+  const scenario = { ...difference.example, topics: { a: { backlog: 150 } } }
+  const check = (waitingCount: number) =>
+    difference.applies(scenario, { old: { [name]: 100 }, new: { [name]: waitingCount } }, name)
+
+  assert.deepEqual([56, 57, 101].map(check), [false, true, false])
+})

@@ -1,6 +1,16 @@
 // Where an outcome is deliberately worse than that of an earlier release, or differs from it.
 import type { WrongResult } from '../previous/differences.ts'
-import { DAY, hasStep, isCompacted, MINUTE, type Outcome, type Scenario, type TopicPlan } from './scenario.ts'
+import {
+  DAY,
+  hasStep,
+  isCompacted,
+  LAST_RECORDS,
+  MINUTE,
+  type Outcome,
+  RATE_JOBS,
+  type Scenario,
+  type TopicPlan
+} from './scenario.ts'
 import { EAGER_CLEANING } from './settings.ts'
 
 interface Scope {
@@ -100,6 +110,23 @@ function keepsFailing(scenario: Scenario, old: Outcome, outcome: Outcome): boole
   )
 }
 
+/** Whether the clocks jump while the program's network is cut. */
+function agesWhileDisconnected({ steps }: Scenario): boolean {
+  const actions = steps.map((step) => step.do).filter((name) => /^(disconnect|resume|age|freeze)$/.test(name))
+  return /disconnect (age|freeze)/.test(actions.join(' '))
+}
+
+/** Whether all starts of the play fit into one window of the rate that `limitQueue` sets. */
+function staysWithinRate({ program, topics, steps }: Scenario, outcome: Outcome): boolean {
+  const jobCount = Object.values(topics).reduce(
+    (count, { backlog = 0, recordsPerStep = 0 }) =>
+      count + backlog + recordsPerStep * (steps.length + 1) + LAST_RECORDS,
+    0
+  )
+  const startCount = jobCount - sum(outcome, /^result: waiting jobs/) + sum(outcome, /^(repeated|result: scheduled)/)
+  return program.failure === undefined && steps.every((step) => step.do !== 'burst') && startCount <= RATE_JOBS
+}
+
 export const DIFFERENCES: readonly Difference[] = [
   {
     releases: ['0.9'],
@@ -154,6 +181,19 @@ export const DIFFERENCES: readonly Difference[] = [
       program: { kind: 'consumer', style: 'poll', commit: 'never', settings: { metadataMaxAgeMs: 500 } },
       topics: { a: { recordsPerStep: 4 } },
       steps: [{ do: 'blockHandlers' }, { do: 'recreateTopic' }, { do: 'resume' }]
+    }
+  },
+  {
+    releases: ['0.9', '0.10'],
+    kind: 'message',
+    reason:
+      'A client that is cut off reports it sooner, because it replaces an expired connection instead of using it.',
+    names: /^warning of program: No connection to brokerN:N: ETIMEDOUT/,
+    applies: agesWhileDisconnected,
+    example: {
+      program: { kind: 'queue' },
+      topics: { a: {}, b: { recordsPerStep: 10 } },
+      steps: [{ do: 'disconnect' }, { do: 'age', ms: 8 * DAY }]
     }
   },
   {
@@ -425,6 +465,24 @@ export const DIFFERENCES: readonly Difference[] = [
       },
       topics: { a: { backlog: 10 } },
       steps: [{ do: 'deploy' }]
+    }
+  },
+  {
+    releases: ['0.10'],
+    kind: 'false-outcome',
+    reason: 'A new leader runs the jobs that the rate allows, instead of holding them as if the rate were used up.',
+    names: /^result: waiting jobs/,
+    applies: (scenario, { old, new: outcome }, name) =>
+      scenario.steps.some((step) => step.do === 'limitQueue' && step.ms === DAY) &&
+      hasStep(scenario, 'killBroker', 'restartBroker', 'reassign') &&
+      !hasStep(scenario, 'pauseQueue') &&
+      (outcome[name] ?? 0) < (old[name] ?? 0) &&
+      staysWithinRate(scenario, outcome),
+    corrects: 'missing records of a',
+    example: {
+      program: { kind: 'queue' },
+      topics: { a: {}, b: {} },
+      steps: [{ do: 'limitQueue', ms: DAY }, { do: 'killBroker' }]
     }
   }
 ]

@@ -8,6 +8,11 @@ export const MINUTE = 60 * SECOND
 export const HOUR = 60 * MINUTE
 export const DAY = 24 * HOUR
 
+/** The number of records that each topic gets after the last step. */
+export const LAST_RECORDS = 7
+/** The number of jobs per window in the rate that `limitQueue` sets. */
+export const RATE_JOBS = 100
+
 export type Settings = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>
 export type Configs = Readonly<Record<string, string | number | undefined>>
 

@@ -2,7 +2,7 @@
 // argument of its step must be optional. An error that it throws is part of the outcome.
 import type { Dice } from '../dice.ts'
 import type { ProgramKind } from '../programs/all.ts'
-import { DAY, HOUR, MINUTE, range, SECOND, type Step } from '../scenario.ts'
+import { DAY, HOUR, MINUTE, RATE_JOBS, range, SECOND, type Step } from '../scenario.ts'
 import type { Stage } from './stage.ts'
 
 export type Family = 'interruption' | 'time' | 'deployment' | 'topic' | 'cluster' | 'administration' | 'upgrade'
@@ -280,7 +280,7 @@ export const ACTIONS = table({
     since: '0.10',
     choose: (dice) => ({ ms: dice.pick(undefined, SECOND, MINUTE, DAY) }),
     run: ({ kafka }, { ms }) =>
-      kafka.queue('jobs').setLimits(ms === undefined ? { concurrency: 1 } : { rate: { jobs: 100, perMs: ms } })
+      kafka.queue('jobs').setLimits(ms === undefined ? { concurrency: 1 } : { rate: { jobs: RATE_JOBS, perMs: ms } })
   },
   cancelJobs: {
     family: 'topic',

@@ -155,6 +155,8 @@ export class Members {
     const sent = ledger.sent.get(id)
     if (increment(ledger.handledCounts, id) > 1 || sent === undefined) return
     const name = id.includes('/last/') ? 'ms until the last records' : 'ms of the longest delivery'
-    recorder.raise(name, cluster.awakeMs - sent.sentAtMs)
+    // Virtual time stands still while handlers block, until the process returns to its event loop.
+    const blockedMs = Math.max(0, node.process.busyUntilMs - node.simulation.nowMs)
+    recorder.raise(name, cluster.awakeMs + blockedMs - sent.sentAtMs)
   }
 }

@@ -1,6 +1,6 @@
 // Plays one scenario on one release: setup, the steps with traffic between them, recovery, and the inspection.
 import { GROUP_ID } from '../programs/member.ts'
-import { type Outcome, range, type Scenario, SECOND, type Step } from '../scenario.ts'
+import { LAST_RECORDS, type Outcome, range, type Scenario, SECOND, type Step } from '../scenario.ts'
 import { ACTIONS } from './actions.ts'
 import { Cluster } from './cluster.ts'
 import {
@@ -77,7 +77,7 @@ async function setUp(options: PlayOptions, { sim, recorder }: Pick<Stage, 'sim' 
   await admin.createTopics(['out', 'dead'].map((name) => ({ name, configs: { 'retention.ms': -1 } })))
   if (fetchBytesPerSecond !== undefined)
     await admin.alterClientQuotas([
-      { entity: { 'client-id': null }, ops: { consumer_byte_rate: fetchBytesPerSecond } },
+      { entity: { 'client-id': null }, ops: { consumer_byte_rate: varyQuota(fetchBytesPerSecond, options.schedule) } },
       { entity: { 'client-id': 'operator' }, ops: { consumer_byte_rate: 1e9 } }
     ])
   for (const [name, { backlog = 0 }] of Object.entries(topics)) {
@@ -87,6 +87,14 @@ async function setUp(options: PlayOptions, { sim, recorder }: Pick<Stage, 'sim' 
 
   const groupId = program.kind === 'sink' ? `connect-${GROUP_ID}` : GROUP_ID
   return { scenario, sim, cluster, members, traffic, ledger, recorder, kafka, admin, groupId, release }
+}
+
+/**
+ * A quota paces the fetches so exactly that a fault would hit the same one under every schedule. Each of five
+ * successive schedules therefore has a slightly lower quota.
+ */
+function varyQuota(bytesPerSecond: number, schedule: number): number {
+  return Math.round(bytesPerSecond * (1 - 0.02 * (schedule % 5)))
 }
 
 async function act(stage: Stage, step: Step, number: number): Promise<void> {
@@ -117,7 +125,7 @@ async function finish(stage: Stage): Promise<void> {
   await act(stage, { do: 'resume' }, 0)
   members.start()
   await waitFor(`/step${scenario.steps.length}/`, 45)
-  for (const topic of Object.keys(scenario.topics)) await traffic.write(topic, 'last', range(7))
+  for (const topic of Object.keys(scenario.topics)) await traffic.write(topic, 'last', range(LAST_RECORDS))
   await waitFor('/last/', 70)
 
   await members.control(({ inspect }) => inspect?.()).catch(recorder.countError('inspection'))

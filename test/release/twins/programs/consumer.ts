@@ -170,7 +170,12 @@ async function handleAndCommit(app: Application, records: readonly Input[], sign
 }
 
 async function pollInLoop(app: Application): Promise<void> {
-  while (!app.signal.aborted) await handleAndCommit(app, (await app.consumer.poll({ timeoutMs: SECOND })).toArray())
+  while (!app.signal.aborted) {
+    const records = await app.consumer.poll({ timeoutMs: SECOND })
+    await handleAndCommit(app, records.toArray())
+    // No poll follows, so an iteration finishes the records. Otherwise the repeats would depend on which poll is last.
+    if (app.signal.aborted) Array.from(records)
+  }
 }
 
 function subscribe(app: Application): void {
