@@ -52,9 +52,6 @@ export interface ForwardableCall extends Omit<CallOptions, 'signal'> {
   readonly signal?: any
 }
 
-/** An input type as a program receives it: an optional property is absent instead of undefined. */
-export type Exact<T> = { [Key in keyof T]: Exclude<T[Key], undefined> }
-
 /** Appends to the list of a key in place, because lists of partitions can be long. */
 export function addTo<K, V>(lists: Map<K, V[]>, key: K, value: V): void {
   const list = lists.get(key)

@@ -48,19 +48,67 @@ export const sinks: Sink[] = [
   { write() {}, flush: (options?: { isFinal?: boolean | undefined }) => sink.flush?.(options) }
 ]
 
-export const interceptors: ProducerInterceptor[] = [
-  traceSends(),
-  { onSend: stamp, onAcknowledgement: (_metadata, _error, record) => audit(record) },
-  {
-    onSend(record: OutgoingRecord): OutgoingRecord {
-      audit(record)
-      return record
-    }
-  },
-  { onSend: (record) => ({ ...record, partition: undefined, headers: record.headers }) },
-  // @ts-expect-error a partition is a number
-  { onSend: (record) => ({ ...record, partition: 'first' }) }
-]
+export const wrap = (fault: ActiveFault, service: string | undefined): ActiveFault => ({
+  ...fault,
+  unnamedService: service
+})
+
+// Each interceptor has its own statement, because an array's type would hide an element behind a looser one.
+declare function use(interceptor: ProducerInterceptor): void
+declare const inner: ProducerInterceptor
+declare const interceptors: ProducerInterceptor[]
+declare const headers: Headers | undefined
+declare const original: ProducerRecord<string, string> & { topic: string }
+
+// Programs of 0.9 pass a record to types that reject undefined. For `headers`, its type must be inferred.
+use(traceSends())
+use({ onSend: stamp, onAcknowledgement: (_metadata, _error, record) => audit(record) })
+use({
+  onSend(record) {
+    audit(record)
+    return record
+  }
+})
+use({ onSend: (record: { topic: string; value: unknown; headers?: Headers }) => record })
+export const place = (record: OutgoingRecord): { partition?: number; timestamp?: number } => record
+
+// Programs of 0.10 put undefined into it.
+use({ onSend: (record) => ({ ...record, partition: undefined, headers }) })
+use({ onSend: (record: OutgoingRecord): OutgoingRecord => ({ ...record, timestamp: undefined, headers }) })
+use({ onSend: (record) => inner.onSend?.({ ...original, partition: undefined, headers }) ?? record })
+use({ onSend: ({ topic, value, partition, headers }): OutgoingRecord => ({ topic, value, partition, headers }) })
+use({
+  onSend(record) {
+    let next = record
+    next = { ...next, headers }
+    return next
+  }
+})
+
+// Programs of both releases.
+export interface Tagged extends OutgoingRecord {
+  readonly tag: string
+}
+export const outgoing: OutgoingRecord = original
+use({ onSend: () => inner.onSend?.(original) ?? original })
+use({ onSend: (record) => ({ ...record, headers: { ...record, key: 'copy' }.headers ?? {} }) })
+use({ onSend: (record) => ({ ...record, headers: { ...(record.headers as Record<string, string>), seen: 'yes' } }) })
+use({ onSend: (record) => ({ ...record, headers: Object.fromEntries(Object.entries(record.headers ?? {})) }) })
+use({
+  onSend: (record) =>
+    Array.isArray(record.headers) ? { ...record, headers: record.headers.filter((each) => each.key) } : record
+})
+use({ onSend: ({ headers: _, ...rest }) => rest })
+use({
+  onSend(record: OutgoingRecord) {
+    const kept = Object.entries(record.headers ?? {}).filter(([name]) => name !== 'secret')
+    return { ...record, headers: Object.fromEntries(kept) }
+  }
+})
+// @ts-expect-error a partition is a number
+use({ onSend: (record): OutgoingRecord => ({ ...record, partition: 'first' }) })
+// @ts-expect-error a header is not a number
+use({ onSend: (record): OutgoingRecord => ({ ...record, headers: { attempt: 1 } }) })
 
 export const chain = (first: OutgoingRecord): OutgoingRecord =>
   interceptors.reduce((record, each) => each.onSend?.(record) ?? record, first)
