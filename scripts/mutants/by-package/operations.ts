@@ -393,7 +393,7 @@ export const operationsMutants: readonly Mutant[] = [
     name: 'missing answers: a search omits undecoded records silently',
     breaks: 'a search reports what it could not check',
     file: 'packages/operations/src/records/finder.ts',
-    edits: [['if (reason !== undefined) onUndecoded(reason, record)', '']],
+    edits: [['if (reason !== undefined) onUndecoded(', 'if (false) onUndecoded(']],
     killedBy: {
       file: 'packages/operations/test/console/searches.sim.ts',
       title: 'a record counts as undecoded only if the result depends on it'

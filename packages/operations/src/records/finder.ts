@@ -19,7 +19,7 @@ import type { LiveQuery } from './read.ts'
 
 export type Finder = (record: ConsumerRecord) => RecordView | undefined | Promise<RecordView | undefined>
 
-export const NO_SCHEMA = 'The bytes are not JSON and refer to no schema, so their field names are unknown'
+const NO_SCHEMA = 'The bytes are not JSON and refer to no schema, so their field names are unknown'
 
 /**
  * Creates a function that returns a record's view if the record matches the search. Decoded keys and values are
@@ -28,7 +28,7 @@ export const NO_SCHEMA = 'The bytes are not JSON and refer to no schema, so thei
 export function createFinder(
   { topic, search }: LiveQuery,
   decoder: Decoder | undefined,
-  onUndecoded: (reason: string, record: ConsumerRecord) => void
+  onUndecoded: (reason: string, record: ConsumerRecord, isOutage: boolean) => void
 ): Finder {
   const isWanted = compileFilter(search)
   const findObstacle = compileUndecidedTest(search)
@@ -54,7 +54,7 @@ export function createFinder(
     const reason = findObstacle(fields, (part, path) =>
       explainUnread(record, { part, path, content: view[part], failure: failures.get(`${topic}-${part}`) })
     )
-    if (reason !== undefined) onUndecoded(reason, record)
+    if (reason !== undefined) onUndecoded(reason, record, failures.values().some(isRegistryOutage))
     return isWanted(fields) ? toPreview(view) : undefined
   }
 
@@ -65,6 +65,11 @@ export function createFinder(
     if (!isPlain) return findDecoded(record)
     return isWanted(fields) ? toPlainView(record, PREVIEW_BYTES) : undefined
   }
+}
+
+/** True if the registry has failed temporarily, so that a later search may decode the record. */
+function isRegistryOutage({ cause }: Error): boolean {
+  return (cause as OdradekError | undefined)?.retriable === true
 }
 
 /** Reads the key and value once, and the headers only on demand, because each access creates new Buffers. */

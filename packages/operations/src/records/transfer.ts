@@ -5,7 +5,7 @@ import type { Clients } from '../cluster/clients.ts'
 import { readPartitions } from '../cluster/partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { type Content, createViewer, type RecordView } from './contents.ts'
-import { createFinder, NO_SCHEMA } from './finder.ts'
+import { createFinder } from './finder.ts'
 import { type LiveQuery, readAll } from './read.ts'
 import { toJson } from './record-json.ts'
 import { addUndecoded, describeUndecoded, type Undecoded } from './undecoded.ts'
@@ -43,10 +43,9 @@ export async function* exportRecords(
   { format, reportsUndecoded = false, signal }: ExportOptions
 ): AsyncGenerator<string | Uint8Array> {
   let undecoded: Undecoded | undefined
-  let lacksSchema = false
-  let scanned = 0
-  const countUndecoded = (reason: string) => {
-    lacksSchema ||= reason !== NO_SCHEMA
+  let postponed: Undecoded | undefined
+  const countUndecoded = (reason: string, _: ConsumerRecord, isOutage: boolean) => {
+    if (isOutage) postponed = addUndecoded(postponed, { count: 1, reason })
     undecoded = addUndecoded(undecoded, { count: 1, reason })
   }
   const find = query.search === undefined ? undefined : createFinder(query, clients.decoder, countUndecoded)
@@ -57,7 +56,6 @@ export async function* exportRecords(
   await using records = readAll(clients, { ...query, from: query.from === 'newest' ? 'oldest' : query.from }, signal)
   async function nextMatch(): Promise<ConsumerRecord | undefined> {
     for (let next = await records.next(); next.done !== true; next = await records.next()) {
-      scanned++
       if (find === undefined || (await find(next.value)) !== undefined) return next.value
     }
     signal.throwIfAborted()
@@ -73,10 +71,10 @@ export async function* exportRecords(
       if (!signal.aborted) throw error
     }
   )
-  // An empty file would claim that nothing matches. A few binary records among JSON ones do not make that claim wrong.
+  // During an outage of the registry, an empty file would hide records that match. Other undecoded records never match.
   const hasReport = reportsUndecoded && format !== 'jsonl'
-  if (isEmpty && !hasReport && undecoded !== undefined && (lacksSchema || undecoded.count === scanned))
-    throw new Refusal('CONFLICT', `Nothing was exported. ${describeUndecoded(undecoded)}`)
+  if (isEmpty && !hasReport && postponed !== undefined)
+    throw new Refusal('CONFLICT', `Nothing was exported. ${describeUndecoded(postponed)}`)
 
   async function* selected<T>(convert: (record: ConsumerRecord) => Promise<T>): AsyncGenerator<T> {
     for (let record = await first; record !== undefined; record = await nextMatch()) yield convert(record)

@@ -19,7 +19,8 @@ import { createRecords, type Setup, Shop } from '../support/shop.ts'
 const { signal } = new AbortController()
 const FRAMED = '\0\0\0\0\x07payload'
 const PAY = { topic: 'pay', from: 'oldest', limit: 50 } as const
-const unreachable = () => Promise.reject(new Error('the registry is down', { cause: new Error('refused') }))
+const failWith = (message: string, cause?: object) => () => Promise.reject(new Error(message, { cause }))
+const unreachable = failWith('the registry is down', { retriable: true })
 
 function scenario(name: string, setups: Setup[], run: (shop: Shop, clients: Clients) => Promise<void>): void {
   test(name, async () => {
@@ -94,7 +95,7 @@ scenario('an export contains only records, unless a report is requested', [], as
 
   for (const format of ['jsonl', 'csv']) {
     assert.deepEqual(await exported(format, 'value.id = 1'), await exported(format, 'offset < 2'))
-    await assert.rejects(exported(format, 'value.id = 2'), { code: 'CONFLICT', message: report })
+    await assert.rejects(exported(format, 'value.id = 2'), { code: 'CONFLICT', message: /3 records.*is down/ })
   }
   assert.equal(String(await exported('jsonl', 'value.id = 2 and offset > 4')), '')
   const lines = String(await exported('jsonl', 'value.id = 1', true))
@@ -103,6 +104,18 @@ scenario('an export contains only records, unless a report is requested', [], as
   assert.match(String(await exported('csv', 'value.id = 1', true)), report)
   const sheet = unzipSync(await exported('xlsx', 'value.id = 2', true))['xl/worksheets/sheet1.xml']
   assert.match(String(Buffer.from(sheet)), report)
+})
+
+scenario('an export without a match fails only during an outage of the registry', [], async (shop, clients) => {
+  await shop.send('pay', [{ value: FRAMED }])
+  const exported = async (decoder: Clients['decoder']) => {
+    const query = { ...PAY, search: 'value.id = 2' }
+    return (await Array.fromAsync(exportRecords({ ...clients, decoder }, query, { format: 'jsonl', signal }))).join('')
+  }
+
+  for (const decoder of [undefined, failWith('corrupt'), failWith('unknown id', { status: 404 })])
+    assert.equal(await exported(decoder), '')
+  await assert.rejects(exported(unreachable), { code: 'CONFLICT' })
 })
 
 scenario('an import fills the partitions that have a leader', [SECOND_PARTITION, OFFLINE], async (_, clients) => {
