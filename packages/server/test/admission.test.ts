@@ -127,17 +127,19 @@ test('on every layout, the registry is reported if valid credentials take a remo
     if (layout.some(isForgeable)) continue
     const followed = chooseListeners(layout, [], at(host))
     const accepted = {
-      password: followed.passwords[0],
-      token: followed.tokens[0],
-      certificate: followed.registryKey && followed.certificates
+      password: followed.passwords,
+      token: followed.tokens,
+      certificate: followed.registryKey && followed.certificates ? [followed.certificates] : []
     }
     const hasLogin = !clientsIn(layout).every(isAnonymous)
+    const isExposed = ({ host: own }: ListenerFacts) => ORIGINS[host].some((origin) => !ORIGINS[own].includes(origin))
     const isExpected =
-      host !== LOOPBACK &&
       hasLogin &&
       Object.entries(accepted).some(
-        ([caller, source]) =>
-          source && !clientsIn(layout).every(admitting(caller)) && isBypass(layout, host, admitting(caller))
+        ([caller, sources]) =>
+          sources.some(isExposed) &&
+          !clientsIn(layout).every(admitting(caller)) &&
+          isBypass(layout, host, admitting(caller))
       )
     const { extraLogins, requiresCredentials } = reviewServices(layout, followed, {
       hosts: at(host),
@@ -203,14 +205,16 @@ test('only a running service that admits extra users is reported', () => {
     ['SASL_SSL PLAINTEXT@127.0.0.1', {}, ''],
     ['SSL SSL', { 'ssl.client.auth': 'required' }, ''],
     ['SSL SSL', { 'ssl.client.auth': 'required', 'listener.name.b.ssl.truststore.location': 'nodes' }, ''],
-    ['SSL SASL_SSL', mutual, 'SCHEMA_REGISTRY'],
-    ['SSL SASL_SSL', { ...mutual, 'odradek.services.listener.names': 'C,B' }, ''],
-    ['SSL SASL_SSL', { ...mutual, 'odradek.schema.registry.listener': '127.0.0.1:12' }, ''],
-    ['SASL_SSL SASL_SSL', { 'listener.name.c.ssl.client.auth': 'required' }, 'SCHEMA_REGISTRY HTTP'],
-    ['SASL_SSL SASL_SSL', plain('user_node="a"', 'user_ann="b" user_node="a"'), ''],
-    ['SASL_SSL SASL_SSL', plain('user_node="a"', 'user_ann="b"'), 'SCHEMA_REGISTRY HTTP'],
+    // The security guide's layout in 0.10.
+    ['SSL SASL_SSL', mutual, ''],
+    ['SSL@10.0.0.1 SASL_SSL', mutual, 'SCHEMA_REGISTRY'],
+    ['SSL@10.0.0.1 SASL_SSL', { ...mutual, 'odradek.services.listener.names': 'C,B' }, ''],
+    ['SSL@10.0.0.1 SASL_SSL', { ...mutual, 'odradek.schema.registry.listener': '127.0.0.1:12' }, ''],
+    ['SASL_SSL@10.0.0.1 SASL_SSL', { 'listener.name.c.ssl.client.auth': 'required' }, 'SCHEMA_REGISTRY HTTP'],
+    ['SASL_SSL@10.0.0.1 SASL_SSL', plain('user_node="a"', 'user_ann="b" user_node="a"'), ''],
+    ['SASL_SSL@10.0.0.1 SASL_SSL', plain('user_node="a"', 'user_ann="b"'), 'SCHEMA_REGISTRY HTTP'],
     [
-      'SASL_SSL SASL_SSL',
+      'SASL_SSL@10.0.0.1 SASL_SSL',
       { ...plain('user_node="a"', 'user_ann="b"'), 'odradek.http.authentication.method': 'NONE' },
       'SCHEMA_REGISTRY'
     ],

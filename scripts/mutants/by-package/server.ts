@@ -203,7 +203,7 @@ export const serverMutants: readonly Mutant[] = [
     name: 'access: extra users are not reported',
     breaks: 'a service serves only authorized callers',
     file: 'packages/server/src/services/admission.ts',
-    edits: [['if (isLoopback(host)) return false', 'return false']],
+    edits: [['if (isReachableFrom(listener, host)) return false', 'return false']],
     killedBy: {
       file: 'packages/server/test/admission.test.ts',
       title: 'on every layout, the registry is reported if valid credentials take a remote caller past a listener'

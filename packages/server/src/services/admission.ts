@@ -74,10 +74,10 @@ export function admitsExtraUsers(
   host: string,
   { listener, kind }: { readonly listener: ListenerFacts; readonly kind: CredentialKind }
 ): boolean {
-  // A local caller can reach every listener.
-  if (isLoopback(host)) return false
+  // The service's callers can use these credentials at that listener anyway.
+  if (isReachableFrom(listener, host)) return false
   // If no client listener has a login, a service that has one is stricter, unless anyone can forge it.
-  const exposesForgery = kind === 'tokens' && listener.takesUnsignedTokens && !isReachableFrom(listener, host)
+  const exposesForgery = kind === 'tokens' && listener.takesUnsignedTokens
   if (clientListeners(listeners).every(takesAnonymous) && !exposesForgery) return false
 
   return listener.users[kind].some((users) => {
