@@ -157,6 +157,16 @@ export const clientConsumerMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/client/test/consumer/offset-retention.sim.ts', title: 'renews only its own commits' }
   },
   {
+    name: 'offsets: an expired offset is restored in a recreated topic',
+    breaks: 'G2',
+    file: 'packages/client/src/consumer/group/offsets.ts',
+    edits: [['expired.topicId === topics.get(topic)?.topicId', 'true']],
+    killedBy: {
+      file: 'packages/client/test/consumer/offset-retention.sim.ts',
+      title: 'a suspended consumer with assign()'
+    }
+  },
+  {
     name: 'pauses: a consumer fails if its group has expired',
     breaks: 'a consumer rejoins after a pause',
     file: 'packages/client/src/consumer/group/consumer-member.ts',

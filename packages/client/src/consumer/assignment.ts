@@ -4,11 +4,11 @@ import { illegalState } from '../errors.ts'
 import { requirePartitions } from '../partition-checks.ts'
 import { type Named, partitionKey, type TopicPartition, toTopicName } from '../types.ts'
 import { type PartitionOwner, PartitionState } from './fetch/partition-state.ts'
-import type { SkippedOffsets, TopicPartitionOffset } from './types.ts'
+import type { OwnedOffset, SkippedOffsets, TopicPartitionOffset } from './types.ts'
 
 export class Assignment {
   readonly #states = new Map<string, PartitionState>()
-  readonly #committed = new Map<string, { readonly offset: number; readonly topicId: string | undefined }>()
+  readonly #committed = new Map<string, OwnedOffset>()
   /** The partitions that are not in the phase `fetching`. */
   readonly #unready = new Set<PartitionState>()
   /** The only partitions that can have unfinished records. */
@@ -193,10 +193,15 @@ export class Assignment {
     return isOfEarlierTopic ? undefined : committed?.offset
   }
 
+  /** The last commit of this consumer since it got the partition, even if its topic was recreated. */
+  findLastCommit({ key, isGone }: PartitionState): OwnedOffset | undefined {
+    return isGone ? undefined : this.#committed.get(key)
+  }
+
   /** `topicIds` has the id that each offset's topic had when the commit began. */
   recordCommitted(offsets: readonly TopicPartitionOffset[], topicIds: readonly (string | undefined)[] = []): void {
-    for (const [at, { topic, partition, offset }] of offsets.entries())
-      this.#committed.set(partitionKey(topic, partition), { offset, topicId: topicIds[at] })
+    for (const [at, each] of offsets.entries())
+      this.#committed.set(partitionKey(each.topic, each.partition), { ...each, topicId: topicIds[at] })
     this.settle(offsets)
   }
 

@@ -22,6 +22,11 @@ export interface PartitionLag extends TopicPartition {
 
 export interface TopicPartitionOffset extends TopicPartition, OffsetAndMetadata {}
 
+/** An offset with the id of its topic, because a topic may be deleted and created again with the same name. */
+export interface OwnedOffset extends TopicPartitionOffset {
+  readonly topicId: string | undefined
+}
+
 /**
  * Callbacks for partition changes. The rebalance waits for each returned promise. A callback that throws fails the
  * current poll, and the rebalance continues. Callbacks run inside `poll` (or `stream`, `run` or `close`), so no records

@@ -166,6 +166,25 @@ scenario('a consumer with assign() renews only its own commits', async (app) => 
   assert.deepEqual(commitsSince(app, 1), ['1: 0'])
 })
 
+for (const isRecreated of [false, true])
+  scenario(
+    `a suspended consumer with assign() ${isRecreated ? 'restores no offset in a recreated topic' : 'restores its expired offsets'}`,
+    async (app) => {
+      await app.fill(QUIET, 3)
+      const consumer = create(app)
+      consumer.assign([QUIET])
+      await read(app, consumer)
+      consumer.pause([QUIET])
+      if (isRecreated) await recreate(app)
+      await pass(app, 8 * DAY_MS)
+      assert.equal(await app.committed(QUIET), undefined)
+      const sentCount = app.wire.sent(OffsetCommitRequest).length
+      await read(app, consumer)
+      assert.deepEqual(commitsSince(app, sentCount), [isRecreated ? '1: 0' : '1: 3'])
+      assert.equal(await app.committed(QUIET), isRecreated ? 0 : 3)
+    }
+  )
+
 for (const [what, remove] of Object.entries({
   group: ({ cluster }: Application) => cluster.admin.deleteConsumerGroups(['g']),
   offset: ({ cluster }: Application) => cluster.admin.deleteConsumerGroupOffsets('g', [QUIET]),
@@ -174,6 +193,8 @@ for (const [what, remove] of Object.entries({
   scenario(`a renewal does not undo the deletion of the ${what}`, async (app) => {
     const consumer = create(app)
     consumer.assign([BUSY, QUIET])
+    await read(app, consumer)
+    await pass(app, HOUR_MS)
     await read(app, consumer)
     await remove(app)
     await pass(app, HOUR_MS)
@@ -324,6 +345,25 @@ for (const [name, lookUp] of Object.entries(LOOKUPS))
         assert.equal(await app.committed(QUIET), 2)
       }
     )
+
+for (const hasRead of [false, true])
+  scenario(
+    `a consumer that has ${hasRead ? 'committed the' : 'read no'} old records commits an admin's lookup in the successor`,
+    async (app) => {
+      await app.fill(QUIET, 3)
+      const consumer = create(app, { ...MANUAL, autoOffsetReset: 'earliest', metadataMaxAgeMs: 500 })
+      consumer.assign([QUIET])
+      if (hasRead) await read(app, consumer).then(() => consumer.commitSync())
+      consumer.pause([QUIET])
+      await recreate(app)
+      await app.fill(QUIET, 2, 'new')
+      await read(app, consumer)
+
+      const [{ offset }] = (await app.kafka.admin().listOffsets([{ ...QUIET, spec: 'latest' }])).values()
+      await consumer.commitSync([{ ...QUIET, offset }])
+      assert.equal(await app.committed(QUIET), 2)
+    }
+  )
 
 scenario("neither a lookup nor a seek in the deleted topic admits that topic's last commit", async (app) => {
   await app.fill(QUIET, 3)

@@ -9,7 +9,8 @@ import { invalidConfig } from '../../options.ts'
 import { requireOffsets } from '../../partition-checks.ts'
 import { type Named, type TopicPartition, withNames } from '../../types.ts'
 import type { Assignment } from '../assignment.ts'
-import type { CommitCallback, TopicPartitionOffset } from '../types.ts'
+import type { PartitionState } from '../fetch/partition-state.ts'
+import type { CommitCallback, OffsetAndMetadata, TopicPartitionOffset } from '../types.ts'
 import type { CommitOptions, OffsetStore } from './offsets.ts'
 import { RENEWAL_INTERVAL_MS, RenewalTimer } from './renewal-timer.ts'
 
@@ -38,6 +39,8 @@ export class Commits {
   readonly isAutomatic: boolean
   readonly #options: CommitsOptions
   readonly #renewal: RenewalTimer
+  /** The wall-clock time at which the last successful renewal began. */
+  #renewedAtMs: number
   #nextCommitMs = 0
   /** While automatic commits fail with retriable errors: when to warn. Infinity after the warning. */
   #warnAtMs: number | undefined
@@ -47,6 +50,7 @@ export class Commits {
     this.isAutomatic = options.store !== undefined && options.settings['enable.auto.commit']
     // The first automatic commit includes every partition.
     this.#renewal = new RenewalTimer(options.cluster.world, this.isAutomatic ? RENEWAL_INTERVAL_MS : 0)
+    this.#renewedAtMs = options.cluster.world.clock.now()
     this.#startInterval()
   }
 
@@ -116,12 +120,22 @@ export class Commits {
 
     this.#renewal.restart()
     const isMember = this.#options.isMember()
-    const renewing = this.store.renew(states, (state, stored) => {
+    const isWanted = (state: PartitionState, stored: OffsetAndMetadata): boolean => {
       if (state.isGone || state.isLeaving) return false
       // Without a membership, a tool or another consumer may commit for this partition too.
       return isMember || stored.offset === assignment.committedOffset(state)
-    })
-    renewing.catch(() => {})
+    }
+
+    // An offset that was renewed on time cannot have expired, so an administrator has deleted it.
+    const nowMs = cluster.world.clock.now()
+    const mayHaveExpired = !isMember && nowMs - this.#renewedAtMs >= 2 * RENEWAL_INTERVAL_MS
+    const findExpired = mayHaveExpired ? (state: PartitionState) => assignment.findLastCommit(state) : undefined
+    this.store.renew(states, isWanted, findExpired).then(
+      () => {
+        this.#renewedAtMs = nowMs
+      },
+      () => {}
+    )
   }
 
   autoCommit(): void {

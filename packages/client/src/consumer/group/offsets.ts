@@ -15,7 +15,7 @@ import { KafkaError, writeError } from '../../errors.ts'
 import type { Cluster, ClusterCallOptions } from '../../network/cluster.ts'
 import { findOmitted } from '../../partition-checks.ts'
 import { type CallOptions, partitionKey, type TopicPartition } from '../../types.ts'
-import type { ConsumerGroupMetadata, OffsetAndMetadata, TopicPartitionOffset } from '../types.ts'
+import type { ConsumerGroupMetadata, OffsetAndMetadata, OwnedOffset, TopicPartitionOffset } from '../types.ts'
 import { memberError } from './consumer-member.ts'
 
 export interface OffsetStoreOptions {
@@ -39,11 +39,6 @@ export interface CommitOptions extends CallOptions {
   readonly tries?: number
   /** True for an auto-commit, which omits the partitions of deleted topics. */
   readonly isAutomatic?: boolean
-}
-
-/** An offset with the id of its topic, because a topic may be deleted and created again with the same name. */
-interface OwnedOffset extends TopicPartitionOffset {
-  readonly topicId: Uuid | undefined
 }
 
 const unknownTopic: ReadonlySet<number> = new Set([
@@ -131,24 +126,33 @@ export class OffsetStore {
 
   /**
    * Commits the stored offsets of these partitions again, with their metadata, except those that this consumer commits
-   * in the meantime. A missing offset stays missing, because an administrator may have deleted it or its topic.
+   * in the meantime. In place of a missing offset, it commits the result of `findExpired`, if that topic still exists.
    */
   async renew<P extends TopicPartition>(
     partitions: readonly P[],
-    isWanted: (partition: P, stored: OffsetAndMetadata) => boolean
+    isWanted: (partition: P, stored: OffsetAndMetadata) => boolean,
+    findExpired?: (partition: P) => OwnedOffset | undefined
   ): Promise<void> {
     const renewing = new Set(partitions.map(({ topic, partition }) => partitionKey(topic, partition)))
     this.#renewing = renewing
     await this.#last
+    const { cluster } = this.#options
+    // Brokers before Kafka 4.2 accept commits only by name, and the metadata is as old as the last renewal.
+    if (findExpired !== undefined) await cluster.metadata(distinctTopics(partitions), { refresh: true })
     // The ids are read before the offsets, so that an offset is never paired with the id of its topic's successor.
-    const { topics } = this.#options.cluster.current
+    const { topics } = cluster.current
     const stored = await this.fetch(partitions, { isBackground: true })
 
     const offsets = partitions.flatMap((each) => {
       const { topic, partition } = each
       const key = partitionKey(topic, partition)
-      const found = this.#renewing === renewing && renewing.has(key) ? stored.get(key) : undefined
-      return found !== undefined && isWanted(each, found) ? { ...found, topic, partition } : []
+      if (this.#renewing !== renewing || !renewing.has(key)) return []
+
+      const found = stored.get(key)
+      if (found !== undefined) return isWanted(each, found) ? { ...found, topic, partition } : []
+
+      const expired = findExpired?.(each)
+      return expired?.topicId !== undefined && expired.topicId === topics.get(topic)?.topicId ? expired : []
     })
     await this.#enqueue(offsets, { tries: 1, isAutomatic: true }, ({ topic }) => topics.get(topic)?.topicId)
   }
