@@ -212,7 +212,7 @@ export const clientConsumerMutants: readonly Mutant[] = [
     name: 'offsets: a renewal overwrites a newer commit',
     breaks: 'G2',
     file: 'packages/client/src/consumer/group/offsets.ts',
-    edits: [[' && renewing.has(key)', '']],
+    edits: [[' || !renewing.has(key)', '']],
     killedBy: {
       file: 'packages/client/test/consumer/offset-retention.sim.ts',
       title: 'a renewal does not overwrite a commit that overtakes it'
