@@ -235,17 +235,37 @@ export function readSource<K, V>(record: ConsumerRecord<K, V>): RecordSource<K, 
 
 function readHeaders(buffer: Buffer, start: number, count: number): RecordHeader[] {
   const reader = new RecordReader(buffer, start, buffer.length)
-  const headers: RecordHeader[] = []
+  // A growing array would reserve 17 slots, and Streams keeps the headers of each record until the commit.
+  const headers = new Array<RecordHeader>(count)
   for (let i = 0; i < count; i++) {
     const keyLength = reader.varint(true)
-    const key = buffer.toString('utf8', reader.position, reader.position + keyLength)
+    const key = readHeaderName(reader, keyLength, i)
     reader.position += keyLength
     const length = reader.varint(true)
     const value = length < 0 ? null : buffer.subarray(reader.position, reader.position + length)
     reader.position += Math.max(0, length)
-    headers.push({ key, value })
+    headers[i] = { key, value }
   }
   return headers
+}
+
+const NAME_BYTES_MAX = 64
+/** The last name at each position. Consecutive records usually have the same names, and comparing beats decoding. */
+const lastNames = new Array<string>(16).fill('')
+
+function readHeaderName({ buffer, position }: RecordReader, length: number, index: number): string {
+  const slot = index % lastNames.length
+  const last = lastNames[slot]
+  let isSame = last.length === length
+  for (let at = 0; isSame && at < length; at++) {
+    const byte = buffer[position + at]
+    isSame = byte < 0x80 && byte === last.charCodeAt(at)
+  }
+  if (isSame) return last
+
+  const name = buffer.toString('utf8', position, position + length)
+  if (length <= NAME_BYTES_MAX) lastNames[slot] = name
+  return name
 }
 
 /** A record of an older format, whose reader creates objects. */

@@ -26,3 +26,21 @@ test('a snapshot keeps the key, value and headers when the fetched bytes are ove
     }
   }
 })
+
+test('a header name is not confused with the name in the previous record', () => {
+  const read = (name: Buffer): string => {
+    const buffer = encodeBatch({
+      records: [{ headers: [{ key: '?'.repeat(name.length), value: null }], timestamp: 1 }]
+    })
+    name.copy(buffer, buffer.length - 1 - name.length)
+    const reader = new RecordReader(buffer, BATCH_HEADER_BYTES, buffer.length)
+    reader.next()
+    return new ConsumerRecord({ topic: 'a' } as never, 0, 1, reader).headers[0].key
+  }
+
+  const texts = ['', 'a', 'b', 'ab', 'aa', 'é', 'x'.repeat(100)]
+  const names = [...texts.map((text) => Buffer.from(text)), Buffer.from('é', 'latin1')]
+  for (const [first, second] of names.flatMap((a) => names.map((b) => [a, b]))) {
+    assert.deepEqual([read(first), read(second)], [first.toString(), second.toString()])
+  }
+})

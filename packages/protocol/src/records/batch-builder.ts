@@ -39,6 +39,8 @@ type Headers = NonNullable<RecordInput['headers']>
 export const MAX_RECORD_OVERHEAD = 21
 
 const INITIAL_BYTES = 1024
+/** Up to this length, as for most header names, a loop is faster than a native call. */
+const SHORT_ASCII_MAX = 16
 const NO_HEADERS: Headers = []
 
 export class RecordBatchBuilder {
@@ -270,7 +272,12 @@ function writeHeaders(buffer: Buffer, position: number, headers: Headers): numbe
 function writeBytes(buffer: Buffer, position: number, bytes: Bytes, length: number): number {
   const p = writeVarint(buffer, position, length)
   if (length <= 0) return p
-  if (typeof bytes === 'string') buffer.write(bytes, p, length, 'utf8')
-  else buffer.set(bytes as Buffer, p)
+  if (typeof bytes !== 'string') {
+    buffer.set(bytes as Buffer, p)
+  } else if (length <= SHORT_ASCII_MAX && length === bytes.length) {
+    for (let at = 0; at < length; at++) buffer[p + at] = bytes.charCodeAt(at)
+  } else {
+    buffer.write(bytes, p, length, 'utf8')
+  }
   return p + length
 }
