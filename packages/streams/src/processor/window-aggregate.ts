@@ -123,7 +123,8 @@ abstract class WindowProcessor<K, V, VOut> implements TimedProcessor {
     if (this.options.isCogrouped) this.store.retainSegments()
     this.streamTime = new ObservedTime(this.context, this.options.store.name)
     this.final = new FinalResults(this.context, this.options.store.name)
-    if (!this.options.emitsFinal) this.#isCached = this.store.listen(forwardOnFlush(context, this.#sendsOld))
+    if (this.options.emitsFinal) return
+    this.#isCached = this.store.listen(forwardOnFlush(context, this.#sendsOld), { needsBefore: this.#sendsOld })
   }
 
   protected update(record: StreamRecord<K, V>, window: Window, found: ValueAndTimestamp<VOut> | undefined): void {

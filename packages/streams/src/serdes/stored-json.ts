@@ -9,6 +9,7 @@ import { builtInKind, contents, isFields, isPlainJson, isSameValue, readBack, UN
 const EXACT = '$odradek.exact'
 const EXACT_START = Buffer.from(`{"${EXACT}":`)
 const plainJson = json()
+const builtInReaders = new WeakSet<Serde<unknown>['deserialize']>()
 
 /** `reader` reads ordinary JSON, which is also the format of the records in a table's source topic. */
 export function storedValues(reader: Serde<unknown>, schema?: StandardSchema): Serde<unknown> {
@@ -18,13 +19,20 @@ export function storedValues(reader: Serde<unknown>, schema?: StandardSchema): S
     return isPlainJson(value) || !needsTypes(value)
   }
 
-  return {
+  const serde: Serde<unknown> = {
     serialize(value, topic) {
       if (survives(value)) return plainJson.serialize(value, topic)
       return writeExact(value, topic, { rejectsClasses: schema !== undefined })
     },
     deserialize: (bytes, topic) => (isExactForm(bytes) ? readExact(bytes, topic) : reader.deserialize(bytes, topic))
   }
+  if (schema === undefined) builtInReaders.add(serde.deserialize)
+  return serde
+}
+
+/** False only for stored JSON without a schema, so nobody can notice whether such a value is read. */
+export function callsUserCode({ deserialize }: Serde<unknown>): boolean {
+  return !builtInReaders.has(deserialize)
 }
 
 export function isExactForm(bytes: Buffer): boolean {

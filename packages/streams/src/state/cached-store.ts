@@ -1,8 +1,11 @@
 // The base class of stores that can cache changes (change-cache.ts). `KOut` and `V` are the types that users see, and
 // `K` and `Raw` are the types of the serdes.
+import type { Serde } from '@odradek/client'
 import type { RecordHeader } from '@odradek/protocol'
+import { callsUserCode } from '../serdes/stored-json.ts'
 import { fromLatin1 } from './bytes.ts'
 import type { HeldChange } from './change-cache.ts'
+import { toBuffer } from './sorted-bytes.ts'
 import type { StoreContext } from './state-store.ts'
 import { StoreBase } from './store-base.ts'
 
@@ -11,6 +14,7 @@ export type ChangeListener<K, V> = (key: K, after: V | null, before: V | null) =
 
 export abstract class CachedStore<K, Raw, KOut, V> extends StoreBase<K, Raw> {
   #listener: ChangeListener<KOut, V> | undefined
+  #readsBefore = true
 
   override init(context: StoreContext): void {
     super.init(context)
@@ -19,10 +23,12 @@ export abstract class CachedStore<K, Raw, KOut, V> extends StoreBase<K, Raw> {
 
   /**
    * Registers a listener that receives each flushed change, in the context of the record that caused it. Returns false
-   * if the store has no cache, in which case the processor must forward its changes itself.
+   * if the store has no cache, in which case the processor must forward its changes itself. Without `needsBefore`, the
+   * listener may receive null instead of the previous value.
    */
-  listen(listener: ChangeListener<KOut, V>): boolean {
+  listen(listener: ChangeListener<KOut, V>, { needsBefore = true } = {}): boolean {
     this.#listener = listener
+    this.#readsBefore = needsBefore || callsUserCode(this.valueSerde as Serde<unknown>)
     return this.context.cache !== undefined
   }
 
@@ -68,7 +74,7 @@ export abstract class CachedStore<K, Raw, KOut, V> extends StoreBase<K, Raw> {
     listener?.(
       this.entryKey(bytes),
       after === null ? null : this.decode(after),
-      before === undefined ? null : this.decode(before)
+      before === undefined || !this.#readsBefore ? null : this.decode(toBuffer(before))
     )
   }
 }

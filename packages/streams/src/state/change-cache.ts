@@ -7,6 +7,7 @@ import type { RecordHeader } from '@odradek/protocol'
 import type { Origin, RawRecord, RecordBytes, RecordContext } from '../processor/record.ts'
 import { fromLatin1, toLatin1 } from './bytes.ts'
 import { KeyTable } from './key-table.ts'
+import type { Stored } from './sorted-bytes.ts'
 
 /** Java's default for statestore.cache.max.bytes. */
 export const CACHE_BYTES_MAX = 10_485_760
@@ -20,7 +21,7 @@ export interface CacheBudget {
 export interface HeldChange {
   readonly key: string
   /** The value before the first cached change; undefined if there was none. */
-  readonly before: Buffer | undefined
+  readonly before: Stored | undefined
   /** null when the key was deleted. */
   readonly after: Buffer | null
   readonly headers: readonly RecordHeader[] | undefined
@@ -96,7 +97,7 @@ export class ChangeCache {
     if (held === undefined) {
       held = {
         key,
-        before: before && toLatin1(before),
+        before: typeof before === 'object' ? toLatin1(before) : before,
         after: text,
         changeHeaders,
         order,
@@ -150,7 +151,7 @@ export class ChangeCache {
     try {
       this.onRelease({
         key,
-        before: before === undefined ? before : fromLatin1(before),
+        before,
         after: after === null ? after : fromLatin1(after),
         headers: changeHeaders
       })

@@ -203,10 +203,20 @@ export class Segments implements OuterChanges {
     return this.#get(this.#segmentNumber(time), key)
   }
 
+  /** Like `get`, without creating a buffer for a value of an in-memory copy. */
+  stored(time: number, key: string): Stored | undefined {
+    return this.#stored(this.#segmentNumber(time), key)
+  }
+
   #get(segment: number, key: string): Buffer | undefined {
+    const value = this.#stored(segment, key)
+    return value === undefined ? undefined : toBuffer(value)
+  }
+
+  #stored(segment: number, key: string): Stored | undefined {
     if (segment < this.#firstSegment) return undefined
     const copy = this.#cachedSegments.get(segment)
-    const value = copy?.entries.get(key)
+    const value = copy?.entries.stored(key)
     if (value !== undefined || copy?.isComplete) return value
     if (this.#filters.get(segment)?.mayHave(this.#recordKey(key)) === false) return undefined
     return this.#map.get(longText(segment) + key)

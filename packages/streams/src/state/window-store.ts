@@ -95,7 +95,7 @@ export abstract class WindowBase<K, Raw, V>
     }
     const text = this.#entryText(recordKey, start)
     const after = value === null ? null : this.encode(value)
-    const before = this.context.cache?.has(text) === false ? this.#segments.get(start, text) : undefined
+    const before = this.context.cache?.has(text) === false ? this.#segments.stored(start, text) : undefined
     if (after !== null || !this.options.keepsDuplicates) this.#write(text, after, start)
     this.changed({ key: text, before, after, headers })
   }

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { number, string, topic } from '@odradek/client'
+import { json, number, type Serde, string, topic } from '@odradek/client'
 import { partial } from '@odradek/testkit/partial'
 import { StreamsBuilder } from '../../src/dsl/streams-builder.ts'
 import { SessionWindows, SlidingWindows, TimeWindows, type Windowed } from '../../src/dsl/windows.ts'
@@ -172,6 +172,43 @@ for (const [name, draw] of Object.entries(programs))
   test(`cached changes are forwarded as in Java: ${name}`, () => {
     assert.deepEqual(linesOf(draw), recorded[name])
   })
+
+/** Sums two records in one window, with a store that has the given serde. */
+function sumWindow(value: Serde<number>, isFiltered: boolean): (number | null)[] {
+  const builder = new StreamsBuilder()
+  const sums = builder
+    .stream(source)
+    .groupByKey()
+    .windowedBy(new TimeWindows(1000, grace))
+    .aggregate(
+      () => 0,
+      (_, each, sum) => sum + Number(each),
+      { ...store, value }
+    )
+  const results = topic('out', { key: string(), value: json<number>() })
+  const table = isFiltered ? sums.filter((_, sum) => sum < 2) : sums
+  table.toStream(windowText).to(results)
+
+  using driver = new TopologyTestDriver(builder.build(), { applicationId: 'sums' })
+  const input = driver.createInputTopic(source)
+  for (const each of ['1', '2']) input.pipeInput('a', each, { timestamp: 1 })
+  return driver.createOutputTopic(results).readValuesToList()
+}
+
+test("a window's previous JSON value reaches an operator that needs it", () => {
+  assert.deepEqual(sumWindow(json(), false), [1, 3])
+  assert.deepEqual(sumWindow(json(), true), [1, null])
+})
+
+test("a custom serde reads a window's previous value, even if no operator needs it", () => {
+  const read: string[] = []
+  const deserialize = (bytes: Buffer): number => {
+    read.push(String(bytes))
+    return Number(bytes)
+  }
+  sumWindow({ serialize: String, deserialize }, false)
+  assert.deepEqual(read.slice(-2), ['3', '1'])
+})
 
 function heldBy(maxBytes: number, changes: readonly [key: string, before: string | undefined, after: string | null][]) {
   const origin = new Origin()
