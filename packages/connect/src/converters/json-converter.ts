@@ -327,9 +327,14 @@ export class JsonConverter implements Converter {
     if (!isJsonObject(json))
       throw new DataError(`Structs should be encoded as JSON objects, but found ${nodeType(json)}`)
 
-    const read = ({ name, schema: inner }: Field) => this.#read(inner, own(json, name))
     const struct = createStruct(schema)
-    for (const field of schema.fields ?? []) struct[field.name] = readField(field, read)
+    for (const field of schema.fields ?? []) {
+      try {
+        struct[field.name] = this.#read(field.schema, own(json, field.name))
+      } catch (error) {
+        throw error instanceof WrongType ? error.within(field) : error
+      }
+    }
     return struct
   }
 

@@ -13,11 +13,16 @@ const [QUOTE, BACKSLASH, MINUS, PLUS, POINT, ZERO, NINE, LOWER_E, UPPER_E] = Buf
 
 type ReadNumber = (digits: string) => unknown
 
-export function parseWithDigits(text: string, readNumber: ReadNumber): unknown {
+/** With `keepsIntegers`, a short integer may stay a number instead of being passed to `readNumber`. */
+export function parseWithDigits(text: string, readNumber: ReadNumber, keepsIntegers = false): unknown {
   try {
     const numbers: string[] = []
     const parsed: unknown = JSON.parse(withPlaceholders(text, numbers))
-    return restoreNumbers(parsed, numbers, readNumber, 0)
+    const restore = (number: number): unknown => {
+      if (!Number.isInteger(number)) return readNumber(numbers[number - 0.5])
+      return keepsIntegers ? number : readNumber(String(number))
+    }
+    return restoreNumbers(parsed, restore, 0)
   } catch {
     // The error must describe the original text.
     return parseExactJson(text, readNumber)
@@ -65,21 +70,22 @@ function findStringEnd(text: string, start: number): number {
   return text.length
 }
 
-function restoreNumbers(json: unknown, numbers: readonly string[], readNumber: ReadNumber, depth: number): unknown {
-  if (typeof json === 'number') return readNumber(Number.isInteger(json) ? String(json) : numbers[json - 0.5])
+function restoreNumbers(json: unknown, restore: (number: number) => unknown, depth: number): unknown {
+  if (typeof json === 'number') return restore(json)
   if (typeof json !== 'object' || json === null) return json
   if (depth > DEPTH_MAX) throw new RangeError('The JSON is nested too deeply')
 
   if (Array.isArray(json)) {
-    for (let i = 0; i < json.length; i++) json[i] = restoreNumbers(json[i], numbers, readNumber, depth + 1)
+    for (let i = 0; i < json.length; i++) json[i] = restoreNumbers(json[i], restore, depth + 1)
     return json
   }
 
   const container = json as Record<string, unknown>
   for (const key in container) {
     const item = container[key]
-    if ((typeof item === 'number' || typeof item === 'object') && Object.hasOwn(container, key))
-      container[key] = restoreNumbers(item, numbers, readNumber, depth + 1)
+    if ((typeof item !== 'number' && typeof item !== 'object') || !Object.hasOwn(container, key)) continue
+    const restored = restoreNumbers(item, restore, depth + 1)
+    if (restored !== item) container[key] = restored
   }
   return json
 }

@@ -1,14 +1,23 @@
 // Reads the JsonConverter's envelopes without parsing a schema that an earlier record had.
 //
-// The head of an envelope is the bytes before its first `"payload":`. A head is parsed once, and the rest is parsed as
-// an object of its own. This reader reports no errors: it declines a document that is unusual or malformed, and the
+// The head of an envelope is the bytes before its first `"payload":`. A head is parsed once, and the payload is parsed
+// on its own. This reader reports no errors: it declines a document that is unusual or malformed, and the
 // converter then parses all of it.
 
 import type { Schema } from '../data/schema.ts'
-import { decodeJson, hasTrailingZero, isJsonObject, type Json, needsDigits, parseJsonText } from './json-text.ts'
+import {
+  decodeJson,
+  hasTrailingZero,
+  isJsonObject,
+  type Json,
+  needsDigits,
+  parseJsonText,
+  parsePayload
+} from './json-text.ts'
 import { SchemaCache } from './schema-cache.ts'
 
 const PAYLOAD_KEY = Buffer.from('"payload":')
+const ENVELOPE_END = /\}[ \t\r\n]*$/y
 
 interface Head {
   /** Includes the payload's key. */
@@ -46,14 +55,17 @@ export class EnvelopeReader {
       if (head?.schema === undefined) return undefined
 
       const rest = bytes.subarray(head.bytes.length - PAYLOAD_KEY.length)
-      const text = `{${decodeJson(rest)}`
+      const text = decodeJson(rest)
+      const end = text.lastIndexOf('}')
+      ENVELOPE_END.lastIndex = end
+      if (!ENVELOPE_END.test(text)) return undefined
+
       const keepsDigits = head.keepsDigits || this.#needsDigits(rest, text)
-      const json = parseJsonText(text, keepsDigits)
-      if (!isJsonObject(json) || Object.keys(json).length !== 1) return undefined
-      if (keepsDigits === head.keepsDigits) return { schema: head.schema, payload: json.payload }
+      const payload = parsePayload(text.slice(PAYLOAD_KEY.length, end), keepsDigits)
+      if (keepsDigits === head.keepsDigits) return { schema: head.schema, payload }
 
       if (head.schemaWithDigits === undefined) head.schemaWithDigits = this.#parseHead(head.bytes, true)
-      return head.schemaWithDigits === undefined ? undefined : { schema: head.schemaWithDigits, payload: json.payload }
+      return head.schemaWithDigits === undefined ? undefined : { schema: head.schemaWithDigits, payload }
     } catch {
       return undefined
     }

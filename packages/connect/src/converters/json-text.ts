@@ -47,9 +47,16 @@ export const needsDigits = (text: string): boolean =>
 export const hasTrailingZero = (bytes: Uint8Array): boolean =>
   ENDS_IN_ZERO.test(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1'))
 
+const toNumberText = (digits: string): NumberText => new NumberText(digits)
+
 /** With `keepsDigits`, every number is a NumberText. */
 export function parseJsonText(text: string, keepsDigits: boolean): Json {
-  return keepsDigits ? (parseWithDigits(text, (digits) => new NumberText(digits)) as Json) : JSON.parse(text)
+  return keepsDigits ? (parseWithDigits(text, toNumberText) as Json) : JSON.parse(text)
+}
+
+/** Like `parseJsonText`, but short integers stay numbers, which the converter reads exactly like their text. */
+export function parsePayload(text: string, keepsDigits: boolean): Json {
+  return keepsDigits ? (parseWithDigits(text, toNumberText, true) as Json) : JSON.parse(text)
 }
 
 export function parseJson(bytes: Uint8Array, isExact = false): Json {
