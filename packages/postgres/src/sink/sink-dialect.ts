@@ -75,9 +75,11 @@ function buildTableNames(topic: string, variable: (name: string) => string, sett
   return { existing: names, created: names.toReversed() }
 }
 
+const WORD = /^\w+$/
+
 /** PostgreSQL would truncate a long name, and two names could become one. */
 export function checkedName(name: string): string {
-  if (name.length <= NAME_BYTES_MAX && /^\w+$/.test(name)) return name
+  if (name.length <= NAME_BYTES_MAX && WORD.test(name)) return name
   if (name === '' || /[\0\p{Surrogate}]/u.test(name) || Buffer.byteLength(name) > NAME_BYTES_MAX)
     throw new DataError(
       `${JSON.stringify(name.slice(0, 100))} is not a valid PostgreSQL name, which must have 1 to ${NAME_BYTES_MAX} bytes of text`

@@ -71,9 +71,7 @@ export function toRow(record: SinkRecord, settings: SinkSettings): Row | undefin
       `a row must be an object, not ${describeKind(value)}: use the JsonConverter, or the transform HoistField`
     )
   const { hasField, mode, isPlaceholder, usesDefaults } = settings
-  const cells = toCells(rowSchema, value).map((cell) =>
-    usesDefaults && cell.value === null ? { ...cell, value: cell.schema?.default ?? null } : cell
-  )
+  const cells = usesDefaults ? toCells(rowSchema, value).map(withDefault) : toCells(rowSchema, value)
   const key = primaryKeyCells(record, cells, settings).map(named)
   const keyNames = key.map(({ name }) => name)
   const others: Cell[] = []
@@ -106,6 +104,10 @@ function toCells(schema: Schema | null, object: ConnectObject): Cell[] {
   if (schema?.fields !== undefined)
     return schema.fields.map(({ name, schema }) => ({ name, field: name, schema, value: ownField(object, name) }))
   return Object.entries(object).map(([name, value]) => ({ name, field: name, schema: schema?.values ?? null, value }))
+}
+
+function withDefault(cell: Cell): Cell {
+  return cell.value === null ? { ...cell, value: cell.schema?.default ?? null } : cell
 }
 
 function primaryKeyCells(record: SinkRecord, values: readonly Cell[], { keyMode, keyFields }: SinkSettings): Cell[] {

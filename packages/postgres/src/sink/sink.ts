@@ -289,7 +289,7 @@ class TableSink implements Sink {
       if (this.#routes.size < ROUTES_MAX) this.#routes.set(originalTopic, topic)
     }
 
-    const changes: { change: Change; table: string }[] = []
+    const changes: { change: Change; table: string; isRouted: boolean }[] = []
     for (const record of records) {
       try {
         const row = toRow(record, this.#settings)
@@ -300,7 +300,8 @@ class TableSink implements Sink {
 
         const resolved = tables.resolve(names)
         const table = typeof resolved === 'string' ? resolved : await resolved
-        changes.push({ change: (await router?.advance(change, table)) ?? change, table })
+        const isRouted = router !== undefined && !router.ignores(change, table)
+        changes.push({ change: isRouted ? await router.advance(change, table) : change, table, isRouted })
       } catch (error) {
         // A failed ALTER TABLE is not the record's fault.
         if (!(error instanceof DataError)) throw error
@@ -309,9 +310,9 @@ class TableSink implements Sink {
     }
 
     const rows: FittedRow[] = []
-    for (const { change, table } of changes) {
+    for (const { change, table, isRouted } of changes) {
       try {
-        const row = router === undefined ? change.row : await router.route(change, table)
+        const row = isRouted ? await router?.route(change, table) : change.row
         if (row?.action === 'truncate') await this.#checkTruncate(change.record)
         const fitted = row && (await tables.fit(change.record, row))
         if (fitted !== undefined) rows.push(fitted)

@@ -47,6 +47,8 @@ export class GenerationRouter {
   readonly #options: Options
   /** Undefined for a table that is written without generations. */
   readonly #entries = new Map<string, Entry | undefined>()
+  /** The topic and table of the last record without an entry. */
+  #untracked: { readonly topic: string; readonly table: string } | undefined
 
   constructor(options: Options) {
     this.#options = options
@@ -56,12 +58,19 @@ export class GenerationRouter {
     return [...this.#entries.values()].flatMap((entry) => entry?.target ?? [])
   }
 
+  /** True only if `advance` and `route` would have no effect, so that the caller can save their promises. */
+  ignores({ record, generation }: Change, table: string): boolean {
+    const { topic, originalTopic = topic } = record
+    return generation === undefined && this.#untracked?.table === table && this.#untracked.topic === originalTopic
+  }
+
   /** Returns the change to route. */
   async advance(given: Change, table: string): Promise<Change> {
     const key = entryKey(given.record, table)
     if (!this.#entries.has(key)) this.#entries.set(key, await this.#load(given, table))
     const entry = this.#entries.get(key)
     if (entry === undefined) {
+      this.#untracked = { topic: given.record.originalTopic ?? given.record.topic, table }
       warnOfKeptRows(this.#options, table, given)
       return given
     }
