@@ -262,10 +262,10 @@ export const connectMutants: readonly Mutant[] = [
     }
   },
   {
-    name: 'JSON converter: keys after the payload are ignored',
+    name: 'JSON converter: text after the envelope is ignored',
     breaks: 'the schema cache never changes a result or an error',
     file: 'packages/connect/src/converters/json-envelopes.ts',
-    edits: [[' || Object.keys(json).length !== 1', '']],
+    edits: [['if (!ENVELOPE_END.test(text)) return undefined', '']],
     killedBy: {
       file: 'packages/connect/test/converters/json-envelopes.test.ts',
       title: 'a converter that remembers schemas has the results and errors of one that parses each whole document'
