@@ -156,7 +156,7 @@ export class Members {
     if (increment(ledger.handledCounts, id) > 1 || sent === undefined) return
     const name = id.includes('/last/') ? 'ms until the last records' : 'ms of the longest delivery'
     // Virtual time stands still while handlers block, until the process returns to its event loop.
-    const blockedMs = Math.max(0, node.process.busyUntilMs - node.simulation.nowMs)
+    const blockedMs = blockingMs === undefined ? 0 : Math.max(0, node.process.busyUntilMs - node.simulation.nowMs)
     recorder.raise(name, cluster.awakeMs + blockedMs - sent.sentAtMs)
   }
 }
