@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { isExcused } from './comparison.ts'
 import { DIFFERENCES, type Difference } from './differences.ts'
 import { PROGRAMS, type Program } from './programs/all.ts'
-import type { Outcome, Scenario } from './scenario.ts'
+import type { Scenario } from './scenario.ts'
 
 const createUneventful = (kind: string): Scenario => ({ program: { kind } as Program, topics: { a: {} }, steps: [] })
 
@@ -45,36 +45,6 @@ test('no entry excuses an amount in a scenario without settings and steps', () =
       assert.deepEqual(excused, [], `${scenario.program.kind}: ${difference.reason}`)
     }
   }
-})
-
-function excusesWith(reason: RegExp, name: string, old: Outcome, outcome: Outcome): boolean {
-  const difference = DIFFERENCES.find((each) => reason.test(each.reason))
-  assert.ok(difference)
-  return isExcused(difference, { name, old: [], new: [] }, difference.example, { old: [old], new: [outcome] })
-}
-
-test('repeated failures on a record without a timestamp excuse only records that remain as lag', () => {
-  const [name, crashes] = ['missing records of b', 'error of program: PROCESSING_FAILED']
-  const old = { [crashes]: 1, 'offsets absent in ref': 1 }
-  const check = (changes: Outcome) =>
-    excusesWith(/without a timestamp/, name, old, { [crashes]: 4, [name]: 7, 'lag in b': 7, ...changes })
-
-  assert.equal(check({}), true)
-  for (const changes of [{ 'lag in b': 6 }, { [crashes]: 1 }, { 'offsets absent in ref': 1 }])
-    assert.equal(check(changes), false)
-})
-
-test('a reset that the old release refused excuses only the lag that it removes', () => {
-  const name = 'missing records below a committed offset'
-  const refusal = {
-    'error of resetOffsets: UNKNOWN_MEMBER_ID': 1,
-    'warning of program: The coordinator could not be notified': 1
-  }
-  const check = (changes: Outcome) =>
-    excusesWith(/reset to the end/, name, { ...refusal, 'lag in a': 15 }, { [name]: 4, 'lag in a': 11, ...changes })
-
-  assert.equal(check({}), true)
-  for (const changes of [{ [name]: 5 }, { 'missing records of a': 1 }, refusal]) assert.equal(check(changes), false)
 })
 
 test('a new leader may leave fewer jobs waiting only within the rate', () => {

@@ -1,16 +1,6 @@
 // Where an outcome is deliberately worse than that of an earlier release, or differs from it.
 import type { WrongResult } from '../previous/differences.ts'
-import {
-  DAY,
-  hasStep,
-  isCompacted,
-  LAST_RECORDS,
-  MINUTE,
-  type Outcome,
-  RATE_JOBS,
-  type Scenario,
-  type TopicPlan
-} from './scenario.ts'
+import { DAY, hasStep, isCompacted, LAST_RECORDS, MINUTE, type Outcome, RATE_JOBS, type Scenario } from './scenario.ts'
 import { EAGER_CLEANING } from './settings.ts'
 
 interface Scope {
@@ -32,10 +22,6 @@ export type Difference = Scope &
     | (WrongResult & { readonly corrects: string })
   )
 
-const REBUILD = /^(rebuilds of ref|restored records|bytes received by program|result: joins)/
-/** Under a quota, a rebuild can last until the play ends. */
-const DELAY = /^(missing (records|history) of|result:|offsets absent|lag in|ms |error of inspection: STORE_UNAVAILABLE)/
-
 function startsAtEnd({ program }: Scenario): boolean {
   if (program.kind === 'kafkajs') return !program.fromBeginning
   const strategy = program.settings?.autoOffsetReset ?? program.settings?.['consumer.auto.offset.reset']
@@ -53,9 +39,6 @@ function outlastsOffsets({ steps, brokerSettings }: Scenario): boolean {
   return steps.reduce((sum, { ms = 0 }) => sum + ms, 5 * MINUTE) >= retentionMs
 }
 
-const followsTopics = ({ program }: Scenario): boolean =>
-  program.kind === 'streams' && (program.joins === 'globalTable' || program.settings?.numStandbyReplicas !== undefined)
-
 const isCutOff = (scenario: Scenario): boolean =>
   hasStep(scenario, 'suspend', 'disconnect', 'killBroker', 'restartBroker', 'upgradeBrokers', 'freeze')
 
@@ -63,52 +46,6 @@ const sum = (outcome: Outcome, names: RegExp): number =>
   Object.entries(outcome).reduce((total, [name, amount = 0]) => total + (names.test(name) ? amount : 0), 0)
 
 const RELOAD_WARNING = /^warning of program: The brokers removed records of ref before .* built from it is lo/
-
-/** A quota stalls the load of a global table for longer than tombstones last, and no load is repeated twice. */
-const repeatsThrottledLoad = (scenario: Scenario, old: Outcome, outcome: Outcome): boolean =>
-  scenario.fetchBytesPerSecond !== undefined &&
-  (sum(outcome, RELOAD_WARNING) > 0 || (hasStep(scenario, 'age') && isCompacted(scenario, 'ref'))) &&
-  sum(outcome, /^rebuilds of ref/) > sum(old, /^rebuilds of ref/) &&
-  sum(outcome, /^rebuilds of ref/) <= 2 * sum(old, /^rebuilds of ref/)
-
-/** A rebuild moves the commits. What is uncommitted at an outage is not counted again if retention deletes it. */
-function losesFewerCounts(scenario: Scenario, old: Outcome, outcome: Outcome): boolean {
-  const retentionMs = Number(scenario.topics.a?.configs?.['retention.ms'] ?? -1)
-  const change = (names: RegExp) => sum(outcome, names) - sum(old, names)
-  return (
-    retentionMs >= 0 &&
-    scenario.steps.some((step) => step.do === 'killBroker' && (step.ms ?? 0) > retentionMs) &&
-    change(/^warning of program: ID Uncommitted records/) < 0 &&
-    change(/^repeated/) <= 0 &&
-    change(/^result: counts/) > 0
-  )
-}
-
-/** The offsets of a dropped input last for one more retention period. */
-function changesInputsLate(scenario: Scenario): boolean {
-  const index = scenario.steps.findLastIndex((step) => step.do === 'changeInputs')
-  return index >= 0 && !outlastsOffsets({ ...scenario, steps: scenario.steps.slice(index) })
-}
-
-/** A dead member subscribes to a dropped input until its session expires, which a freeze can delay by days. */
-const freezesWithDeadMember = (scenario: Scenario, outcome: Outcome): boolean =>
-  scenario.program.kind !== 'streams' &&
-  hasStep(scenario, 'freeze') &&
-  sum(outcome, /^warning of program: The group \S+ waits for another member/) > 0
-
-/** The old release commits nothing, so each restart skips the record without a timestamp that ends the new one. */
-function keepsFailing(scenario: Scenario, old: Outcome, outcome: Outcome): boolean {
-  const crashes = /^error of program: PROCESSING_FAILED/
-  const skips = ([topic, { lacksTimestamps }]: [string, TopicPlan]) =>
-    lacksTimestamps && (old[`offsets absent in ${topic}`] ?? 0) > (outcome[`offsets absent in ${topic}`] ?? 0)
-  return (
-    scenario.program.kind === 'streams' &&
-    startsAtEnd(scenario) &&
-    Object.entries(scenario.topics).some(skips) &&
-    sum(old, crashes) > 0 &&
-    sum(outcome, crashes) > sum(old, crashes)
-  )
-}
 
 /** Whether the clocks jump while the program's network is cut. */
 function agesWhileDisconnected({ steps }: Scenario): boolean {
@@ -129,26 +66,7 @@ function staysWithinRate({ program, topics, steps }: Scenario, outcome: Outcome)
 
 export const DIFFERENCES: readonly Difference[] = [
   {
-    releases: ['0.9'],
-    kind: 'message',
-    reason: 'A consumer warns when a reset skips records that its group has not read.',
-    names: /^warning of program: The group \S+ skips N offsets? of/,
-    applies: (scenario, { new: outcome }) =>
-      startsAtEnd(scenario) &&
-      sum(
-        outcome,
-        scenario.program.reads === 'ab' || hasStep(scenario, 'changeInputs')
-          ? /^missing records of/
-          : /^missing records of a/
-      ) > 0,
-    example: {
-      program: { kind: 'consumer' },
-      topics: { a: { recordsPerStep: 2 } },
-      steps: [{ do: 'stop' }, { do: 'deleteRecords' }, { do: 'start' }]
-    }
-  },
-  {
-    releases: ['0.9', '0.10'],
+    releases: ['0.10'],
     kind: 'message',
     reason: 'A consumer that starts at the end warns without a range if it cannot know what it skips.',
     names: /^warning of program: The group \S+ may skip records of/,
@@ -160,7 +78,7 @@ export const DIFFERENCES: readonly Difference[] = [
     }
   },
   {
-    releases: ['0.9', '0.10'],
+    releases: ['0.10'],
     kind: 'message',
     reason: 'A commit warns when it omits an offset of a deleted topic.',
     names: /^warning of program: Offset N of ID is not committed, because the topic was deleted/,
@@ -184,7 +102,7 @@ export const DIFFERENCES: readonly Difference[] = [
     }
   },
   {
-    releases: ['0.9', '0.10'],
+    releases: ['0.10'],
     kind: 'message',
     reason:
       'A client that is cut off reports it sooner, because it replaces an expired connection instead of using it.',
@@ -197,19 +115,7 @@ export const DIFFERENCES: readonly Difference[] = [
     }
   },
   {
-    releases: ['0.9'],
-    kind: 'message',
-    reason: 'A suspended loop of transactions reports that it has missed max.poll.interval.ms.',
-    names: /^warning of program: No poll for max.poll.interval.ms/,
-    applies: (scenario) => Reflect.get(scenario.program, 'style') === 'transaction' && hasStep(scenario, 'freeze'),
-    example: {
-      program: { kind: 'consumer', style: 'transaction' },
-      topics: { a: {}, b: {} },
-      steps: [{ do: 'freeze', ms: 8 * DAY }]
-    }
-  },
-  {
-    releases: ['0.9', '0.10'],
+    releases: ['0.10'],
     kind: 'message',
     reason: 'A global table warns when a partition that may have missed deletions restarts the load of the others.',
     names: RELOAD_WARNING,
@@ -227,156 +133,6 @@ export const DIFFERENCES: readonly Difference[] = [
     }
   },
   {
-    releases: ['0.9'],
-    kind: 'lost-data',
-    reason: 'A Streams source that starts at the end commits its starting offsets, so that a stop skips no records.',
-    names:
-      /^(missing records below a committed offset|offsets absent in|lag in|result: (counts|windows|joins|pairs)|ms of the longest delivery)/,
-    applies: (scenario, { old, new: outcome }) =>
-      scenario.program.kind === 'streams' &&
-      startsAtEnd(scenario) &&
-      sum(outcome, /^missing \w+ of/) <= sum(old, /^missing \w+ of/),
-    corrects: 'missing records of a',
-    example: {
-      program: { kind: 'streams', settings: { autoOffsetReset: 'latest' } },
-      topics: { a: { backlog: 10 } },
-      steps: [{ do: 'stop' }, { do: 'burst' }, { do: 'start' }]
-    }
-  },
-  {
-    releases: ['0.9'],
-    kind: 'lost-data',
-    reason:
-      'A Streams source that starts at the end fails again on a record without a timestamp instead of skipping it.',
-    names:
-      /^(missing records of|repeated records|ms of the longest delivery|warning of program: The group \S+ waits for another)/,
-    applies(scenario, { old, new: outcome }, name) {
-      if (!keepsFailing(scenario, old, outcome)) return false
-      // A static member that fails does not leave its group.
-      if (name.startsWith('warning')) return Reflect.get(scenario.program, 'isStatic') === true
-      // The lag must cover the records that the application has not reached.
-      return !name.startsWith('missing') || (outcome[name] ?? 0) <= (outcome[`lag in ${name.split(' ').at(-1)}`] ?? 0)
-    },
-    corrects: 'missing records of a',
-    example: {
-      program: { kind: 'streams', reads: 'ab', joins: 'table', settings: { autoOffsetReset: 'latest' } },
-      topics: { a: {}, b: {}, ref: { lacksTimestamps: true } },
-      steps: [
-        { do: 'stop' },
-        { do: 'burst' },
-        { do: 'start' },
-        { do: 'stop' },
-        { do: 'burst', topic: 'ref' },
-        { do: 'start' }
-      ]
-    }
-  },
-  {
-    releases: ['0.9'],
-    kind: 'false-outcome',
-    reason: 'An application that closes just after an outage leaves its group, so a reset to the end is not refused.',
-    names: /^missing records below a committed offset/,
-    applies(scenario, { old, new: outcome }, name) {
-      const change = (names: RegExp) => sum(outcome, names) - sum(old, names)
-      return (
-        scenario.steps.some((step) => step.do === 'resetOffsets' && step.to === 'latest') &&
-        change(/^warning of program: The coordinator could not be notified/) < 0 &&
-        change(/^error of resetOffsets: UNKNOWN_MEMBER_ID/) < 0 &&
-        change(/^missing \w+ of/) <= 0 &&
-        // The reset skips only what remains as lag with the old release.
-        (outcome[name] ?? 0) - (old[name] ?? 0) <= -change(/^lag in/)
-      )
-    },
-    corrects: 'error of resetOffsets: UNKNOWN_MEMBER_ID',
-    example: {
-      program: {
-        kind: 'streams',
-        windows: true,
-        repartitions: true,
-        settings: { commitIntervalMs: 1000, groupProtocol: 'streams' }
-      },
-      topics: { a: { partitions: 3, backlog: 60, recordsPerStep: 2 } },
-      steps: [
-        { do: 'killBroker', broker: 1, ms: 90_000 },
-        { do: 'changeTopology', to: 'counts' },
-        { do: 'resetOffsets', to: 'latest' }
-      ],
-      members: 2
-    }
-  },
-  {
-    releases: ['0.9'],
-    kind: 'lost-data',
-    reason: 'The offsets of topics that a program reads do not expire, so it neither skips nor repeats their records.',
-    names: /^(missing records below a committed offset|offsets absent in|lag in|result: (counts|windows|joins|pairs))/,
-    applies(scenario, { old, new: outcome }, name) {
-      const isInUse =
-        isFinalInput(scenario, name) || changesInputsLate(scenario) || freezesWithDeadMember(scenario, outcome)
-      if (!outlastsOffsets(scenario) || !isInUse) return false
-      const count = (names: RegExp) => sum(outcome, names) - sum(old, names)
-      return /^(offsets|lag)/.test(name) ? count(/^offsets absent/) < 0 : count(/^(missing \w+ of|repeated)/) < 0
-    },
-    corrects: 'repeated records',
-    example: {
-      program: { kind: 'streams', counts: true },
-      topics: { a: { backlog: 10, configs: { 'retention.ms': -1 } } },
-      steps: [{ do: 'stop' }, { do: 'age', ms: 8 * DAY }, { do: 'start' }]
-    }
-  },
-  {
-    releases: ['0.9'],
-    kind: 'false-outcome',
-    reason: 'A global table or a standby that was cut off or throttled for longer than delete.retention.ms is rebuilt.',
-    names: new RegExp(`${REBUILD.source}|${DELAY.source}`),
-    applies: (scenario, { old, new: outcome }, name) =>
-      followsTopics(scenario) &&
-      (REBUILD.test(name) || scenario.fetchBytesPerSecond !== undefined) &&
-      [/^rebuilds of ref/, /^(rebuilds|restored)/].some((names) => sum(outcome, names) > sum(old, names)) &&
-      (isCutOff(scenario) || repeatsThrottledLoad(scenario, old, outcome)) &&
-      (hasStep(scenario, 'age', 'freeze') || JSON.stringify(scenario).includes('delete.retention.ms')),
-    corrects: 'wrong rows',
-    example: {
-      program: { kind: 'streams', joins: 'globalTable' },
-      topics: {
-        a: {},
-        ref: {
-          backlog: 60,
-          keys: 11,
-          recordsPerStep: 2,
-          hasTombstones: true,
-          configs: { 'cleanup.policy': 'compact', ...EAGER_CLEANING }
-        }
-      },
-      steps: [
-        { do: 'disconnect' },
-        { do: 'burst', topic: 'ref' },
-        { do: 'wait', ms: MINUTE },
-        { do: 'wait', ms: MINUTE },
-        { do: 'resume' }
-      ],
-      brokerSettings: { 'log.cleaner.backoff.ms': 1000 }
-    }
-  },
-  {
-    releases: ['0.9'],
-    kind: 'false-outcome',
-    reason: 'A global table is emptied and read again when its topic is recreated.',
-    names: new RegExp(`${REBUILD.source}|^result: counts`),
-    applies: (scenario, { old, new: outcome }, name) =>
-      Reflect.get(scenario.program, 'joins') === 'globalTable' &&
-      scenario.steps.some((step) => step.do === 'recreateTopic' && step.topic === 'ref') &&
-      (REBUILD.test(name) || losesFewerCounts(scenario, old, outcome)),
-    corrects: 'wrong rows',
-    example: {
-      program: { kind: 'streams', joins: 'globalTable' },
-      topics: { a: {}, ref: { backlog: 10, keys: 1000 } },
-      steps: [
-        { do: 'burst', topic: 'ref' },
-        { do: 'recreateTopic', topic: 'ref' }
-      ]
-    }
-  },
-  {
     releases: ['0.10'],
     kind: 'false-outcome',
     reason: 'The offsets of an input that a running Streams application has dropped expire, and so does their lag.',
@@ -391,7 +147,7 @@ export const DIFFERENCES: readonly Difference[] = [
     }
   },
   {
-    releases: ['0.9', '0.10'],
+    releases: ['0.10'],
     kind: 'false-outcome',
     reason:
       'With max.compaction.lag.ms, a quiet partition is rolled and compacted, so retention and gaps can come sooner.',
@@ -419,7 +175,7 @@ export const DIFFERENCES: readonly Difference[] = [
     }
   },
   {
-    releases: ['0.9', '0.10'],
+    releases: ['0.10'],
     kind: 'lost-data',
     reason: 'A poll in the body of a loop does not commit the record in progress, so a failure repeats it.',
     names: /^(lag in|offsets absent|repeated records|missing (records|history) of|error of program: The handler|ms )/,
