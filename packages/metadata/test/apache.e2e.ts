@@ -37,7 +37,8 @@ function temporaryFolder(t: TestContext): string {
 
 async function java(libs: string, mainClass: string, ...args: string[]): Promise<string> {
   const { stdout, stderr } = await execute('java', [...QUIET, '-cp', `${libs}/*`, mainClass, ...args], {
-    maxBuffer: 64 << 20
+    maxBuffer: 64 << 20,
+    timeout: 60_000
   })
   return stdout + stderr
 }
@@ -243,8 +244,8 @@ for (const quorum of ['static', 'dynamic'] as const) {
     assert.match(snapshotDump, /SnapshotHeader[\s\S]*"type":"TOPIC_RECORD"[\s\S]*SnapshotFooter/)
     assert.doesNotMatch(snapshotDump, /isvalid: false|Exception/)
     const shell = (...command: string[]): Promise<string> =>
-      java(libs, 'org.apache.kafka.shell.MetadataShell', '--snapshot', snapshot, ...command)
-    // Apache's shell loads batches in another thread, and may run the command before it has all of them.
+      java(libs, 'org.apache.kafka.shell.MetadataShell', '--snapshot', snapshot, ...command).catch(String)
+    // Apache's shell loads batches in another thread. It may run the command too early, or wait forever.
     const shellShows = async (path: string, pattern: RegExp): Promise<void> => {
       let text = ''
       for (let attempt = 0; attempt < 5 && !pattern.test(text); attempt++) text = await shell('cat', path)
