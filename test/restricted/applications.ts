@@ -302,7 +302,9 @@ const outboxRelay: Program = {
     const row = { ...unset, positionText: '1', id: 'm', topic: 'orders', value: Buffer.from('tea'), headers: '[]' }
     await publisher.takeOver()
     await publisher.publish({ id: 'batch', rows: [row] })
-    assert.equal(await publisher.takeOver(), 'batch')
+    // As in the relay, only a new producer takes over. Its registration waits until the commit is complete.
+    const successor = new Publisher(kafka, kafka.admin(), 'shop', {})
+    assert.equal(await successor.takeOver(), 'batch')
   }
 }
 
