@@ -276,7 +276,8 @@ async function buildAll(out, isPacked) {
   mkdirSync(out, { recursive: true })
   const emitted = await emit(join(out, 'lib'))
   await buildPublished(emitted, join(out, 'odradek'))
-  for (const folder of ['client', 'cli', 'opentelemetry', 'schema-registry'])
+  await buildOther(emitted, join(out, 'client'), 'client', { exports: { '.': './src/index.ts' } })
+  for (const folder of ['cli', 'opentelemetry', 'schema-registry'])
     await buildOther(emitted, join(out, folder), folder)
   // This package is installed under the name `kafkajs`. Its version is that of the kafkajs interface, which dependents
   // check.

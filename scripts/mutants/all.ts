@@ -18,6 +18,7 @@ import { clientQueueMutants } from './by-package/client-queue.ts'
 import { clientShareMutants } from './by-package/client-share.ts'
 import { configMutants } from './by-package/config.ts'
 import { connectMutants } from './by-package/connect.ts'
+import { connectPostgresMutants } from './by-package/connect-postgres.ts'
 import { connectorsMutants } from './by-package/connectors.ts'
 import { consoleMutants } from './by-package/console.ts'
 import { coordinatorMutants } from './by-package/coordinator.ts'
@@ -29,7 +30,6 @@ import { mirrorMutants } from './by-package/mirror.ts'
 import { odradekMutants } from './by-package/odradek.ts'
 import { operationsMutants } from './by-package/operations.ts'
 import { outboxMutants } from './by-package/outbox.ts'
-import { postgresMutants } from './by-package/postgres.ts'
 import { raftMutants } from './by-package/raft.ts'
 import { registryServerMutants } from './by-package/registry-server.ts'
 import { restServerMutants } from './by-package/rest-server.ts'
@@ -79,7 +79,7 @@ export const allMutants: readonly Mutant[] = [
   ...odradekMutants,
   ...operationsMutants,
   ...outboxMutants,
-  ...postgresMutants,
+  ...connectPostgresMutants,
   ...raftMutants,
   ...registryServerMutants,
   ...restServerMutants,

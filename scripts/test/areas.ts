@@ -12,7 +12,7 @@ const FRAGMENTS: Readonly<Record<string, string>> = {
   iceberg: 'iceberg commands/table',
   cdc: 'postgres /keyed',
   connect:
-    '/connect/ /connectors/ packages/postgres/ packages/iceberg/ /connect- odradek/src/connect.ts examples/collaboration/',
+    '/connect/ /connectors/ packages/connect-postgres/ packages/iceberg/ /connect- odradek/src/connect.ts examples/collaboration/',
   http: 'packages/http/ packages/rest-server/ server/src/rest/ ^test/rest/ odradek/src/http/ odradek/test/http/ /live/ /live-',
   apply: '/apply /declar commands/export',
   deploy: '^deploy/ test/deploy/ build/image',

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { type BackupOptions, backUp, openArchive } from '@odradek/backup'
-import { Admin, Cluster } from '@odradek/client/admin'
+import { Admin, Cluster } from '@odradek/client/internal'
 import { loadBrokerConfig } from '@odradek/config'
 import { Console } from '@odradek/console'
 import { formatStorage } from '@odradek/metadata'

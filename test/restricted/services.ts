@@ -1,7 +1,7 @@
 // The services of the guides, on simulated brokers.
 import assert from 'node:assert/strict'
 import { backUp, openArchive } from '@odradek/backup'
-import { Admin, openCluster } from '@odradek/client/admin'
+import { Admin, openCluster } from '@odradek/client/internal'
 import { DistributedHerder, handleRequest, Plugins, sleep } from '@odradek/connect'
 import { MirrorMaker, parseRoutes } from '@odradek/mirror'
 import { Registry } from '@odradek/registry-server'

@@ -1,5 +1,5 @@
 import type { BufferPool } from '@odradek/base'
-import type { Admin, Cluster } from '@odradek/client/admin'
+import type { Admin, Cluster } from '@odradek/client/internal'
 import type { Archive } from './archive/archive.ts'
 import type { Lease } from './archive/leases.ts'
 import type { NextBackup } from './catalog/history.ts'

@@ -2,7 +2,7 @@
 // that a recreated topic is never mistaken for the old one.
 import type { BufferPool } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
-import type { Cluster } from '@odradek/client/admin'
+import type { Cluster } from '@odradek/client/internal'
 import {
   ErrorCode,
   ExtensionValue,

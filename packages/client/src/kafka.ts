@@ -17,6 +17,7 @@ import { type SocketFactory, withSocketFactory } from '@odradek/world/socket-fac
 import { Admin } from './admin/admin.ts'
 import { type NamesOf, requireNames, withTimeouts } from './call-checks.ts'
 import { checkClients } from './checked-clients.ts'
+import { AFTER_CLOSE } from './close-hook.ts'
 import { Consumer } from './consumer/consumer.ts'
 import { type ConsumerOptions, ownConsumerOptions } from './consumer/options.ts'
 import {
@@ -24,7 +25,6 @@ import {
   type ConsumeTransactionOptions,
   TransactionalWork
 } from './consumer/run/transactional-work.ts'
-import { worldOf } from './entries/world.ts'
 import { createDeadLetterSender, type DeadLetterSender } from './failures/copies.ts'
 import { type ReplayOptions, type ReplayResult, replayDeadLetters } from './failures/replay.ts'
 import { type Health, HealthMonitor, type HealthOptions } from './health/health-monitor.ts'
@@ -58,6 +58,7 @@ import { ownShareConsumerOptions, type ShareConsumerOptions } from './share/opti
 import { ShareConsumer } from './share/share-consumer.ts'
 import { startTelemetry, type TelemetrySettings } from './telemetry/telemetry.ts'
 import { type CallOptions, type TopicName, toTopicName } from './types.ts'
+import { worldOf } from './world.ts'
 
 export interface KafkaOptions extends ClientOptions<Omit<AdminSettings, 'bootstrap.servers'>>, TypedSecurity {
   /**
@@ -119,6 +120,7 @@ export class Kafka implements AsyncDisposable {
   readonly #socketFactory: SocketFactory | undefined
   readonly #clients = new Set<Closeable>()
   readonly #works = new WeakMap<object, TransactionalWork<unknown, unknown>>()
+  readonly #closeHooks: (() => Promise<unknown>)[] = []
   #queues: QueuePool | undefined
   readonly #health: HealthMonitor
   #isClosed = false
@@ -341,8 +343,14 @@ export class Kafka implements AsyncDisposable {
       [...this.#clients].map((client) => (client instanceof Producer ? client.close(limit) : client.close()))
     )
     this.#clients.clear()
+    await Promise.all(this.#closeHooks.map((hook) => hook()))
     this.#isClosed = true
     this.#health.cancelProbe()
+  }
+
+  /** Makes `close` call `hook` once all clients have closed, and wait for it. */
+  [AFTER_CLOSE](hook: () => Promise<unknown>): void {
+    this.#closeHooks.push(hook)
   }
 
   /** Closes a consumer after its running `transaction` has finished. Both share one timeout. */

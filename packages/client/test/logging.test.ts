@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { inspect } from 'node:util'
-import { worldOf } from '../src/entries/world.ts'
+import { worldOf } from '../src/internal.ts'
 import { toLogger } from '../src/logging.ts'
 
 test('a logger is any object with methods for levels; a level without a method is not written', () => {

@@ -1,4 +1,4 @@
-// What the packages `postgres` and `iceberg` share with the connectors here.
+// What the packages `connect-postgres` and `iceberg` share with the connectors here.
 
 export type { AvroOptions } from './converters/avro-from-connect.ts'
 export { ConnectSchemaBuilder } from './converters/avro-to-connect.ts'

@@ -1,6 +1,6 @@
 // Converts the `logger` of `startKafka` to the brokers' own interface.
 import type { LogMethods } from '@odradek/client'
-import { guardLogger, toLogger } from '@odradek/client/world'
+import { guardLogger, toLogger } from '@odradek/client/internal'
 import type { Logger, LogLevel } from '@odradek/world'
 
 const LEVELS = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL', 'OFF']

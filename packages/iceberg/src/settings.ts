@@ -13,6 +13,7 @@ import {
   wholePattern,
   withPrefix
 } from '@odradek/connect'
+import { PLACEHOLDER } from '@odradek/connect-postgres/change-events'
 import {
   checkHeaderValue,
   checkHttpUrl,
@@ -21,7 +22,6 @@ import {
   retryDefinitions,
   type SinkClass
 } from '@odradek/connectors/shared'
-import { PLACEHOLDER } from '@odradek/postgres/change-events'
 import { isPortableName } from '@odradek/world'
 import type { ColumnOptions } from './columns/options.ts'
 import {

@@ -11,7 +11,7 @@ import {
   type SchemaAndValue,
   type SinkRecord
 } from '@odradek/connect'
-import { placeholderTest, SUPERSEDED_HEADER } from '@odradek/postgres/change-events'
+import { placeholderTest, SUPERSEDED_HEADER } from '@odradek/connect-postgres/change-events'
 import type { RowChange } from './changes.ts'
 import { takesField } from './columns/bindings.ts'
 import { ColumnMatcher } from './columns/headerless/matching.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { hasDuration } from '@odradek/connect-postgres/change-events'
 import { formatTimeUs } from '@odradek/connectors/shared'
-import { hasDuration } from '@odradek/postgres/change-events'
 import { formatMoment } from '../src/columns/times.ts'
 
 test('a time outside the day keeps its sign and its hours', () => {

@@ -2,7 +2,7 @@
 // concurrently, and call `disconnect` while it is pending. There is therefore only one attempt at a time, and closing
 // aborts it.
 import { type Admin, Kafka } from '@odradek/client'
-import { shareKnownBrokers } from '@odradek/client/health'
+import { shareKnownBrokers } from '@odradek/client/internal'
 import { type ClientBase, nativeOptions, TIMER_MAX_MS, withRetryBudget } from './config.ts'
 import { KafkaJSNonRetriableError } from './errors.ts'
 import type { Events, NetworkEvents } from './events.ts'

@@ -13,8 +13,7 @@ import {
   type SkippedOffsets,
   type TopicPartition
 } from '@odradek/client'
-import { findSupervision, type Work } from '@odradek/client/health'
-import { worldOf } from '@odradek/client/world'
+import { findSupervision, type Work, worldOf } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import { type Clock, type TurnBudget, TurnGate } from '@odradek/world'
 import type { GroupRole } from './assigners.ts'

@@ -1,7 +1,7 @@
 // Reports the native consumer's heartbeats, from which the runner emits HEARTBEAT events. With `exactFailures`, it
 // withholds those that kafkajs would not have sent, and reports when kafkajs would have lost its session or crashed.
 import type { KafkaError, Consumer as NativeConsumer } from '@odradek/client'
-import { findSupervision } from '@odradek/client/health'
+import { findSupervision } from '@odradek/client/internal'
 import type { Clock } from '@odradek/world'
 import { type Retries, retryBudgetMs, TIMER_MAX_MS } from './config.ts'
 import { type Layout, Liveness } from './liveness.ts'

@@ -8,7 +8,7 @@ import type {
   ProducerOptions,
   TopicPartitionOffset
 } from '@odradek/client'
-import { PLAN_CALL, type RawRecord } from '@odradek/client/world'
+import { PLAN_CALL, type RawRecord } from '@odradek/client/internal'
 import { type CompressionType, ErrorCode } from '@odradek/protocol'
 import {
   type ClientBase,

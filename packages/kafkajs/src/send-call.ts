@@ -4,7 +4,7 @@
 // around an oversized one. The limit is therefore read from the topic's configuration. A cached limit only lets
 // messages pass: a call is rejected only by a limit that was read for it.
 import { type Admin, KafkaError } from '@odradek/client'
-import { type CallPart, measureRecord, type RawRecord, singleBatchBytes } from '@odradek/client/world'
+import { type CallPart, measureRecord, type RawRecord, singleBatchBytes } from '@odradek/client/internal'
 import { type CompressionType, ErrorCode, RECORD_BATCH_OVERHEAD } from '@odradek/protocol'
 
 /** kafkajs does not limit the size of a message; only the broker's limit applies. */

@@ -3,7 +3,7 @@
 
 import { hasReason, topicPartitionKey, type Uuid } from '@odradek/base'
 import { type Admin, type ConsumerRecord, KafkaError, type TopicPartition } from '@odradek/client'
-import { explainError } from '@odradek/client/admin'
+import { explainError } from '@odradek/client/internal'
 import { type SourceConnector, type SourceContext, type SourceRecord, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import {

@@ -1,7 +1,7 @@
 // Keeps the partition counts, settings and read ACLs of target topics in sync with their source topics.
 
 import { type Admin, KafkaError, type NewTopic } from '@odradek/client'
-import { explainError, QUEUE_SETTINGS } from '@odradek/client/admin'
+import { explainError, QUEUE_SETTINGS } from '@odradek/client/internal'
 import type { SourceContext } from '@odradek/connect'
 import { type Configs, chooseReplicationFactor, findUnsafeSettings, isLeftToTarget } from './copy-safety.ts'
 import { type ClusterPair, patternMatcher, unmatchedPatterns } from './pair.ts'

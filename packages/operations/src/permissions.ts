@@ -1,7 +1,7 @@
 // The permission that a route of the console or the HTTP service declares, and the checks with which an action of
 // several steps is refused before its first one. The broker makes every decision: no ACL is evaluated here.
 import { type Admin, KafkaError } from '@odradek/client'
-import { listDeniedTopics, permissionDenied } from '@odradek/client/permissions'
+import { listDeniedTopics, permissionDenied } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import type { Task, TaskClients } from './tasks/task.ts'
 

@@ -1,7 +1,7 @@
 // Recognizes the transactions of pg, Drizzle, Kysely and Prisma by their shape, and imports none of these libraries.
 //
 // Invariant: an object that is known to run outside a transaction is rejected, because its statement would commit alone.
-import { invalidConfig } from '@odradek/client/outbox'
+import { invalidConfig } from '@odradek/client/internal'
 import type { Queryable } from './database.ts'
 
 type Row = Record<string, unknown>

@@ -1,7 +1,7 @@
 // Reports the oldest unsent row and the refused rows, in `kafka.health()`, the log and the metrics. Every instance that
 // runs a relay does so, because the one with the lease may be the one that is stuck.
-import type { WorkTracker } from '@odradek/client/health'
-import { MetricsSnapshot } from '@odradek/client/world'
+import type { WorkTracker } from '@odradek/client/internal'
+import { MetricsSnapshot } from '@odradek/client/internal'
 import { sleep } from '@odradek/world'
 import { type Database, runScript, transaction } from './database.ts'
 import { LOGGER } from './relay.ts'

@@ -2,7 +2,7 @@
 //
 // Invariant: the handler's statements run in this transaction or not at all, and a client returns to the pool only
 // after its transaction has ended.
-import { illegalState, invalidConfig } from '@odradek/client/outbox'
+import { illegalState, invalidConfig } from '@odradek/client/internal'
 import type { Queryable } from './database.ts'
 import { isDatabaseOutage } from './outages.ts'
 

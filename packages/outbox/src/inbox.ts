@@ -4,8 +4,15 @@
 // successful handler. The primary key makes a concurrent duplicate wait for the outcome of the first.
 import { createHash } from 'node:crypto'
 import { errorText } from '@odradek/base'
-import { type Identity, identify, type Message, SerializedResult, trackJobs } from '@odradek/client/identity'
-import { invalidConfig, requireOptions } from '@odradek/client/outbox'
+import {
+  type Identity,
+  identify,
+  invalidConfig,
+  type Message,
+  requireOptions,
+  SerializedResult,
+  trackJobs
+} from '@odradek/client/internal'
 import type { TimerHandle, World } from '@odradek/world'
 import { type LibraryDatabase, type Query, type TransactionSource, toQuery, toTransactionSource } from './adapters.ts'
 import { type ClientPool, guardPool, withTransaction } from './connection.ts'

@@ -22,9 +22,9 @@ import {
   type RecordPreparer,
   requireOptions,
   toDueTime,
+  toHeaders,
   toRecord
-} from '@odradek/client/outbox'
-import { toHeaders } from '@odradek/client/world'
+} from '@odradek/client/internal'
 import type { World } from '@odradek/world'
 import { type Transaction, toQuery } from './adapters.ts'
 import { randomId } from './database.ts'

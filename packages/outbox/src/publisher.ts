@@ -10,8 +10,13 @@ import {
   type Transaction,
   topic
 } from '@odradek/client'
-import { hasErrorCode, mergeOptions, producerConfigDefinitions } from '@odradek/client/outbox'
-import { listDeniedTopics, requireTopicPermission } from '@odradek/client/permissions'
+import {
+  hasErrorCode,
+  listDeniedTopics,
+  mergeOptions,
+  producerConfigDefinitions,
+  requireTopicPermission
+} from '@odradek/client/internal'
 import { ErrorCode, OUTBOX_TOPIC } from '@odradek/protocol'
 import { type Batch, type BlockedTopic, type Row, TOPIC_UNAVAILABLE } from './lease.ts'
 import { decodeHeaders, decodeQueue } from './messages.ts'

@@ -1,5 +1,5 @@
 // Lists, retries and discards the rows that Kafka has refused. Any instance may do so, without the lease.
-import { invalidConfig, requireNames } from '@odradek/client/outbox'
+import { invalidConfig, requireNames } from '@odradek/client/internal'
 import { type Database, literal, lockedTransaction, runScript, transaction } from './database.ts'
 import { TOPIC_UNAVAILABLE } from './lease.ts'
 import { decodeHeaders } from './messages.ts'

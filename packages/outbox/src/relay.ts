@@ -5,7 +5,7 @@
 // asks Kafka what was sent. So there is one recovery path for errors, crashes and takeovers.
 import { OdradekError } from '@odradek/base'
 import type { Admin, Kafka, ProducerOptions } from '@odradek/client'
-import { linked, type Waiter } from '@odradek/client/outbox'
+import { linked, type Waiter } from '@odradek/client/internal'
 import { endsWithin, sleep, unlessAborted } from '@odradek/world'
 import { Alarm } from './alarm.ts'
 import { type Database, randomId } from './database.ts'

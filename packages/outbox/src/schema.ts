@@ -1,7 +1,7 @@
 // The tables, and the names that the outbox uses in PostgreSQL and Kafka. All of them are stored formats.
 import { OdradekError } from '@odradek/base'
 
-export { MESSAGE_ID_HEADER } from '@odradek/client/identity'
+export { MESSAGE_ID_HEADER } from '@odradek/client/internal'
 
 export const SCHEMA_VERSION = 1
 export const CHANNEL = 'odradek_outbox'

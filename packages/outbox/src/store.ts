@@ -14,9 +14,8 @@ import type {
   Topic,
   TopicLike
 } from '@odradek/client'
-import { findSupervision } from '@odradek/client/health'
-import type { Message } from '@odradek/client/identity'
-import { invalidConfig, linked, requireNames } from '@odradek/client/outbox'
+import type { Message } from '@odradek/client/internal'
+import { AFTER_CLOSE, findSupervision, invalidConfig, linked, requireNames } from '@odradek/client/internal'
 import type { Transaction } from './adapters.ts'
 import { Backlog } from './backlog.ts'
 import type { PlainClient, PoolClient } from './connection.ts'
@@ -78,11 +77,7 @@ export class PostgresStore<Client = PlainClient> {
     this.#writer = new MessageWriter(client.world, { producer, interceptorClasses, notify })
 
     // A program ends its pool after `kafka.close()`, so the relay must have released its lease by then.
-    const close = this.#admin.close.bind(this.#admin)
-    this.#admin.close = async () => {
-      await close()
-      await Promise.allSettled(this.#relays)
-    }
+    kafka[AFTER_CLOSE](() => Promise.allSettled(this.#relays))
   }
 
   /** Adds a record to the transaction `tx`. The relay sends it once that has committed. Resolves to the message id. */

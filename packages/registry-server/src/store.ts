@@ -13,7 +13,7 @@ import {
   type Producer,
   type TopicDescription
 } from '@odradek/client'
-import { GuardedReader, RebuildHistory } from '@odradek/client/resume'
+import { GuardedReader, RebuildHistory } from '@odradek/client/internal'
 import { countMachines } from '@odradek/placement'
 import { exactBackoffMs, type World } from '@odradek/world'
 import { canonicalKey, type Key, type RegistryRecord } from './records.ts'

@@ -9,7 +9,7 @@ import {
   type KafkaOptions,
   type Producer
 } from '@odradek/client'
-import { createSeparation, SHARING } from '@odradek/client/world'
+import { createSeparation, SHARING } from '@odradek/client/internal'
 import { HttpError } from '@odradek/http'
 import type { Listener } from '@odradek/operations/logins'
 import type { ResolvedSchema, SchemaRegistryOptions } from '@odradek/schema-registry'

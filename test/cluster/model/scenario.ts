@@ -2,7 +2,7 @@
 import { type Job, openArchive } from '@odradek/backup'
 import type { Prng } from '@odradek/base'
 import { Kafka } from '@odradek/client'
-import { Admin, Cluster } from '@odradek/client/admin'
+import { Admin, Cluster } from '@odradek/client/internal'
 import { sleep } from '@odradek/world'
 import type { SimNode } from '@odradek/world/sim'
 import { type Backup, GROUP, type Moment, type Row, type Settings, type State, type Topic } from './model.ts'

@@ -1,7 +1,7 @@
 // Copies that pauses and leader changes interrupt: a throttled replica, a reassignment and a restore. Each must finish.
 import assert from 'node:assert/strict'
 import { backUp, type Job, openArchive, restore } from '@odradek/backup'
-import { Admin, Cluster } from '@odradek/client/admin'
+import { Admin, Cluster } from '@odradek/client/internal'
 import { TOPIC } from '../sim-cluster.ts'
 import { isVisible } from './ledger.ts'
 import type { Scenario } from './scenario.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { Prng } from '@odradek/base'
 import { Kafka, type Producer } from '@odradek/client'
-import type { Admin } from '@odradek/client/admin'
+import type { Admin } from '@odradek/client/internal'
 import { imageHash } from '@odradek/metadata'
 import type { SimNode, Simulation } from '@odradek/world/sim'
 import { hostOf, PORT, SimCluster, type SimServer } from '../sim-cluster.ts'

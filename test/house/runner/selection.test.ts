@@ -42,7 +42,7 @@ test('CI runs the gate, which includes the quick tests and every simulation that
 for (const [source, area, distantTest] of [
   ['packages/client/src/share/worker/worker.ts', 'queue', 'test/queue/apache.e2e.ts'],
   ['./packages/backup/src/index.ts', 'backup', 'test/backup/commands.e2e.ts'],
-  [`${root}/packages/postgres/src/database.ts`, 'cdc', 'test/connect/postgres/debezium.e2e.ts'],
+  [`${root}/packages/connect-postgres/src/database.ts`, 'cdc', 'test/connect/postgres/debezium.e2e.ts'],
   ['packages/operations/src/live/subscription.ts', 'http', 'test/rest/service.e2e.ts'],
   ['deploy/helm/odradek/values.yaml', 'deploy', 'test/deploy/shipped.e2e.ts']
 ]) {

@@ -1,7 +1,7 @@
 // Reads the settings, ACLs and quotas that a backup saves.
 
 import { type ConfigEntry, KafkaError } from '@odradek/client'
-import { configResourceKey } from '@odradek/client/admin'
+import { configResourceKey } from '@odradek/client/internal'
 import { BACKUP_MARKS_SETTING, HELD_BACKUPS_SETTING, LAST_BACKUP_SETTING } from '@odradek/operations/last-backup'
 import { CommandSetting, ErrorCode } from '@odradek/protocol'
 import type { Configs, SavedSettings, SavedTopic } from '../archive/manifest.ts'

@@ -4,7 +4,7 @@
 // cut, decides which transactions belong to the backup. The second listing follows once those transactions have written
 // all their markers, and determines how far each log is copied.
 import { GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from '@odradek/base'
-import { partitionKey } from '@odradek/client/admin'
+import { partitionKey } from '@odradek/client/internal'
 import type { TransactionLogValue } from '@odradek/protocol'
 import { sleep } from '@odradek/world'
 import { transactionChanges } from '../coordinator-logs.ts'

@@ -2,7 +2,7 @@
 // __consumer_offsets.
 import { GROUP_METADATA_TOPIC } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
-import { explainError } from '@odradek/client/admin'
+import { explainError } from '@odradek/client/internal'
 import { findGroupGap } from '@odradek/operations/whole-lists'
 import type { LeftOut, Manifest, Position } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'

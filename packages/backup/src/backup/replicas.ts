@@ -2,7 +2,7 @@
 // old and the new replicas, and only the controller can distinguish them.
 import { errorText } from '@odradek/base'
 import { KafkaError, type PartitionReassignment, type TopicDescription } from '@odradek/client'
-import { partitionKey } from '@odradek/client/admin'
+import { partitionKey } from '@odradek/client/internal'
 import { countMachines } from '@odradek/placement'
 import type { SavedTopic } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'

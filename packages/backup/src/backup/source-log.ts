@@ -1,5 +1,5 @@
 // Reads one partition from the cluster.
-import { partitionKey } from '@odradek/client/admin'
+import { partitionKey } from '@odradek/client/internal'
 import type { RecordBatch } from '@odradek/protocol'
 import type { OffsetRange } from '../archive/ranges.ts'
 import type { BackupJob } from '../job.ts'

@@ -2,7 +2,7 @@
 
 import { holdsBrokerState, LAST_APPLIED_TOPIC, OdradekError, SHARE_STATE_TOPIC, ZERO_UUID } from '@odradek/base'
 import { KafkaError, type TopicDescription } from '@odradek/client'
-import { configResourceKey } from '@odradek/client/admin'
+import { configResourceKey } from '@odradek/client/internal'
 import { findTopicGap } from '@odradek/operations/whole-lists'
 import { isRestoreMark } from '@odradek/protocol'
 import { COORDINATOR_TOPICS, type LeftOut, type LeftOutTopic, type SavedTopic } from '../archive/manifest.ts'

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { backUp, openArchive, restore } from '@odradek/backup'
-import { Admin, Cluster } from '@odradek/client/admin'
+import { Admin, Cluster } from '@odradek/client/internal'
 import { createNodeWorld } from '@odradek/world/node'
 import { Kafka, startKafka } from 'odradek'
 

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { backUp, type Job, openArchive, prune, type RestoreOptions, restore, verify } from '@odradek/backup'
 import { OdradekError } from '@odradek/base'
-import { Admin, Cluster } from '@odradek/client/admin'
+import { Admin, Cluster } from '@odradek/client/internal'
 import { sweepSeeds } from '@odradek/testkit'
 import { CALM, type SimulatedCluster } from '@odradek/testkit/cluster'
 // avsc calls Math.random while it loads, which a running simulation forbids.

@@ -1,7 +1,7 @@
 // --keep, and commands that overlap or are killed.
 import assert from 'node:assert/strict'
 import { type BackupOptions, backUp, openArchive, prune, release, verify } from '@odradek/backup'
-import { Admin, Cluster } from '@odradek/client/admin'
+import { Admin, Cluster } from '@odradek/client/internal'
 import { hostOf, PORT } from '../../../../test/cluster/sim-cluster.ts'
 import { type BackupFixture, FOLDER } from '../support/backup-fixture.ts'
 import {

@@ -1,7 +1,7 @@
 // The output of kafka-consumer-groups --describe: offsets, members or state of a group.
 
 import type { CommittedOffset, ConsumerGroupDescription, MemberDescription, TopicPartition } from '@odradek/client'
-import { partitionKey } from '@odradek/client/admin'
+import { partitionKey } from '@odradek/client/internal'
 import type { GroupsContext } from '../groups/groups-context.ts'
 import { assignmentText, columnWidth, coordinatorText, MISSING, orMissing, printError, row } from '../groups/report.ts'
 import { listOffsets } from '../groups/reset.ts'

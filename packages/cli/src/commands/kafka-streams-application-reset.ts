@@ -3,7 +3,7 @@
 
 import { OdradekError } from '@odradek/base'
 import type { Admin, MemberDescription, TopicPartition } from '@odradek/client'
-import { partitionKey } from '@odradek/client/admin'
+import { partitionKey } from '@odradek/client/internal'
 import { csvRows } from '../groups/csv.ts'
 import { DESCRIPTION_SUFFIX, findOwnershipDoubt, isInternalTopicOf } from '../groups/internal-topics.ts'
 import { readOwnershipEvidence } from '../groups/ownership-evidence.ts'

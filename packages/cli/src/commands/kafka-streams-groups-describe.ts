@@ -1,6 +1,6 @@
 // The output of kafka-streams-groups --describe: offsets, members or state of a group.
 import type { StreamsGroupDescription, StreamsGroupMemberAssignment, TopicPartition } from '@odradek/client'
-import { partitionKey } from '@odradek/client/admin'
+import { partitionKey } from '@odradek/client/internal'
 import type { GroupsContext } from '../groups/groups-context.ts'
 import { columnWidth, coordinatorText, orMissing, printError, row } from '../groups/report.ts'
 import { committedOffsets, describeStreamsGroup } from '../groups/streams-offsets.ts'

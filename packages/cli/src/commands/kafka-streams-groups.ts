@@ -2,7 +2,7 @@
 // those of Kafka's tool.
 import { OdradekError } from '@odradek/base'
 import type { StreamsGroupDescription, TopicPartition } from '@odradek/client'
-import { partitionKey } from '@odradek/client/admin'
+import { partitionKey } from '@odradek/client/internal'
 import { requireEmptyGroups } from '../groups/deletable.ts'
 import type { GroupsContext } from '../groups/groups-context.ts'
 import { isInternalTopicOf } from '../groups/internal-topics.ts'

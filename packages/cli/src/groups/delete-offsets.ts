@@ -1,6 +1,6 @@
 // Deletes committed offsets of topics or partitions, and prints the result for each.
 import type { Admin, KafkaError, KeyedResult, TopicPartition } from '@odradek/client'
-import { partitionKey } from '@odradek/client/admin'
+import { partitionKey } from '@odradek/client/internal'
 import { collectOutcomes } from '../java.ts'
 import { type ToolIo, unreachable } from '../tool/tool.ts'
 import { type OffsetDeletion, reportOffsetDeletion } from './report.ts'

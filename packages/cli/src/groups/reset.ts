@@ -1,7 +1,7 @@
 // Resets the offsets of a group: selects partitions and offsets, and prints the messages of Kafka's tools.
 import type { OdradekError } from '@odradek/base'
 import type { KeyedResult, ListedOffset, OffsetSpec, TopicPartition } from '@odradek/client'
-import { partitionKey } from '@odradek/client/admin'
+import { partitionKey } from '@odradek/client/internal'
 import {
   executionException,
   nameOrder,

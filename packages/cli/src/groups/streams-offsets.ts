@@ -1,6 +1,6 @@
 // Groups of Kafka Streams and their committed offsets.
 import type { StreamsGroupDescription } from '@odradek/client'
-import { partitionKey } from '@odradek/client/admin'
+import { partitionKey } from '@odradek/client/internal'
 import { executionException, runtimeException, wrapped } from '../java.ts'
 import { call } from '../tool/tool.ts'
 import type { GroupsContext } from './groups-context.ts'

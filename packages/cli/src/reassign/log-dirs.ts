@@ -42,7 +42,7 @@ export interface LogDirMove {
 
 /** Sorted by broker. */
 export async function logDirMoves(admin: Admin, targets: readonly ReplicaDirectory[]): Promise<LogDirMove[]> {
-  const { replicaKey } = await import('@odradek/client/admin')
+  const { replicaKey } = await import('@odradek/client/internal')
   const described = await describe(admin, targets)
   return targets.toSorted(byReplica).map((target) => {
     const found = described.get(replicaKey(target))
@@ -74,7 +74,7 @@ export async function executeMoves(
   timeoutMs: number,
   io: ToolIo
 ): Promise<void> {
-  const { replicaKey } = await import('@odradek/client/admin')
+  const { replicaKey } = await import('@odradek/client/internal')
   const deadline = Date.now() + timeoutMs
   for (let pending = moves.toSorted(byReplica); pending.length > 0; ) {
     const { values, errors } = await admin.alterReplicaLogDirs(pending).outcomes()

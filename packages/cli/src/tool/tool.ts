@@ -75,7 +75,7 @@ export interface Target {
 
 export async function withAdmin<T>(target: Target, io: ToolIo, use: (admin: Admin) => Promise<T>): Promise<T> {
   const given = target.commandConfig === undefined ? {} : await readCommandConfig(target.commandConfig, io)
-  const { openAdmin } = await import('@odradek/client/admin')
+  const { openAdmin } = await import('@odradek/client/internal')
   const bootstrap =
     target.bootstrapController === undefined
       ? { 'bootstrap.servers': target.bootstrapServer }

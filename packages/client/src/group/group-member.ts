@@ -1,5 +1,5 @@
 // A member of a classic group with any protocol type, for applications that distribute work other than partitions
-// (`@odradek/client/group`). The application calls `join` whenever `needsJoin` is true, and interprets the assignment.
+// (`@odradek/client/internal`). The application calls `join` whenever `needsJoin` is true, and interprets the assignment.
 // Heartbeats run in the background, and call `wake` when the member must rejoin.
 import type { JoinGroupResponse } from '@odradek/protocol'
 import type { Cluster } from '../network/cluster.ts'

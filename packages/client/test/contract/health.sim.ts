@@ -1,8 +1,8 @@
 // `kafka.health()` tells a stalled application from an unreachable cluster.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { workTracker } from '../../src/entries/health.ts'
 import { Kafka } from '../../src/index.ts'
+import { workTracker } from '../../src/internal.ts'
 import { ALL, FIRST, never, type Scene, scenario } from './consumer-scene.ts'
 
 const OUTAGE_MS = 60_000

@@ -1,7 +1,6 @@
 // The retry budget and the call plan, which the kafkajs API uses.
 import assert from 'node:assert/strict'
-import { findSupervision } from '../../src/entries/health.ts'
-import { PLAN_CALL } from '../../src/entries/world.ts'
+import { findSupervision, PLAN_CALL } from '../../src/internal.ts'
 import { type Scene, scenario } from './consumer-scene.ts'
 
 const BUDGET_MS = 3000

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { ErrorCode } from '@odradek/protocol'
 import { withoutWorkerExtensions } from '../../../../test/cluster/without-worker-extensions.ts'
-import { workTracker } from '../../src/entries/health.ts'
 import { backoff, KafkaError } from '../../src/index.ts'
+import { workTracker } from '../../src/internal.ts'
 import { type Application, scenariosOn } from '../support/application.ts'
 import { SHARE_SETTINGS, startAtEarliest } from '../support/sharing.ts'
 

@@ -2,7 +2,7 @@
 // from its `config.storage.*`, `offset.storage.*` and `status.storage.*` settings.
 
 import { type Admin, KafkaError, type NewTopic } from '@odradek/client'
-import { readTopicCleanup } from '@odradek/client/resume'
+import { readTopicCleanup } from '@odradek/client/internal'
 import type { World } from '@odradek/world'
 import type { Settings } from '../settings.ts'
 import { ConfigError, required } from '../settings.ts'

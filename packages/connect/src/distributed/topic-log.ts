@@ -3,7 +3,7 @@
 // compacted ahead of it, the topic is read into a new state that then replaces it. In Apache Kafka: KafkaBasedLog.
 
 import { type Admin, type Consumer, type Kafka, KafkaError, type Producer } from '@odradek/client'
-import { GuardedReader, RebuildHistory, readTopicCleanup, STALE_EXPLANATIONS } from '@odradek/client/resume'
+import { GuardedReader, RebuildHistory, readTopicCleanup, STALE_EXPLANATIONS } from '@odradek/client/internal'
 import { endsWithin, unlessAborted, type World } from '@odradek/world'
 import { ConfigError } from '../settings.ts'
 import { sleep } from '../worker/waiting.ts'

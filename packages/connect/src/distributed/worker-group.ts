@@ -3,7 +3,7 @@
 
 import { formatAddress, splitAddress, withUnusableAddress } from '@odradek/base'
 import type { AdminOptions } from '@odradek/client'
-import { type GroupMember, type GroupRound, openGroupMember } from '@odradek/client/group'
+import { type GroupMember, type GroupRound, openGroupMember } from '@odradek/client/internal'
 import type { World } from '@odradek/world'
 import type { Settings } from '../settings.ts'
 import { ConfigError, required } from '../settings.ts'

@@ -2,7 +2,7 @@
 // which provides the warning, the metric and the health check. No call has a time limit.
 
 import type { Consumer, Producer } from '@odradek/client'
-import { findSupervision, type Work, type WorkTracker } from '@odradek/client/health'
+import { findSupervision, type Work, type WorkTracker } from '@odradek/client/internal'
 import type { World } from '@odradek/world'
 import { type TaskId, taskName } from './task.ts'
 

@@ -1,7 +1,7 @@
 // The read loop shared by both kinds of source task. It stops reading while the task is paused, and restarts from the
 // stored offsets after a retriable error.
 
-import type { WorkTracker } from '@odradek/client/health'
+import type { WorkTracker } from '@odradek/client/internal'
 import type { World } from '@odradek/world'
 import { RetriableError, type SourceRecord } from '../connector.ts'
 import type { Settings } from '../settings.ts'

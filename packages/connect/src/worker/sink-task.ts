@@ -3,7 +3,7 @@
 
 import { assert, topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
-import { RENEW_OFFSETS } from '@odradek/client/offsets'
+import { RENEW_OFFSETS } from '@odradek/client/internal'
 import type { Sink, SinkConnector, SinkRecord } from '../connector.ts'
 import { RetriableError } from '../connector.ts'
 import { KeyedReading, withWholeTopics } from '../keyed/keyed-reading.ts'

@@ -2,8 +2,8 @@
 // strings and structs, and only the schema's name identifies them.
 
 import { DATE, DECIMAL, type Schema, type SchemaType, TIME, TIMESTAMP } from '@odradek/connect'
+import { VARIABLE_DECIMAL } from '@odradek/connect-postgres/change-events'
 import { AVRO_UNION, ONE_OF } from '@odradek/connectors/shared'
-import { VARIABLE_DECIMAL } from '@odradek/postgres/change-events'
 
 export type TemporalType = 'date' | 'time' | 'timestamp' | 'timestamptz'
 

@@ -11,8 +11,8 @@ import {
   type SchemaAndValue,
   withoutMark
 } from '@odradek/connect'
+import { formatUuid, VARIABLE_DECIMAL } from '@odradek/connect-postgres/change-events'
 import { decimalText, JSON_TEXT, ONE_OF } from '@odradek/connectors/shared'
-import { formatUuid, VARIABLE_DECIMAL } from '@odradek/postgres/change-events'
 import { chosenBranch, itemsOf, membersOf } from './members.ts'
 import { isTemporal, type SourceType, sourceType } from './source-types.ts'
 import { declaredMoment, formatMoment } from './times.ts'

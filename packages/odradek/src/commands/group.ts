@@ -153,7 +153,7 @@ const replay: Verb = {
         printPositions('may have been sent by an earlier replay', result.mayRepeat, io)
         printPositions('too large to replay, so resend them in the console', result.tooLarge, io)
 
-        const { checkReplayGroup } = await import('@odradek/client/replay')
+        const { checkReplayGroup } = await import('@odradek/client/internal')
         const warning = result.replayed === 0 && (await checkReplayGroup(kafka.admin(), { groupId, signal: io.signal }))
         if (warning) io.err(`${warning}\n`)
         return result.tooLarge.length === 0 ? 0 : 1

@@ -1,5 +1,5 @@
 // odradek resnapshot: asks a PostgreSQL source for a new snapshot of one table.
-import { requestResnapshot } from '@odradek/postgres/resnapshot'
+import { requestResnapshot } from '@odradek/connect-postgres/resnapshot'
 import { createNodeWorld } from '@odradek/world/node'
 import { type CommandSpec, readArguments, usageError } from './support/arguments.ts'
 import type { CommandIo } from './support/io.ts'

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { setAsideTopic } from '@odradek/base'
 import { type AclBinding, type LimitChanges, queueLayout } from '@odradek/client'
-import { failedTopicSettings, KEEP_RECORDS, resultsTopicSettings, toLimitSettings } from '@odradek/client/admin'
+import { failedTopicSettings, KEEP_RECORDS, resultsTopicSettings, toLimitSettings } from '@odradek/client/internal'
 import { PAUSE_SETTINGS, resultsTopic } from '@odradek/protocol'
 import type { Grant } from '@odradek/security'
 import { Refusal } from '../refusal.ts'

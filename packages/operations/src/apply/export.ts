@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { counted, LAST_APPLIED_TOPIC } from '@odradek/base'
 import type { AclBinding, Admin, ResourceConfig, ScramCredentialInfo } from '@odradek/client'
-import { aclKey, findDifferences, ownSettings, quotaEntityKey } from '@odradek/client/admin'
+import { aclKey, findDifferences, ownSettings, quotaEntityKey } from '@odradek/client/internal'
 import { formatValue, topicConfigDefinitions } from '@odradek/config'
 import { PAUSE_SETTINGS } from '@odradek/protocol'
 import { Document, type Tags, visit } from 'yaml'

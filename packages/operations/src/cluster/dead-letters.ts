@@ -3,8 +3,7 @@
 
 import { replayProgressGroup, topicPartitionKey } from '@odradek/base'
 import { queueLayout, type ReplayResult } from '@odradek/client'
-import { listDeniedTopics, permissionDenied, requireTopicPermission } from '@odradek/client/permissions'
-import { replayDeadLetters } from '@odradek/client/replay'
+import { listDeniedTopics, permissionDenied, replayDeadLetters, requireTopicPermission } from '@odradek/client/internal'
 import { findQueueCandidate } from '@odradek/protocol'
 import { requireGroupPermission } from '../permissions.ts'
 import { checkShareMove, requireNoQueueTopic } from '../queues/guards.ts'

@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto'
 import { OdradekError, Shares } from '@odradek/base'
 import { Kafka, type KafkaOptions, type SaslOptions } from '@odradek/client'
-import { worldOf } from '@odradek/client/world'
+import { worldOf } from '@odradek/client/internal'
 import type { Clock, TimerHandle, World } from '@odradek/world'
 
 interface Credentials {

@@ -2,7 +2,7 @@
 // on the topics that hold the cluster's state.
 import { isInternalTopic, REMOTE_LOG_METADATA_TOPIC, topicPartitionKey } from '@odradek/base'
 import type { ConfigEntry } from '@odradek/client'
-import { findDifferences, ownSettings } from '@odradek/client/admin'
+import { findDifferences, ownSettings } from '@odradek/client/internal'
 import { topicConfigDefinitions } from '@odradek/config'
 import { requireDeletableTopics } from '../permissions.ts'
 import { type Extent, readExtents } from '../records/extents.ts'

@@ -1,6 +1,6 @@
 // Finds the queues of a cluster, from the settings that this user can read.
 import { type Admin, type ConfigEntry, configResourceKey } from '@odradek/client'
-import { ownSettings } from '@odradek/client/admin'
+import { ownSettings } from '@odradek/client/internal'
 import { classifyCandidate, findQueueCandidate, queueNames } from '@odradek/protocol'
 import { lookUpTopics } from '../cluster/whole-lists.ts'
 

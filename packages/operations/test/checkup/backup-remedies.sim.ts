@@ -1,7 +1,7 @@
 // The doctor's remedies for a backup that is missing or too old, and for an unfinished restore.
 import assert from 'node:assert/strict'
 import { backUp, type Job, openArchive, prune, release, restore } from '@odradek/backup'
-import { Admin, Cluster } from '@odradek/client/admin'
+import { Admin, Cluster } from '@odradek/client/internal'
 import { examineCluster } from '@odradek/operations/checkup'
 import { hostOf, PORT, TOPIC } from '../../../../test/cluster/sim-cluster.ts'
 import { follow } from '../support/follow-remedy.ts'

@@ -1,7 +1,7 @@
 // What a user can see of a cluster, as a list of facts. The difference of two lists is what a command has changed.
 import { topicPartitionKey } from '@odradek/base'
 import type { AclBinding, TopicPartition } from '@odradek/client'
-import { quotaEntityKey } from '@odradek/client/admin'
+import { quotaEntityKey } from '@odradek/client/internal'
 import type { SimulatedCluster } from '@odradek/testkit/cluster'
 
 interface Fact {

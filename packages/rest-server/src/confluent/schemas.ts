@@ -3,7 +3,7 @@
 
 import { errorText, Lru, OdradekError, SerialQueue } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
-import { requireTopicPermission } from '@odradek/client/permissions'
+import { requireTopicPermission } from '@odradek/client/internal'
 import {
   compileSchema,
   type RegisteredSchema,

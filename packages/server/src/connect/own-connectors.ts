@@ -1,9 +1,9 @@
 // The built-in connectors.
 
 import type { Connector } from '@odradek/connect'
+import { postgresPollingSource, postgresSink, postgresSource } from '@odradek/connect-postgres'
 import { elasticsearchSinks, fileSink, fileSource, httpSinks, type StandardStreams, s3Sinks } from '@odradek/connectors'
 import { icebergSink } from '@odradek/iceberg'
-import { postgresPollingSource, postgresSink, postgresSource } from '@odradek/postgres'
 import type { World } from '@odradek/world'
 
 export function ownConnectors(world: World, version: string, streams?: StandardStreams): Connector[] {

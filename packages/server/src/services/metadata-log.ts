@@ -3,7 +3,7 @@ import { closeSync, existsSync, openSync, readdirSync, readFileSync, readSync } 
 import { join } from 'node:path'
 import { METADATA_TOPIC, METADATA_TOPIC_ID, OdradekError } from '@odradek/base'
 import type { QuorumInfo } from '@odradek/client'
-import { openCluster } from '@odradek/client/admin'
+import { openCluster } from '@odradek/client/internal'
 import { ClusterHistory, type DatedEvent } from '@odradek/metadata'
 import {
   ErrorCode,

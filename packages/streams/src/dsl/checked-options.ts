@@ -1,6 +1,6 @@
 // The valid option names of each method that builds a topology. Plain JavaScript can pass an unknown name, which causes
 // a warning.
-import { isFields, type NamesOf } from '@odradek/client/world'
+import { isFields, type NamesOf } from '@odradek/client/internal'
 import { warnOfNames } from '@odradek/world'
 import { TopologyTestDriver } from '../testing/topology-test-driver.ts'
 import { Topology } from '../topology/topology.ts'

@@ -1,6 +1,6 @@
 // Counts the iterators of a store that are neither exhausted nor closed with `return()`, which `for … of` calls on an
 // early exit. No references to the iterators are kept, so an abandoned iterator can still be garbage collected.
-import type { ClientMetric, Sensor } from '@odradek/client/world'
+import type { ClientMetric, Sensor } from '@odradek/client/internal'
 import { avgAndMaxMetrics, type MetricScope } from '../processor/custom-metrics.ts'
 import { type Methods, queryMethods } from '../state/plain-values.ts'
 import type { ThreadMetrics } from './thread-metrics.ts'

@@ -1,6 +1,6 @@
 // The metrics of a task and its nodes, topics and stores, with the names and tags of the Java library. Store operations
 // are timed only with `metrics.recording.level=DEBUG`.
-import type { ClientMetric, Sensor } from '@odradek/client/world'
+import type { ClientMetric, Sensor } from '@odradek/client/internal'
 import { avgAndMaxMetrics, type MetricScope, totalAndRateMetrics } from '../processor/custom-metrics.ts'
 import type { OutgoingRecord } from '../processor/record.ts'
 import type { QueuedRecord } from '../processor/record-queues.ts'

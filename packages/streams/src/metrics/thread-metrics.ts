@@ -1,5 +1,5 @@
 // The metrics of a thread, with the names of the Java library.
-import { type ClientMetric, Sensor } from '@odradek/client/world'
+import { type ClientMetric, Sensor } from '@odradek/client/internal'
 import type { World } from '@odradek/world'
 import { avgAndMaxMetrics, CustomMetrics, totalAndRateMetrics } from '../processor/custom-metrics.ts'
 import type { StreamsSettings } from '../runtime/settings.ts'

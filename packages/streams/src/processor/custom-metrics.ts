@@ -1,6 +1,6 @@
 // Custom metrics that processors add, with the same groups, names and tags as in the Java library. The tasks of a
 // thread share these metrics.
-import { type ClientMetric, MetricsSnapshot, Sensor } from '@odradek/client/world'
+import { type ClientMetric, MetricsSnapshot, Sensor } from '@odradek/client/internal'
 import { topologyInvalid } from '../errors.ts'
 
 export type RecordingLevel = 'INFO' | 'DEBUG' | 'TRACE'

@@ -1,6 +1,6 @@
 // One record in a topology. It is immutable: processors forward changed copies.
 import type { Headers } from '@odradek/client'
-import { toHeaders } from '@odradek/client/world'
+import { toHeaders } from '@odradek/client/internal'
 import type { RecordHeader } from '@odradek/protocol'
 
 export const noHeaders: readonly RecordHeader[] = Object.freeze([])

@@ -14,9 +14,8 @@ import {
   partitionKey,
   type TopicPartition
 } from '@odradek/client'
-import { workTracker } from '@odradek/client/health'
-import { type GuardedReader, listEpochEnds, RebuildHistory } from '@odradek/client/resume'
-import type { ClientMetric } from '@odradek/client/world'
+import type { ClientMetric } from '@odradek/client/internal'
+import { type GuardedReader, listEpochEnds, RebuildHistory, workTracker } from '@odradek/client/internal'
 import { sleep, type World } from '@odradek/world'
 import { topologyInvalid } from '../errors.ts'
 import { TaskMetrics } from '../metrics/task-metrics.ts'

@@ -9,7 +9,7 @@ import {
   partitionKey,
   type TopicPartition
 } from '@odradek/client'
-import { type GuardedReader, listEpochEnds, RebuildHistory } from '@odradek/client/resume'
+import { type GuardedReader, listEpochEnds, RebuildHistory } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import { untilAborted, type World } from '@odradek/world'
 import { requireSynchronous } from '../errors.ts'

@@ -2,8 +2,7 @@
 // stores, so the loop can be stopped and restarted whenever the set of standbys changes.
 
 import { type Consumer, partitionKey, type TopicPartition } from '@odradek/client'
-import { workTracker } from '@odradek/client/health'
-import { RebuildHistory } from '@odradek/client/resume'
+import { RebuildHistory, workTracker } from '@odradek/client/internal'
 import type { TaskId } from '../processor/task-id.ts'
 import { type CommittedOffsets, committedTime } from '../thread/offset-metadata.ts'
 import { isRecoverable } from '../thread/record-collector.ts'

@@ -1,6 +1,6 @@
 // The position of one store of a task in its changelog, while the task is restored or is a standby.
 import type { TopicPartition } from '@odradek/client'
-import type { GuardedReader } from '@odradek/client/resume'
+import type { GuardedReader } from '@odradek/client/internal'
 import type { CheckpointDetails, ReuseEvidence } from '../state/checkpoint.ts'
 import type { StateStore } from '../state/state-store.ts'
 import { StoreBase } from '../state/store-base.ts'

@@ -2,7 +2,7 @@
 
 import { ZERO_UUID } from '@odradek/base'
 import { type Admin, type Consumer, KafkaError } from '@odradek/client'
-import { GuardedReader, type RebuildHistory, readTopicCleanup, STALE_EXPLANATIONS } from '@odradek/client/resume'
+import { GuardedReader, type RebuildHistory, readTopicCleanup, STALE_EXPLANATIONS } from '@odradek/client/internal'
 import type { World } from '@odradek/world'
 import { isProtected } from '../retention/changelog-policy.ts'
 import { type CheckpointDetails, decideReuse, type RebuildReason, type ReuseEvidence } from '../state/checkpoint.ts'

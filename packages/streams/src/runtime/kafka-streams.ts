@@ -13,8 +13,7 @@ import {
   partitionKey,
   type Serializer
 } from '@odradek/client'
-import { DELETE_RECORDS_BY_ID } from '@odradek/client/offsets'
-import { MetricsSnapshot, worldOf } from '@odradek/client/world'
+import { DELETE_RECORDS_BY_ID, MetricsSnapshot, worldOf } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import { type World, warnOfNames } from '@odradek/world'
 import { SHUTDOWN_REQUESTED } from '../assignment/group-member.ts'

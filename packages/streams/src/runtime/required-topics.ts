@@ -1,6 +1,6 @@
 // Explains why a topic that the application reads is absent from the cluster's list of topics.
 import { type Admin, KafkaError } from '@odradek/client'
-import { listDeniedTopics } from '@odradek/client/permissions'
+import { listDeniedTopics } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 
 /** The list omits topics that the user may not see. Only a request by name distinguishes them from missing topics. */

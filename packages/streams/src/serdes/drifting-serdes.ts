@@ -2,7 +2,7 @@
 // euros to cents, would apply the transformation again on each round trip through a store. A value that would drift is
 // written in the exact form of stored-json.ts, or rejected.
 import type { Serde } from '@odradek/client'
-import { isSameValue } from '@odradek/client/world'
+import { isSameValue } from '@odradek/client/internal'
 import { isExactForm, readExact, writeExact } from './stored-json.ts'
 
 /** Every value is read back, because a serde can only be run, not inspected, and may transform only rare values. */

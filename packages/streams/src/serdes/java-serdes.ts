@@ -2,7 +2,7 @@
 
 import { DecodeError } from '@odradek/base'
 import { buffer, number, type Serde, string, uuid } from '@odradek/client'
-import { jsonDetails } from '@odradek/client/world'
+import { jsonDetails } from '@odradek/client/internal'
 import { FieldReader, intBytes, sized } from '../state/record-context.ts'
 import type { Deserializer, Serializer } from '../topology/topology-builder.ts'
 import { toBytes, toNullableBytes, wrapping } from './serde-source.ts'

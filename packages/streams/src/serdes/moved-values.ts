@@ -3,7 +3,7 @@
 // serde suits both depend on its position and its bytes. So a value that the serde cannot preserve is written with the
 // serde of the input, after a prefix.
 import type { Serde } from '@odradek/client'
-import { isSameValue } from '@odradek/client/world'
+import { isSameValue } from '@odradek/client/internal'
 import { observeFormats } from './serde-format.ts'
 import { derived, resolveSerde, type SerdeSource, toBytes } from './serde-source.ts'
 

@@ -1,7 +1,7 @@
 // Identifies the wire format of the built-in serdes, so that two versions of an application can be compared. A custom
 // serde is never called and has no known format. `buffer()` has no format either, because it reads any bytes.
 import { bigint, number, type Serde, string, uuid } from '@odradek/client'
-import { jsonDetails } from '@odradek/client/world'
+import { jsonDetails } from '@odradek/client/internal'
 import { type DefaultSerdes, isDefaultJson, toBytes } from './serde-source.ts'
 
 /** Each format is named after the call that creates its serde. */

@@ -1,7 +1,7 @@
 // Serde resolution in the DSL. A serde is given explicitly, derived from the application's defaults, or unspecified.
 
 import { json, type Serde, type Serializer } from '@odradek/client'
-import { jsonDetails, parseBuffer, serializeValue } from '@odradek/client/world'
+import { jsonDetails, parseBuffer, serializeValue } from '@odradek/client/internal'
 import { requireSynchronous } from '../errors.ts'
 
 import { withoutDrift } from './drifting-serdes.ts'

@@ -4,7 +4,15 @@
 // transforms, it is written as `{"$odradek.exact":…}`, which is read without the schema. In that form each list begins
 // with the name of its type: `{"min":["Number","Infinity"],"seen":["Set",1,2]}`.
 import { json, type Serde, type Serialized, type StandardSchema } from '@odradek/client'
-import { builtInKind, contents, isFields, isPlainJson, isSameValue, readBack, UNREADABLE } from '@odradek/client/world'
+import {
+  builtInKind,
+  contents,
+  isFields,
+  isPlainJson,
+  isSameValue,
+  readBack,
+  UNREADABLE
+} from '@odradek/client/internal'
 
 const EXACT = '$odradek.exact'
 const EXACT_START = Buffer.from(`{"${EXACT}":`)

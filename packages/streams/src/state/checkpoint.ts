@@ -1,7 +1,7 @@
 // Local state is a cache of its changelog. A checkpoint describes the cached state, and `decideReuse` is the only rule
 // for keeping it, for active tasks, standbys and global stores. See docs/internals/streams-state.md.
 
-import { decideResume, type Freshness, type StaleReason } from '@odradek/client/resume'
+import { decideResume, type Freshness, type StaleReason } from '@odradek/client/internal'
 
 /** The options of a window or session store that determine its stored keys. */
 export interface SegmentLayout {

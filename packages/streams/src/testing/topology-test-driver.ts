@@ -4,7 +4,7 @@
 // functions.
 
 import { buffer, type Deserializer, type Serializer } from '@odradek/client'
-import type { MetricsSnapshot } from '@odradek/client/world'
+import type { MetricsSnapshot } from '@odradek/client/internal'
 import type { ReadableTopic, WritableTopic } from '../dsl/options.ts'
 import { topologyInvalid } from '../errors.ts'
 import { CustomMetrics } from '../processor/custom-metrics.ts'

@@ -12,7 +12,7 @@ import {
   type Producer,
   type SendCallback
 } from '@odradek/client'
-import { FIND_LEADER_EPOCH } from '@odradek/client/resume'
+import { FIND_LEADER_EPOCH } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import { processingFailed } from '../errors.ts'
 import type { OutgoingRecord } from '../processor/record.ts'

@@ -1,7 +1,7 @@
 // Reports a thread's async calls to the client's work tracker, which provides the warning, the metric and the health
 // check. A call that was in flight when the thread lost its group membership stays listed until the thread makes
 // progress again. Otherwise a call that hangs in every attempt would look healthy after each restart.
-import type { Work } from '@odradek/client/health'
+import type { Work } from '@odradek/client/internal'
 import type { Step } from '../processor/agenda.ts'
 import type { TaskSlot } from './thread-tasks.ts'
 

@@ -1,6 +1,6 @@
 // Where a task begins to read its inputs and its changelogs.
 import assert from 'node:assert/strict'
-import { RebuildHistory } from '@odradek/client/resume'
+import { RebuildHistory } from '@odradek/client/internal'
 import { partial } from '@odradek/testkit/partial'
 import { changelogReader, seekToStores } from '../../src/restore/restorer.ts'
 import { TaskChangelog } from '../../src/restore/task-changelog.ts'

@@ -1,7 +1,7 @@
 // A worker that copies the tables of a shop to another database. The test decides when the source polls the catalog.
 import assert from 'node:assert/strict'
 import { readGeneration, type SourceConnector, type SourceRecord } from '@odradek/connect'
-import { postgresSource } from '@odradek/postgres'
+import { postgresSource } from '@odradek/connect-postgres'
 import { createNodeWorld } from '@odradek/world/node'
 import { eventually, TestWorker } from '../../../../packages/connect/test/support/test-worker.ts'
 import type { TestDatabase } from '../instance.ts'

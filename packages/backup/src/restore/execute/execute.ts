@@ -2,7 +2,7 @@
 // same command resumes after an interruption.
 import { OdradekError, SCHEMAS_TOPIC, type Uuid } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
-import { partitionKey } from '@odradek/client/admin'
+import { partitionKey } from '@odradek/client/internal'
 import { recordBackup } from '@odradek/operations/last-backup'
 import { runTask } from '@odradek/operations/tasks'
 import { CommandSetting, ErrorCode, type RecordBatch } from '@odradek/protocol'

@@ -2,7 +2,7 @@
 // batches depend only on the plan, so a second run writes the same offsets.
 
 import { findJobsTopic, SET_ASIDE_STATE_HEADER, type Uuid } from '@odradek/base'
-import { countRetries, readRetryState } from '@odradek/client/admin'
+import { countRetries, readRetryState } from '@odradek/client/internal'
 import { decodeRecords, ExtensionValue, encodeBatch, JobLabel, type KafkaRecord, RecordBatch } from '@odradek/protocol'
 import { coversTopic } from '../../catalog/coverage.ts'
 import type { Job } from '../../job.ts'

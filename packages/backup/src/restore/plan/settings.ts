@@ -1,7 +1,13 @@
 // Plans the cluster-wide settings, ACLs and quotas. A restore only adds to what the cluster already has.
 import { GROUP_METADATA_TOPIC, isInternalTopic, isLoopback } from '@odradek/base'
 import type { AclBinding } from '@odradek/client'
-import { configResourceKey, findDifferences, findLackingAcls, quotaEntityKey, toPresent } from '@odradek/client/admin'
+import {
+  configResourceKey,
+  findDifferences,
+  findLackingAcls,
+  quotaEntityKey,
+  toPresent
+} from '@odradek/client/internal'
 import { findWeakenedSettings } from '@odradek/config'
 import { CommandSetting } from '@odradek/protocol'
 import { type Configs, findTopic, type Manifest, type SavedSettings } from '../../archive/manifest.ts'

@@ -1,7 +1,7 @@
 // Reads the state of the cluster that a restore is planned against.
 import { isInternalTopic, SCHEMAS_TOPIC, setAsideTopic } from '@odradek/base'
 import { type ConfigResource, KafkaError } from '@odradek/client'
-import { configResourceKey, ownSettings, quotaEntityKey } from '@odradek/client/admin'
+import { configResourceKey, ownSettings, quotaEntityKey } from '@odradek/client/internal'
 import { countMachines } from '@odradek/placement'
 import { isRestoreMark } from '@odradek/protocol'
 import type { Manifest } from '../../archive/manifest.ts'

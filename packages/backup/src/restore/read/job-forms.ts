@@ -8,7 +8,7 @@ import {
   parseLineage,
   readLineage,
   readRetryState
-} from '@odradek/client/admin'
+} from '@odradek/client/internal'
 import {
   classifyFailedRecord,
   decodeRecords,

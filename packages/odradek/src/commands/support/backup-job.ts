@@ -2,7 +2,7 @@
 import { addAbortListener } from 'node:events'
 import { resolve, sep } from 'node:path'
 import { type Job, openArchive, type Reporter } from '@odradek/backup'
-import { Admin, openCluster } from '@odradek/client/admin'
+import { Admin, openCluster } from '@odradek/client/internal'
 import { createNodeWorld } from '@odradek/world/node'
 import { type Arguments, usageError } from './arguments.ts'
 import { adminSettings, createLogger, withKafka } from './connect.ts'

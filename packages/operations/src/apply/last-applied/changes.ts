@@ -1,6 +1,6 @@
 // Narrows declarations to what has changed since they were last applied, so that a run keeps manual changes.
 import { hash } from 'node:crypto'
-import { findLackingAcls } from '@odradek/client/admin'
+import { findLackingAcls } from '@odradek/client/internal'
 import {
   type Declarations,
   type DeclaredSubject,

@@ -1,6 +1,6 @@
 // Formats the ACLs of declared users, adds validation that Kafka does not do, and orders the writes.
 import type { AclBinding } from '@odradek/client'
-import { aclKey } from '@odradek/client/admin'
+import { aclKey } from '@odradek/client/internal'
 import { CLUSTER_NAME, javaAddress, parseSubnet } from '@odradek/security'
 import type { DeclaredUser } from '../declarations.ts'
 import { findTopicNameProblem } from '../read/values.ts'

@@ -1,6 +1,6 @@
 // Plans the connectors. The declared settings replace all settings of the connector, as in Connect's REST API. Only
 // undeclared secrets are kept, because an export omits secrets.
-import { findDifferences, toPresent } from '@odradek/client/admin'
+import { findDifferences, toPresent } from '@odradek/client/internal'
 import { isSecret } from '../../secrets.ts'
 import type { DeclaredConnector } from '../declarations.ts'
 import { type Connector, connectorPath, unlessMissing, Worker } from '../worker.ts'

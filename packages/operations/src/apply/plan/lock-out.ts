@@ -1,7 +1,7 @@
 // Prevents a run from revoking permissions that it needs. Kafka reveals neither the client's principal nor the super
 // users, so a certain lockout is rejected, and a possible one needs consent.
 import type { AclBinding } from '@odradek/client'
-import { findLackingAcls } from '@odradek/client/admin'
+import { findLackingAcls } from '@odradek/client/internal'
 import { CLUSTER_NAME } from '@odradek/security'
 import { type AclRules, createAclRules, type Right } from '../../cluster/acl-rules.ts'
 import type { DeclaredUser } from '../declarations.ts'

@@ -11,7 +11,7 @@ import {
   READ_ALL_JOBS,
   resultsTopicSettings,
   toLimitSettings
-} from '@odradek/client/admin'
+} from '@odradek/client/internal'
 import { QUEUE_SETTINGS, resultsTopic } from '@odradek/protocol'
 import { findOwnerRequirements } from '../../cluster/topic-owners.ts'
 import { lookUpTopics } from '../../cluster/whole-lists.ts'

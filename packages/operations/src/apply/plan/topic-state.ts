@@ -2,7 +2,7 @@
 // or as different.
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin, ConfigEntry, TopicDescription } from '@odradek/client'
-import { ownSettings } from '@odradek/client/admin'
+import { ownSettings } from '@odradek/client/internal'
 import { isRestoreMark } from '@odradek/protocol'
 import type { Declared } from '../declarations.ts'
 import { type Draft, operational } from './draft.ts'

@@ -2,7 +2,7 @@
 // failure, because the final comparison checks the result.
 import { errorText, type OdradekError, ZERO_UUID } from '@odradek/base'
 import type { Admin } from '@odradek/client'
-import { findDifferences } from '@odradek/client/admin'
+import { findDifferences } from '@odradek/client/internal'
 import { topicConfigDefinitions } from '@odradek/config'
 import { RETENTION, valueAfter } from '../../cluster/topic-changes.ts'
 import { Refusal } from '../../refusal.ts'

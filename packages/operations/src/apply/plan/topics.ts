@@ -1,7 +1,7 @@
 // Plans the topics. A topic is created, changed in place, or explicitly deleted. It is never recreated.
 
 import { counted, holdsBrokerState, SCHEMAS_TOPIC } from '@odradek/base'
-import { findDifferences } from '@odradek/client/admin'
+import { findDifferences } from '@odradek/client/internal'
 import { topicConfigDefinitions } from '@odradek/config'
 import { PAUSE_SETTINGS } from '@odradek/protocol'
 import { describeFewReplicas, findMinIsrRisk } from '../../cluster/min-isr.ts'

@@ -2,7 +2,7 @@
 // principals are not touched, and neither are ACLs that the format cannot express.
 import type { OdradekError } from '@odradek/base'
 import type { ScramCredentialInfo } from '@odradek/client'
-import { findDifferences, findLackingAcls, quotaEntityKey, toPresent } from '@odradek/client/admin'
+import { findDifferences, findLackingAcls, quotaEntityKey, toPresent } from '@odradek/client/internal'
 import { expandGrant, listRisks, type RoleAcl, roleAclKey } from '@odradek/security'
 import { listDoubts } from '../../access/roles.ts'
 import type { DeclaredUser } from '../declarations.ts'

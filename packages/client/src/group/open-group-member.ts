@@ -1,14 +1,11 @@
-// `@odradek/client/group`: membership in groups that distribute work other than partitions, as Kafka Connect's workers
-// do.
+// Membership in groups that distribute work other than partitions, as Kafka Connect's workers do.
 import { type AdminSettings, adminConfigDefinitions } from '@odradek/config'
 import type { World } from '@odradek/world'
-import { GroupMember, type GroupMemberOptions } from '../group/group-member.ts'
 import type { AdminOptions } from '../kafka.ts'
 import { Cluster } from '../network/cluster.ts'
 import { clusterOptions } from '../network/cluster-options.ts'
 import { resolveOptions } from '../options.ts'
-
-export type { GroupMember, GroupMemberOptions, GroupRound, JoinedGroup } from '../group/group-member.ts'
+import { GroupMember, type GroupMemberOptions } from './group-member.ts'
 
 /** The caller closes the member. Throws INVALID_CONFIG for unknown, invalid or conflicting settings. */
 export function openGroupMember(world: World, clients: AdminOptions, options: GroupMemberOptions): GroupMember {

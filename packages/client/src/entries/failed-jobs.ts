@@ -1,2 +1,0 @@
-// `@odradek/client/failed-jobs`: for the tools that examine all failed jobs of a queue.
-export { type FailedJobSummary, SCAN_FAILED } from '../queue/failed-log.ts'
