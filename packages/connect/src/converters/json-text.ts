@@ -1,11 +1,10 @@
 // JSON parsing for the JsonConverter, preserving the digits of numbers that JavaScript would round.
 
-import { errorText } from '@odradek/base'
+import { errorText, parseExactJson } from '@odradek/base'
 import { Decimal } from '../data/decimal.ts'
 import { floatMark, setMark } from '../data/floats.ts'
 import { DataError, DECIMAL, type Schema } from '../data/schema.ts'
 import { type ConnectValue, integer } from '../data/value.ts'
-import { parseWithDigits } from './json-digits.ts'
 
 /** A number's source text. Used for long numbers, and for all numbers if exact decimals are needed. */
 export class NumberText {
@@ -51,12 +50,12 @@ const toNumberText = (digits: string): NumberText => new NumberText(digits)
 
 /** With `keepsDigits`, every number is a NumberText. */
 export function parseJsonText(text: string, keepsDigits: boolean): Json {
-  return keepsDigits ? (parseWithDigits(text, toNumberText) as Json) : JSON.parse(text)
+  return keepsDigits ? (parseExactJson(text, toNumberText) as Json) : JSON.parse(text)
 }
 
 /** Like `parseJsonText`, but short integers stay numbers, which the converter reads exactly like their text. */
 export function parsePayload(text: string, keepsDigits: boolean): Json {
-  return keepsDigits ? (parseWithDigits(text, toNumberText, true) as Json) : JSON.parse(text)
+  return keepsDigits ? (parseExactJson(text, toNumberText, { keepsShortIntegers: true }) as Json) : JSON.parse(text)
 }
 
 export function parseJson(bytes: Uint8Array, isExact = false): Json {

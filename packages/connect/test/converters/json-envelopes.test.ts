@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng, parseExactJson } from '@odradek/base'
 import { JsonConverter } from '../../src/converters/json-converter.ts'
-import { parseWithDigits } from '../../src/converters/json-digits.ts'
 import { EnvelopeReader } from '../../src/converters/json-envelopes.ts'
 import { parseExactly, parseJson, withoutLeadingZeros } from '../../src/converters/json-text.ts'
 import type { SchemaAndValue } from '../../src/data/schema.ts'
@@ -43,12 +42,34 @@ test('a converter that remembers schemas has the results and errors of one that 
 })
 
 test('numbers have the same digits, and malformed JSON the same error, as with a reviver', () => {
-  const readNumber = (digits: string): symbol => Symbol.for(digits)
+  const readNumber = (digits: string, value: number): unknown => [digits, value]
+  const revive = (_: string, value: unknown, context?: { source: string }): unknown =>
+    typeof value === 'number' ? readNumber(context?.source ?? '', value) : value
   const check = (text: string): void => {
-    const [found, expected] = [parseWithDigits, parseExactJson].map((parse) => outcome(() => parse(text, readNumber)))
-    assert.deepEqual(found, expected, text)
+    const found = outcome(() => parseExactJson(text, readNumber))
+    assert.deepEqual(
+      found,
+      outcome(() => JSON.parse(text, revive)),
+      text
+    )
   }
-  for (const text of ['1.50', '-0', '{"a":1.0,"a":2.00}', '['.repeat(100_000) + ']'.repeat(100_000)]) check(text)
+  const numbers = [
+    '1.50',
+    '-0',
+    '1e400',
+    '1E-400',
+    '9007199254740993',
+    '-99999999999999',
+    '0.5',
+    '01',
+    '1.',
+    '-',
+    '+1.5'
+  ]
+  const objects = ['{"a":1.0,"a":2.00}', '{"__proto__":1.50}', '{"1.5":"\\\\","b":2.5}', '[1.000000,x]', '{1.5:2}']
+  for (const text of [...numbers, ...objects, '['.repeat(100_000) + ']'.repeat(100_000)]) check(text)
+  const deep = `${'['.repeat(2000)}1.50${']'.repeat(2000)}`
+  assert.equal(JSON.stringify(parseExactJson(deep)), deep)
   for (let seed = 0; seed < SEEDS; seed++) {
     const nextDocument = createDocuments(createPrng(seed))
     for (let i = 0; i < DOCUMENTS / 2; i++) check(nextDocument().toString())
