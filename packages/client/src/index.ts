@@ -242,8 +242,7 @@ export type {
 export type { ShareConsumer, ShareSubscribeTo } from './share/share-consumer.ts'
 export { type Raw, type Topic, type TopicCreation, type TopicOptions, topic } from './topic.ts'
 export {
-  type CallOptions as LooseCallOptions,
-  type ForwardableCall as CallOptions,
+  type CallOptions,
   type Named,
   type NamedTopic,
   partitionKey,

@@ -193,16 +193,12 @@ export class Kafka implements AsyncDisposable {
 
   /** @deprecated JSON stores a Date as a string, and a Map or Set as `{}`. Use JSON types, or pass a serde as `value`. */
   queue<V = unknown>(name: IfNotJson<V, string>): Queue<V>
-  /** Creates a job queue client, with `add` and `work`. All queues of this `Kafka` object share their connections. */
-  queue<V = unknown, In = V>(name: string, options?: PlainQueueOptions<V, In>): Queue<V, In>
-  // TypeScript compares an override or a stub with each overload, with `any` for all type parameters. `Erased` detects
-  // that, so that they need not return a ResultQueue.
   /** Creates the client of a queue whose jobs have results, with `submit`, `status` and `result`. */
-  queue<V = unknown, R = unknown, In = V, Out = R, Erased = unknown>(
+  queue<V = unknown, R = unknown, In = V, Out = R>(
     name: string,
     options: ResultQueueOptions<V, R, In, Out>
-  ): 0 extends 1 & Erased ? Queue<V, In> : ResultQueue<V, R, In, Out>
-  // Repeated, because options of type `any` select the first overload that fits, and `ReturnType` selects the last.
+  ): ResultQueue<V, R, In, Out>
+  /** Creates a job queue client, with `add` and `work`. All queues of this `Kafka` object share their connections. */
   queue<V = unknown, In = V>(name: string, options?: PlainQueueOptions<V, In>): Queue<V, In>
   queue<V, In>(
     name: string,

@@ -42,16 +42,6 @@ export interface CallOptions {
   readonly timeoutMs?: number
 }
 
-/** Exported as `CallOptions`. Methods take the type above, which is exported as `LooseCallOptions`. */
-export interface ForwardableCall extends Omit<CallOptions, 'signal'> {
-  /**
-   * An `AbortSignal`. Under `exactOptionalPropertyTypes`, only `any` lets programs both assign a possibly undefined
-   * signal and pass the options on to `fetch`.
-   */
-  // biome-ignore lint/suspicious/noExplicitAny: released programs do both
-  readonly signal?: any
-}
-
 /** Appends to the list of a key in place, because lists of partitions can be long. */
 export function addTo<K, V>(lists: Map<K, V[]>, key: K, value: V): void {
   const list = lists.get(key)

@@ -6,6 +6,7 @@ import {
   backoff,
   bigint,
   buffer,
+  type CallOptions,
   type ClusterMetadata,
   type Consumer,
   type ConsumerRecord,
@@ -19,6 +20,7 @@ import {
   number,
   type OffsetAndMetadata,
   type Outcomes,
+  type OutgoingRecord,
   type RecordStream,
   type ResourceConfig,
   retryTopics,
@@ -44,6 +46,12 @@ const same = <A, B>(_: Equal<A, B>): void => {}
 declare const schema: StandardSchema<{ total: string }, { total: number }>
 /** Like zod's `.default()` and `.coerce`: the input has fewer fields, or any type. */
 declare const lenient: StandardSchema<{ total?: number; at: unknown }, { total: number; at: Date }>
+
+export function optionalFields({ signal }: CallOptions): void {
+  signal?.addEventListener('abort', (event) => event.timeStamp)
+  same<typeof signal, AbortSignal | undefined>(true)
+  same<OutgoingRecord['partition'], number | undefined>(true)
+}
 
 export function topicsAndSerdes(): void {
   same<ReturnType<typeof string>['deserialize'], (bytes: Buffer, topic: string) => string>(true)

@@ -271,14 +271,6 @@ export interface SinkContext {
   log(message: string, level?: 'INFO' | 'WARN'): void
 }
 
-/**
- * Under `exactOptionalPropertyTypes`, a caller may pass `isFinal: undefined`, while an implementation can pass its
- * options on as `{ isFinal?: boolean }`. A call resolves the condition. In an implementation it stays open, and
- * TypeScript then ignores a branch that is `any`.
- */
-// biome-ignore lint/suspicious/noExplicitAny: no other type is ignored in that branch
-type SinkFlush<Flag> = { readonly isFinal?: Flag & (undefined extends Flag ? any : boolean) }
-
 /** The destination of a task's records. */
 export interface Sink {
   /**
@@ -296,7 +288,7 @@ export interface Sink {
    * RetriableError, the records are delivered again. `isFinal` means that the task is about to stop or to lose
    * partitions.
    */
-  flush?<Flag = boolean>(options?: SinkFlush<Flag>): void | Promise<void>
+  flush?(options?: { readonly isFinal?: boolean }): void | Promise<void>
   /**
    * For sinks that buffer records across flushes: returns the first offset that must be redelivered after a restart, or
    * undefined if nothing is buffered.

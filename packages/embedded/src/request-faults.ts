@@ -41,9 +41,8 @@ export interface RequestFault {
 export interface ActiveFault extends Disposable {
   /** The number of requests affected so far. */
   readonly count: number
-  /** The client id (a string) of the built-in service that the fault has caused a warning about, if any. */
-  // biome-ignore lint/suspicious/noExplicitAny: under exactOptionalPropertyTypes, 0.9 was exact and 0.10 took undefined
-  readonly unnamedService?: any
+  /** The client id of the built-in service that the fault has caused a warning about, if any. */
+  readonly unnamedService?: string
   /** Removes the fault. Idempotent. */
   remove(): void
 }

@@ -31,6 +31,9 @@ test('by default, a fault reaches the registry, and warns once unless that is in
     using fault = broker.inject('Produce', { error, ...options })
     assert.deepEqual([await register(), await register()], [false, false])
     assert.ok(fault.count > 1)
+    // The callback compiles only if the field has a type.
+    const service = fault.unnamedService?.replace(/^./, (first) => first.toUpperCase())
+    assert.equal(service, Object.keys(options).length === 0 ? 'Schema-registry' : undefined)
     assert.equal(warnings.length, 1)
   }
   assert.match(warnings[0], /Produce fault .* "schema-registry".* excludeServices: true/)

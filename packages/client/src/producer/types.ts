@@ -93,39 +93,17 @@ export interface PartitionerContext {
 
 export type Partitioner = (context: PartitionerContext) => number
 
-// Under `exactOptionalPropertyTypes`, released programs both put undefined into the optional fields of an outgoing
-// record, and pass the record on to their own types that reject undefined. The next types allow both.
-
-type WhenExact<Exact, Otherwise> = { probe: undefined } extends { probe?: string } ? Otherwise : Exact
-
-/** In an intersection, these fields are read as `any`, but are still checked when they are written. */
-// biome-ignore lint/suspicious/noExplicitAny: no other type is assignable in both directions
-type AnyNumbers = { readonly partition?: any; readonly timestamp?: any }
-
-export type OutgoingRecord = ProducerRecord<unknown, unknown> & { readonly topic: string } & WhenExact<
-    AnyNumbers,
-    unknown
-  >
-
-/**
- * `headers` cannot be `any`, because `Object.entries` would then return unknown values. In an implementation of a hook,
- * this condition stays open: TypeScript then reads the field as `Headers`, and accepts every value for it.
- */
-type InterceptedRecord<Open> = WhenExact<
-  // biome-ignore lint/suspicious/noExplicitAny: no other type is ignored in that branch
-  Omit<OutgoingRecord, 'headers'> & { readonly headers?: Open extends unknown ? any : Headers },
-  OutgoingRecord
->
+export type OutgoingRecord = ProducerRecord<unknown, unknown> & { readonly topic: string }
 
 /** Hooks that observe or change the records of a producer. Errors that they throw are logged and ignored. */
 export interface ProducerInterceptor {
   /** Called before the record is serialized. Returns the record to send instead. */
-  onSend?<Open>(record: InterceptedRecord<Open>): OutgoingRecord
+  onSend?(record: OutgoingRecord): OutgoingRecord
   /**
    * Called when a record is acknowledged or has failed. After an error, `offset` and `timestamp` are -1, as is
    * `partition` if none was chosen. `record` is the record that this interceptor's `onSend` returned.
    */
-  onAcknowledgement?<Open>(metadata: RecordMetadata, error: Error | null, record: InterceptedRecord<Open>): void
+  onAcknowledgement?(metadata: RecordMetadata, error: Error | null, record: OutgoingRecord): void
   close?(): void
 }
 

@@ -4,12 +4,12 @@
 import { randomUuid, type Uuid, uuidHash } from '@odradek/base'
 import {
   type Admin,
+  type CallOptions,
   type Consumer,
   type Health,
   type HealthOptions,
   Kafka,
   KafkaError,
-  type LooseCallOptions,
   partitionKey,
   type Serializer
 } from '@odradek/client'
@@ -453,7 +453,7 @@ export class KafkaStreams implements AsyncDisposable {
    * The client instance ids under which the brokers collect client metrics (KIP-714). Rejects if the brokers collect no
    * metrics. The restore consumers are not included.
    */
-  async clientInstanceIds(options: LooseCallOptions = {}): Promise<ClientInstanceIds> {
+  async clientInstanceIds(options: CallOptions = {}): Promise<ClientInstanceIds> {
     if (this.#state !== 'REBALANCING' && this.#state !== 'RUNNING')
       throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
         code: 'ILLEGAL_STATE',

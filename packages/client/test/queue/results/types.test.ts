@@ -22,16 +22,10 @@ async function checkTypes<Options extends QueueOptions>(kafka: Kafka, options: O
 
 /** What programs without results do with the method. */
 function checkOverloads(kafka: Kafka, plain: Queue<string>) {
-  class Tenant extends Kafka {
-    override queue<V = unknown, In = V>(name: string, options?: QueueOptions<V, In>): Queue<V, In> {
-      return super.queue(`tenant.${name}`, options)
-    }
-  }
-  const wrapper: Pick<Kafka, 'queue'> = { queue: (name: string) => kafka.queue<never>(name, {}) }
-  const configured = kafka.queue<string, string>('a', JSON.parse('{}'))
+  const configured: Queue<string> = kafka.queue<string>('a', JSON.parse('{}'))
   const same: [typeof configured, ReturnType<typeof kafka.queue<string>>] = [plain, plain]
   const annotated: ResultQueue<number, string> = kafka.queue('a', { results: {} })
-  return [Tenant, wrapper, same, annotated]
+  return [same, annotated]
 }
 
 test('the options of results are checked', async () => {
