@@ -23,7 +23,7 @@ const FRAGMENTS: Readonly<Record<string, string>> = {
     'packages/console/ server/src/console/ server/test/console- node-console odradek/test/console/ operations/test/console/ operations/shop/',
   security: 'security /restricted/ /access/ /authentication/ /tls/ /secure /certificates hostile',
   kafkajs: 'kafkajs',
-  client: '/client/ packages/kafkajs/ packages/opentelemetry/ release/programs/client',
+  client: '/client/ packages/kafkajs/ packages/opentelemetry/',
   storage: 'packages/storage/ /disks/ /repair /crashes/ /disk-swap /damage cluster/copies/',
   groups: 'packages/coordinator/ /groups/ -groups. /group- /transactions /transaction-answers',
   cluster: 'packages/raft/ packages/metadata/ packages/placement/ ^test/cluster/ test/hosts/ quorum /join/ /replica/',

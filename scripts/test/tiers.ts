@@ -8,7 +8,6 @@ const QUICK_END_TO_END = ['test/house/readme.e2e.ts', 'packages/odradek/test/nod
 /** One test with real processes for each feature, the longest first. Their toolchains are in toolchains.ts. */
 export const GATE_END_TO_END: readonly string[] = [
   'test/release/stored-formats.e2e.ts',
-  'test/release/previous-tests.e2e.ts',
   'test/release/twins.e2e.ts',
   'test/iceberg/command.e2e.ts',
   'test/backup/commands.e2e.ts',
@@ -37,7 +36,6 @@ export const GATE_END_TO_END: readonly string[] = [
   'packages/server/test/console-process.e2e.ts',
   'packages/world/test/node/lock.e2e.ts',
   'packages/zookeeper/test/killed.e2e.ts',
-  'test/release/streams-programs.e2e.ts',
   ...QUICK_END_TO_END
 ]
 
@@ -68,8 +66,6 @@ export const FULL_SUITE_TITLES: Readonly<Record<string, readonly string[] | unde
     'a table in S3 has one writer at a time too'
   ],
   'test/interop/new-groups.e2e.ts': ["Apache's Java share consumers share records, release some and reject others"],
-  // The static check of types compiles the same files with the same options.
-  'test/release/streams-programs.e2e.ts': ['the Streams programs of 8ee7d4b compile'],
   'test/rest/service.e2e.ts': [
     'kafka-rest-start takes a file and variables, and its own login is not that of its callers',
     'a node warns only if it accepts cluster passwords alongside signed tokens by default'

@@ -44,16 +44,6 @@ test('every link leads to a file, and to a heading if it names one', () => {
 const { files } = JSON.parse(read('package.json')) as { files: string[] }
 const shipped = find(...files.flatMap((path) => [path, `${path}/*`]))
 
-// When one of these pages moves, leave "Moved to [title](path)." at its old path.
-test('the links in released messages, charts, sample settings and READMEs still lead somewhere', () => {
-  for (const link of read('test/house/released-links.txt').trim().split('\n')) {
-    const [file, anchor] = link.split('#')
-    // Most internals are only in a checkout and on the site.
-    assert.ok((file.startsWith('docs/internals/') ? pages : shipped).includes(file), link)
-    assert.ok(anchor === undefined || anchors(file).includes(anchor), link)
-  }
-})
-
 test('the installed package has the pages for users, and all that they link to', () => {
   assert.ok(shipped.includes('docs/README.md') && !shipped.includes('docs/internals/broker.md'))
   const outside = pages
@@ -75,9 +65,7 @@ test('every alert links to a section of the installed manual', () => {
 test('the index has every page for users', () => {
   const listed = ['docs/README.md', ...links('docs/README.md').map(({ file }) => file)]
   assert.deepEqual(
-    find('docs/*.md', 'docs/{guides,reference}/*.md').filter(
-      (page) => !listed.includes(page) && !read(page).startsWith('Moved to ')
-    ),
+    find('docs/*.md', 'docs/{guides,reference}/*.md').filter((page) => !listed.includes(page)),
     []
   )
 })

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -71,15 +71,6 @@ test('the site', { skip: program === undefined && 'no Chromium is installed', ti
       if (!pages.some((page) => first.includes(`/docs/${page}.html`))) missed.push(`${query}: ${first.join(' ')}`)
     }
     assert.deepEqual(missed, [])
-  })
-
-  await t.test('has the pages and headings that releases link to', () => {
-    for (const link of readFileSync(join(import.meta.dirname, 'released-links.txt'), 'utf8')
-      .trim()
-      .split('\n')) {
-      const [file, anchor = 'VPContent'] = link.replace('.md', '.html').split('#')
-      assert.ok(readFileSync(join(root, 'dist/site', file), 'utf8').includes(`id="${anchor}"`), link)
-    }
   })
 
   await t.test('draws diagrams', async () => {

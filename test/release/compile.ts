@@ -4,7 +4,6 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { cpSync, globSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { readJson } from './formats/format.ts'
-import { extractRelease, type Overlay } from './previous/overlay.ts'
 import { ROOT } from './releases.ts'
 
 /** Source code by path. */
@@ -54,19 +53,6 @@ function linkDependencies(folder: string): void {
     if (!/odradek$|^\.bin$/.test(name))
       symlinkSync(join(ROOT, 'node_modules', name), join(folder, 'node_modules', name))
   }
-}
-
-/** Builds a release with its own script. Returns the output folder. */
-export function buildRelease(overlay: Overlay): string {
-  const { folder } = overlay
-  extractRelease(overlay, [])
-  linkDependencies(folder)
-  for (const manifest of globSync('packages/*/package.json', { cwd: folder })) {
-    const { name } = readJson<{ name: string }>(join(folder, manifest))
-    symlinkSync(join(folder, dirname(manifest)), join(folder, 'node_modules', name))
-  }
-  execFileSync(process.execPath, ['scripts/build/build.mjs'], { cwd: folder, stdio: 'pipe' })
-  return join(folder, 'dist')
 }
 
 /** Installs the packages of `build` in the empty `folder`. Returns the error messages by position and code. */

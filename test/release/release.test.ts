@@ -1,4 +1,4 @@
-// The public names of every release, and the oldest and newest log directories. See docs/internals/publishing.md.
+// The documented names of the latest release, and the oldest and newest log directories. See docs/internals/publishing.md.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { allFormats } from './formats/all.ts'

@@ -1,10 +1,10 @@
-// Restores that worked with release 0.4, and that 0.5 refused.
+// Restores that resemble unsafe ones, and that must not be refused.
 import assert from 'node:assert/strict'
 import { restore } from '@odradek/backup'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { FOLDER, ORDERS, scenario, WITH_SHARES } from '../../../packages/backup/test/support/restore-fixture.ts'
-import { DAY_MS } from '../../cluster/model/model.ts'
+import { FOLDER, ORDERS, scenario, WITH_SHARES } from '../support/restore-fixture.ts'
 
+const DAY_MS = 86_400_000
 const ONLY = { topics: ['orders'] }
 const RETENTION = { 'log.retention.check.interval.ms': '500', 'log.initial.task.delay.ms': '0' }
 

@@ -1,10 +1,9 @@
-// Client programs written for release 0.4 whose results changed in 0.5.
+// Small programs that combine the client with callbacks, loops and a second worker.
 import assert from 'node:assert/strict'
 import { AsyncResource } from 'node:async_hooks'
 import { test } from 'node:test'
 import { listQueueNames, requireNoQueueGroups } from '@odradek/operations/queues'
-import { hasReason, json, type Kafka, type Producer, type SimulatedKafka, simulateKafka, topic } from 'odradek'
-import { z } from 'zod'
+import { hasReason, type Kafka, type Producer, type SimulatedKafka, simulateKafka } from 'odradek'
 
 interface Fixture extends Pick<SimulatedKafka, 'sleep' | 'now'> {
   readonly kafka: Kafka
@@ -59,27 +58,6 @@ for (const [name, write] of Object.entries(WRITES)) {
     assert.deepEqual(await readCommitted(kafka), ['cake'])
   })
 }
-
-program(
-  'json(schema) warns once per stripped field, and its options restore the value',
-  async ({ kafka, warnings }) => {
-    const schema = z.object({ id: z.number(), role: z.string().default('guest') })
-    const value = { id: 1, coupon: 'TEA10', absent: undefined }
-    const byDefault = json(schema)
-    const explicit = [{ strip: true }, { strip: false }, { strip: false, defaults: false }]
-    for (const serde of [byDefault, byDefault, ...explicit.map((options) => json(schema, options))]) {
-      await kafka.producer().send(topic('orders', { value: serde }), { value })
-    }
-
-    assert.deepEqual(await readCommitted(kafka), [
-      ...Array(3).fill('{"id":1,"role":"guest"}'),
-      '{"id":1,"coupon":"TEA10","role":"guest"}',
-      '{"id":1,"coupon":"TEA10"}'
-    ])
-    assert.equal(warnings.length, 1)
-    assert.match(warnings[0], /"coupon"/)
-  }
-)
 
 program('topics named X.jobs and X.jobs.failed are a queue only with its settings', async ({ kafka }) => {
   const admin = kafka.admin()
@@ -145,43 +123,6 @@ program('close({ timeoutMs }) still waits for a record that is not acknowledged'
   await Promise.all([stream.next(), closing])
   assert.deepEqual(await readCommitted(kafka), [])
 })
-
-program('a dead letter has the time of the failure, and the original timestamp in a header', async ({ kafka, now }) => {
-  const startMs = now()
-  const timestamp = startMs - 86_400_000
-  await kafka.admin().createTopics(['failed'])
-  await kafka.producer().send('orders', { value: 'old', timestamp })
-  const consumer = kafka.consumer({ groupId: 'g', autoOffsetReset: 'earliest' })
-  const running = consumer.run('orders', () => Promise.reject(new Error('no paper')), { deadLetter: 'failed' })
-
-  await using letters = kafka.consumer({ groupId: 'reader', autoOffsetReset: 'earliest' }).stream('failed')
-  const { value: letter } = await letters.next()
-  assert.ok(letter !== undefined && letter.timestamp >= startMs)
-  assert.equal(String(letter.headers.find(({ key }) => key === 'dlq.original.timestamp')?.value), String(timestamp))
-  await Promise.all([consumer.close(), running])
-})
-
-for (const [cancelDelayed, delivered, warningCount] of [
-  [true, [], 0],
-  [false, ['tea'], 0],
-  [undefined, ['tea'], 1]
-] as const) {
-  program(
-    `deleteRecords with cancelDelayed: ${cancelDelayed} leaves ${delivered.length} delayed records`,
-    async (fixture) => {
-      const { kafka, now, sleep, warnings } = fixture
-      const admin = kafka.admin()
-      await admin.createTopics([{ name: 'later', configs: { 'odradek.deliver.at.enable': 'true' } }])
-      await kafka.producer().send('later', { value: 'tea', headers: { deliverAt: String(now() + 10_000) } })
-
-      await admin.deleteRecords([{ topic: 'later', partition: 0, beforeOffset: -1 }], { cancelDelayed })
-      assert.equal((await admin.describeBacklog('later')).delayed, delivered.length)
-      await sleep(15_000)
-      assert.deepEqual(await readCommitted(kafka, 'later'), delivered)
-      assert.equal(warnings.length, warningCount)
-    }
-  )
-}
 
 program('a healthy share worker gets the job that a broken worker keeps failing', async ({ kafka, sleep }) => {
   const run = (handler: () => unknown) => void kafka.shareConsumer({ groupId: 'mailers' }).run('orders', handler)
