@@ -188,16 +188,33 @@ scenario('the config of a topic applies in the form of startKafka too', async ({
 })
 
 scenario(
-  'unknown names inside arguments are reported once, and a lost DENY or password is refused',
-  async ({ kafka, warnings }) => {
-    const record = { value: 'a', deliverAt: 5 }
-    await kafka.producer().sendBatch('orders', [record, record])
+  'close rejects an unknown option only after it has delivered the buffered records',
+  async ({ cluster, kafka }) => {
+    void kafka.producer({ lingerMs: 5000 }).send('orders', { key: 'k', value: 'a' })
+    await assert.rejects(kafka.close(Object({ timeout: 5 })), { code: 'INVALID_CONFIG', message: /timeoutMs/ })
+    assert.deepEqual(await readCommitted(cluster), ['k=a'])
+  }
+)
+
+scenario(
+  'unknown names inside arguments are rejected, except for the unrelated fields of a record',
+  async ({ cluster, kafka, warnings }) => {
+    const producer = kafka.producer()
+    const refusal = (name: string) => ({ code: 'INVALID_CONFIG', message: new RegExp(`has no "${name}"`) })
+    for (const name of ['deliverAt', 'delayMs', 'Key', 'header', 'partitionId', 'timeStamp', 'header'])
+      await assert.rejects(producer.send('orders', { value: 'a', [name]: 5 }), {
+        ...refusal(name),
+        outcome: 'not-done'
+      })
+    await assert.rejects(producer.send('orders', { value: 'a' }, Object({ sgnal: 1 })), refusal('sgnal'))
+    const wider = { value: 'a', key: 'k', keys: 2, day: 1, leaders: 3, id: 4, delayMs: undefined }
+    assert.deepEqual(await readCommitted(cluster), [])
+    await producer.send('orders', wider)
+
     const ops = [{ name: 'retention.ms', value: 5000, operation: 'SET' }]
-    await kafka.admin().incrementalAlterConfigs([{ type: 'TOPIC', name: 'orders', ops }])
-    assert.deepEqual(
-      warnings.map((text) => /has no "(\w+)"/.exec(text)?.[1]),
-      ['deliverAt', 'operation']
-    )
+    const altered = async () => kafka.admin().incrementalAlterConfigs([{ type: 'TOPIC', name: 'orders', ops }])
+    await assert.rejects(altered, refusal('operation'))
+    assert.deepEqual(warnings, [])
 
     const acl = {
       resourceType: 'TOPIC',

@@ -12,7 +12,7 @@ import {
   type ShareConsumerSettings,
   shareConsumerConfigDefinitions
 } from '@odradek/config'
-import { type Logger, type World, warnOfNames } from '@odradek/world'
+import { type Logger, rejectUnknownNames, type World } from '@odradek/world'
 import { type SocketFactory, withSocketFactory } from '@odradek/world/socket-factory'
 import { Admin } from './admin/admin.ts'
 import { type NamesOf, requireNames, withTimeouts } from './call-checks.ts'
@@ -53,7 +53,7 @@ import { QueuePool } from './queue/pool.ts'
 import { Queue } from './queue/queue.ts'
 import type { ResultQueueOptions } from './queue/results/options.ts'
 import { ResultQueue } from './queue/results/result-queue.ts'
-import { type TypedSecurity, warnOfSecurityNames } from './security/security.ts'
+import { checkSecurityNames, type TypedSecurity } from './security/security.ts'
 import { ownShareConsumerOptions, type ShareConsumerOptions } from './share/options.ts'
 import { ShareConsumer } from './share/share-consumer.ts'
 import { startTelemetry, type TelemetrySettings } from './telemetry/telemetry.ts'
@@ -139,7 +139,7 @@ export class Kafka implements AsyncDisposable {
     this.#health = new HealthMonitor(this.#world)
     this.#socketFactory = socketFactory
     this.#findBrokers = findBrokers
-    warnOfSecurityNames(this.#security, given.logger)
+    checkSecurityNames(this.#security)
   }
 
   /** Creates an admin client, which connects with its first call. */
@@ -311,7 +311,6 @@ export class Kafka implements AsyncDisposable {
    * the final commit. Without `timeoutMs`, producers keep flushing as long as brokers accept records.
    */
   async close(options: { readonly timeoutMs?: number } = {}): Promise<void> {
-    warnOfNames('close()', options, ['timeoutMs'], this.#world.logger)
     const { timeoutMs } = withTimeouts('close()', options)
     const { clock } = this.#world
     const deadlineMs = clock.monotonicMs() + (timeoutMs ?? SHUTDOWN_TIMEOUT_MS)
@@ -342,6 +341,8 @@ export class Kafka implements AsyncDisposable {
     await Promise.all(this.#closeHooks.map((hook) => hook()))
     this.#isClosed = true
     this.#health.cancelProbe()
+    // Checked last, so that a misspelled option does not cost the buffered records.
+    rejectUnknownNames('close()', options, ['timeoutMs'])
   }
 
   /** Makes `close` call `hook` once all clients have closed, and wait for it. */

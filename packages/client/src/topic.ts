@@ -2,7 +2,7 @@
 // serdes and settings.
 
 import { isIterable, ownEntries } from '@odradek/base'
-import { warnOfNames } from '@odradek/world'
+import { rejectUnknownNames } from '@odradek/world'
 import { requireNames } from './call-checks.ts'
 import type { TopicConfigs } from './generated/options.ts'
 import { describeType, invalidConfig } from './options.ts'
@@ -91,7 +91,7 @@ function readCreation(config: TopicCreation & { readonly partitions?: number }):
   const isSetting = ([name]: [string, unknown]): boolean => name.includes('.') || name === 'preallocate'
   const settings = Object.entries(given).filter(isSetting)
   const rest = Object.fromEntries(Object.entries(given).filter((entry) => !isSetting(entry)))
-  warnOfNames('The config of topic()', rest, creationNames)
+  rejectUnknownNames('The config of topic()', rest, creationNames)
 
   return {
     ...(partitions !== undefined && { numPartitions: partitions }),

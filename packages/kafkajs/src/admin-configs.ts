@@ -95,7 +95,8 @@ export async function alterConfigs(
     const own = resource.type === 'TOPIC' ? 'DYNAMIC_TOPIC_CONFIG' : 'DYNAMIC_BROKER_CONFIG'
     const entries = [...(described.get(`${resource.type}:${resource.name}`)?.entries.values() ?? [])]
     const others = entries.filter(({ name, source }) => source === own && !named.has(name))
-    return { ...resource, ops: [...configEntries, ...others.map(({ name }) => ({ name, op: 'DELETE' as const }))] }
+    const ops = configEntries.map(({ name, value }) => ({ name, value }))
+    return { ...resource, ops: [...ops, ...others.map(({ name }) => ({ name, op: 'DELETE' as const }))] }
   })
   await admin.incrementalAlterConfigs(changes, { validateOnly })
   const results = resources.map(({ type, name }) => ({

@@ -2,7 +2,7 @@
 // subject that is referenced) is cached, up to `cacheSize` entries, and simultaneous callers share one request.
 
 import { Lru } from '@odradek/base'
-import { unlessAborted, warnOfNames } from '@odradek/world'
+import { rejectUnknownNames, unlessAborted } from '@odradek/world'
 import { configInvalid, isAbsence, RegistryError, schemaInvalid } from './errors.ts'
 import { type ConnectionOptions, RegistryConnection } from './registry-connection.ts'
 import type { RegisteredSchema, RequestOptions, ResolvedSchema, Schema, SchemaReference, SchemaType } from './types.ts'
@@ -57,7 +57,7 @@ export class SchemaRegistry {
   readonly #schemas: Lru<string, Promise<Schema>>
 
   constructor(options: SchemaRegistryOptions) {
-    warnOfNames('SchemaRegistry', options, optionNames)
+    rejectUnknownNames('SchemaRegistry', options, optionNames)
     const { cacheSize = 1_000 } = options
     if (!Number.isSafeInteger(cacheSize) || cacheSize < 1)
       throw configInvalid('cacheSize must be a whole number from 1')

@@ -5,7 +5,7 @@
 
 import { SCHEMA_COLLECTOR } from '@odradek/base'
 import type { Serde } from '@odradek/client'
-import { warnOfNames } from '@odradek/world'
+import { rejectUnknownNames } from '@odradek/world'
 import { configInvalid, isAbsence, messageOf, RegistryError, serializationFailed } from './errors.ts'
 import { type Reader, Readers } from './readers.ts'
 import type { SchemaRegistry } from './schema-registry.ts'
@@ -178,7 +178,7 @@ export async function createSerde<T, In>(
   options: SerdeOptions
 ): Promise<SchemaSerde<T, In>> {
   const { registry, topic, signal } = options
-  warnOfNames('A serde of the registry', options, optionNames)
+  rejectUnknownNames('A serde of the registry', options, optionNames)
   check(options)
   const collect: unknown = Reflect.get(globalThis, Symbol.for(SCHEMA_COLLECTOR))
   if (typeof collect === 'function') return declareSchema(format, options, (schema) => collect(schema))

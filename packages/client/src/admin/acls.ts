@@ -7,7 +7,6 @@ import {
   DescribeAclsResponse,
   ErrorCode
 } from '@odradek/protocol'
-import { warnOfNames } from '@odradek/world'
 import { type NamesOf, requireNames } from '../call-checks.ts'
 import { errorForCode, type KafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -71,8 +70,7 @@ export function createAcls(
   acls: readonly AclBinding[],
   options: CallOptions = {}
 ): KeyedResult<void> {
-  for (const acl of acls) rejectMisnamedRestriction(acl)
-  warnOfNames('An entry of createAcls()', acls, Object.keys(filterNames), cluster.world.logger)
+  for (const acl of acls) requireNames('An entry of createAcls()', acl, filterNames, filterHints)
   const wanted = new Map(acls.map(complete).map((acl) => [aclKey(acl), acl]))
   return drive<void>(
     cluster,
@@ -151,7 +149,7 @@ export async function describeAcls(
   filter: AclBindingFilter = {},
   options: CallOptions = {}
 ): Promise<readonly Required<AclBinding>[]> {
-  warnOfNames('The filter of describeAcls()', filter, Object.keys(filterNames), cluster.world.logger)
+  requireNames('The filter of describeAcls()', filter, filterNames, filterHints)
   const response = await cluster.call(
     { anyNode: true },
     DescribeAclsRequest,
@@ -183,12 +181,6 @@ const filterNames: NamesOf<AclBindingFilter> = {
 }
 /** Maps kafkajs field names to ours, for error suggestions. */
 const filterHints = { resourcePatternType: 'patternType', permissionType: 'permission' }
-
-/** Rejects DENY or PREFIXED in a misnamed field. Ignoring the field would create a different or opposite rule. */
-function rejectMisnamedRestriction(acl: AclBinding): void {
-  const restrictions = Object.entries(acl).filter(([, value]) => /^(deny|prefixed)$/i.test(String(value)))
-  requireNames('An entry of createAcls()', Object.fromEntries(restrictions), filterNames, filterHints)
-}
 
 /**
  * Gives each filter a unique key. `aclKey` writes an omitted field as `*`, but an explicit `*` matches only that

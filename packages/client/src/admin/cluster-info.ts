@@ -24,7 +24,7 @@ import {
   UpdateFeaturesRequest,
   UpdateFeaturesResponse
 } from '@odradek/protocol'
-import { warnOfNames } from '@odradek/world'
+import { rejectUnknownNames } from '@odradek/world'
 import { errorForCode, KafkaError } from '../errors.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
 import type { Node } from '../network/metadata.ts'
@@ -314,12 +314,7 @@ export function updateFeatures(
   options: CallOptions & { readonly validateOnly?: boolean } = {}
 ): KeyedResult<void> {
   const updates = toPlainObject(given)
-  warnOfNames(
-    'An update of updateFeatures()',
-    Object.values(updates),
-    ['maxVersionLevel', 'upgradeType'],
-    cluster.world.logger
-  )
+  rejectUnknownNames('An update of updateFeatures()', Object.values(updates), ['maxVersionLevel', 'upgradeType'])
   return drive<void>(
     cluster,
     {

@@ -8,7 +8,7 @@ import {
   ListConfigResourcesRequest,
   ListConfigResourcesResponse
 } from '@odradek/protocol'
-import { warnOfNames } from '@odradek/world'
+import { rejectUnknownNames } from '@odradek/world'
 import { errorForCode, KafkaError } from '../errors.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
 import type { CallOptions } from '../types.ts'
@@ -183,11 +183,10 @@ export function incrementalAlterConfigs(
     readonly throughAnyBroker?: boolean
   } = {}
 ): KeyedResult<void> {
-  warnOfNames(
+  rejectUnknownNames(
     'An operation of incrementalAlterConfigs()',
     changes.map(({ ops }) => ops),
-    ['name', 'value', 'op'],
-    cluster.world.logger
+    ['name', 'value', 'op']
   )
   const wanted = Map.groupBy(changes, configResourceKey)
   return drive<void>(

@@ -6,7 +6,7 @@ import {
   DescribeClientQuotasResponse,
   ErrorCode
 } from '@odradek/protocol'
-import { warnOfNames } from '@odradek/world'
+import { rejectUnknownNames } from '@odradek/world'
 import { errorForCode } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { CallOptions } from '../types.ts'
@@ -56,7 +56,7 @@ export async function describeClientQuotas(
   filter: ClientQuotaFilter = { components: {} },
   options: CallOptions = {}
 ): Promise<readonly ClientQuota[]> {
-  warnOfNames('The filter of describeClientQuotas()', filter, ['components', 'strict'], cluster.world.logger)
+  rejectUnknownNames('The filter of describeClientQuotas()', filter, ['components', 'strict'])
   const components = ownEntries(filter.components).map(([entityType, match]) => {
     if (match === null) return { entityType, matchType: DEFAULT, match: null }
     if (typeof match === 'string') return { entityType, matchType: EXACT, match }

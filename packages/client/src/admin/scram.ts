@@ -6,7 +6,7 @@ import {
   DescribeUserScramCredentialsResponse,
   ErrorCode
 } from '@odradek/protocol'
-import { warnOfNames } from '@odradek/world'
+import { rejectUnknownNames } from '@odradek/world'
 import { errorForCode, KafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { invalidConfig } from '../options.ts'
@@ -82,16 +82,12 @@ export function alterUserScramCredentials(
     if (entry.upsert === undefined && hasPassword) {
       throw invalidConfig('alterUserScramCredentials() takes a password as upsert: { password }')
     }
+    rejectUnknownNames('A SCRAM credential', entry, ['user', 'mechanism', 'upsert'])
+    rejectUnknownNames('upsert', entry.upsert, ['password', 'iterations', 'salt'])
   }
 
   const prepared = Promise.all(alterations.map((alteration) => prepare(cluster, alteration)))
   const outcomes = prepared.then((wanted) => {
-    const { logger } = cluster.world
-    for (const entry of alterations) {
-      warnOfNames('A SCRAM credential', entry, ['user', 'mechanism', 'upsert'], logger)
-      warnOfNames('upsert', entry.upsert, ['password', 'iterations', 'salt'], logger)
-    }
-
     const plan: Plan<void> = {
       what: 'alterUserScramCredentials',
       keys: [...new Set(wanted.map(({ name }) => name))],

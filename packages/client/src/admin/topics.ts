@@ -12,7 +12,7 @@ import {
   MetadataRequest,
   MetadataResponse
 } from '@odradek/protocol'
-import { warnOfNames } from '@odradek/world'
+import { rejectUnknownNames } from '@odradek/world'
 import { type NamesOf, requireNames, requireNumbers } from '../call-checks.ts'
 import { errorForCode, KafkaError } from '../errors.ts'
 import type { TopicConfigs } from '../generated/options.ts'
@@ -146,7 +146,7 @@ export function createTopics(
   options: CreateTopicsOptions = {}
 ): KeyedResult<CreatedTopic> {
   const configs = topics.map((topic) => typeof topic !== 'string' && isTyped(topic) && topic.config)
-  warnOfNames('The config of topic()', configs, creationNames, cluster.world.logger)
+  rejectUnknownNames('The config of topic()', configs, creationNames)
 
   const wanted = new Map(topics.map(newTopic).map((topic) => [topic.name, topic]))
   const rest = sharedDeadline(cluster, options)
@@ -357,12 +357,7 @@ export function createPartitions(
   options: Omit<CreateTopicsOptions, 'ifNotExists'> = {}
 ): KeyedResult<void> {
   const topics = Object.fromEntries(ownEntries(given))
-  warnOfNames(
-    'A topic of createPartitions()',
-    Object.values(topics),
-    ['totalCount', 'assignments'],
-    cluster.world.logger
-  )
+  rejectUnknownNames('A topic of createPartitions()', Object.values(topics), ['totalCount', 'assignments'])
   for (const wanted of Object.values(topics))
     requireNumbers('createPartitions', typeof wanted === 'object' && wanted !== null ? wanted : { totalCount: wanted })
   const rest = sharedDeadline(cluster, options)

@@ -1,9 +1,9 @@
 // A record that is ready for the accumulator: serialized and measured. It has a partition only if the caller gave one.
 
-import { isIterable, listItems } from '@odradek/base'
+import { closest, isIterable, listItems } from '@odradek/base'
 import type { ProducerSettings } from '@odradek/config'
 import { ErrorCode, MAX_RECORD_OVERHEAD, RECORD_BATCH_OVERHEAD, type RecordInput } from '@odradek/protocol'
-import { type World, warnOfNames } from '@odradek/world'
+import type { World } from '@odradek/world'
 import { KafkaError } from '../errors.ts'
 import { isPromiseLike } from '../logging.ts'
 import { describeType, invalidConfig, quoted } from '../options.ts'
@@ -29,7 +29,7 @@ export interface PreparedRecord {
 
 type AnyRecord = ProducerRecord<unknown, unknown>
 
-const recordFields = ['topic', 'key', 'value', 'headers', 'partition', 'timestamp']
+const optionalFields = ['key', 'headers', 'partition', 'timestamp']
 const FIELDS_MAX = 100
 
 /** JavaScript callers may pass anything here, and `prepare` rejects invalid values. */
@@ -40,7 +40,7 @@ export function topicName(target: TopicLike<unknown, unknown>): string {
 export class RecordPreparer {
   readonly #settings: ProducerSettings
   readonly #world: World
-  readonly #checkedFields = new Set(recordFields)
+  readonly #harmlessFields = new Set(['topic', ...optionalFields])
   readonly #keySerializer: Serializer<never>
   readonly #valueSerializer: Serializer<never>
 
@@ -89,17 +89,21 @@ export class RecordPreparer {
   }
 
   /**
-   * Warns about unknown fields, such as `deliverAt` outside the headers. It runs for every record, so it uses a plain
-   * loop.
+   * Rejects a field that was probably meant to have an effect. Other fields are ignored, because programs pass their
+   * own objects as records. It runs for every record, so it uses a plain loop.
    */
   #checkFields(record: AnyRecord): void {
     for (const name in record) {
-      if (name === 'value' || name === 'key' || this.#checkedFields.has(name)) continue
+      if (name === 'value' || name === 'key' || this.#harmlessFields.has(name)) continue
       // A consumed record has additional fields, and is often forwarded unchanged.
-      if ('offset' in record || this.#checkedFields.size >= FIELDS_MAX) return
+      if ('offset' in record) return
 
-      this.#checkedFields.add(name)
-      warnOfNames('A record', { [name]: true }, recordFields, this.#world.logger)
+      const meant = findMeantField(name)
+      if (meant === undefined) {
+        if (this.#harmlessFields.size < FIELDS_MAX) this.#harmlessFields.add(name)
+      } else if (Reflect.get(record, name) !== undefined && !(meant in record)) {
+        throw invalidConfig(`A record has no "${name}": did you mean ${meant}?`)
+      }
     }
   }
 
@@ -111,6 +115,15 @@ export class RecordPreparer {
     const message = `The record is ${size} bytes when serialized, which is larger than ${setting}=${bytesMax}`
     throw new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, { message })
   }
+}
+
+/** Returns what an unknown field of a record is a near miss of. */
+function findMeantField(name: string): string | undefined {
+  if (name === 'deliverAt' || name === 'delayMs') return 'headers: { deliverAt: String(unixTimeMs) }'
+  const lowercase = name.toLowerCase()
+  const meant = closest(lowercase, optionalFields)
+  // Many unrelated words, such as `day` and `leaders`, are within two edits of a field.
+  return meant?.[0] === lowercase[0] ? meant : undefined
 }
 
 /** Creates the error for a record without a value, with a hint if it uses the kafkajs field `messages`. */

@@ -8,7 +8,7 @@
 
 import type { ProducerSettings } from '@odradek/config'
 import { type CompressionType, ErrorCode, InitProducerIdRequest, InitProducerIdResponse } from '@odradek/protocol'
-import { type World, warnOfNames } from '@odradek/world'
+import { rejectUnknownNames, type World } from '@odradek/world'
 import type { OffsetToCommit } from '../admin/group-offsets.ts'
 import { FIND_LEADER_EPOCH } from '../consumer/resume/inspection.ts'
 import { nameWritePermission } from '../denials.ts'
@@ -280,11 +280,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
     const refusal = this.#runner?.refuseWrite(options)
     if (refusal !== undefined) return refusal
-    if (typeof options === 'object') warnOfNames('send()', options, ['signal'], this.#world.logger)
 
     // The waiting records of an earlier sendBatch go first, to keep the order.
     if (this.#lists.isWaiting) this.#lists.drain(topicName(topic))
-    if (typeof options !== 'function') return this.#send(topic, record, options?.signal)
+    if (typeof options !== 'function') return this.#send(topic, record, options)
 
     const sent = this.#send(topic, record, undefined)
     report(sent, options)
@@ -309,7 +308,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
     const send = (index: number) => {
       this.#accumulator.isInList = true
-      const sent = this.#send(target, records[index] as AnyRecord, signal, nowMs)
+      const sent = this.#send(target, records[index] as AnyRecord, options, nowMs)
       this.#accumulator.isInList = false
       return sent
     }
@@ -482,8 +481,11 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /** Serializes a record and sends it. Every error becomes a rejection. */
-  #send(topic: AnyTopic, record: AnyRecord, signal: AbortSignal | undefined, nowMs?: number): Promise<RecordMetadata> {
+  #send(topic: AnyTopic, record: AnyRecord, options: SendOptions | undefined, nowMs?: number): Promise<RecordMetadata> {
     try {
+      // `sendBatch`, which passes `nowMs`, has checked its options once for all records.
+      if (options !== undefined && nowMs === undefined) rejectUnknownNames('send()', options, ['signal'])
+      const signal = options?.signal
       const interceptors = this.#interceptors
       if (interceptors === undefined) return this.#sendPrepared(this.#prepare(topic, record, nowMs), signal)
 

@@ -4,7 +4,7 @@
 
 import type { AdminSettings } from '@odradek/config'
 import { type ClientSecurity, type TlsSettings, tlsLoader } from '@odradek/transport'
-import { type TlsOptions, type World, warnOfNames } from '@odradek/world'
+import { rejectUnknownNames, type TlsOptions, type World } from '@odradek/world'
 import { KafkaError } from '../errors.ts'
 import { invalidConfig } from '../options.ts'
 import type { SaslSettings } from './sasl.ts'
@@ -62,9 +62,9 @@ const tlsNames = [
 ]
 const saslNames = ['mechanism', 'username', 'password', 'token', 'keytab', 'principal', 'serviceName', 'authenticate']
 
-export function warnOfSecurityNames({ tls, sasl }: TypedSecurity, logger: World['logger']): void {
-  warnOfNames('tls', tls, tlsNames, logger)
-  warnOfNames('sasl', sasl, saslNames, logger)
+export function checkSecurityNames({ tls, sasl }: TypedSecurity): void {
+  rejectUnknownNames('tls', tls, tlsNames)
+  rejectUnknownNames('sasl', sasl, saslNames)
 }
 
 const protocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']

@@ -1,6 +1,6 @@
 // JSON as UTF-8, optionally with a schema that validates sent and received values.
 import { ErrorCode } from '@odradek/protocol'
-import { warnOfNames } from '@odradek/world'
+import { rejectUnknownNames } from '@odradek/world'
 import { KafkaError } from '../errors.ts'
 import { isLost, isPlainJson, isSameValue } from './json-values.ts'
 import { readParsed, validate } from './schema-reader.ts'
@@ -44,7 +44,7 @@ export function json(schema?: StandardSchema, options: JsonOptions = {}): Serde<
 
 function checkOptions(options: JsonOptions): void {
   const names = ['strip', 'defaults'] as const
-  warnOfNames('json()', options, names)
+  rejectUnknownNames('json()', options, names)
 
   const invalid = names.find((name) => options[name] !== undefined && typeof options[name] !== 'boolean')
   if (invalid !== undefined)

@@ -1,7 +1,7 @@
-// The valid option names of each method that builds a topology. Plain JavaScript can pass an unknown name, which causes
-// a warning.
+// The valid option names of each method that builds a topology. Plain JavaScript can pass an unknown name, which is
+// rejected.
 import { isFields, type NamesOf } from '@odradek/client/internal'
-import { warnOfNames } from '@odradek/world'
+import { rejectUnknownNames } from '@odradek/world'
 import { TopologyTestDriver } from '../testing/topology-test-driver.ts'
 import { Topology } from '../topology/topology.ts'
 import { CogroupedKStream, SessionWindowedCogroupedKStream, TimeWindowedCogroupedKStream } from './cogrouped-stream.ts'
@@ -130,7 +130,7 @@ function check<C extends object>(prototype: C, methods: { readonly [M in keyof N
     const original = Reflect.get(prototype, method) as (...args: unknown[]) => unknown
     const checked = function (this: C, ...args: unknown[]): unknown {
       // Class instances, such as Materialized, cannot have invalid names.
-      warnOfNames(`${method}()`, args.slice(firstIndex).filter(isFields), Object.keys(names))
+      rejectUnknownNames(`${method}()`, args.slice(firstIndex).filter(isFields), Object.keys(names))
       return original.apply(this, args)
     }
     Object.defineProperty(prototype, method, { value: checked, writable: true, configurable: true })

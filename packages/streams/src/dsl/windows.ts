@@ -3,7 +3,7 @@
 // `TimeWindows.ofSizeAndGrace(60_000, 5_000)`.
 
 import { LONG_MAX } from '@odradek/base'
-import { warnOfNames } from '@odradek/world'
+import { rejectUnknownNames } from '@odradek/world'
 import { topologyInvalid } from '../errors.ts'
 
 export interface Window {
@@ -46,7 +46,7 @@ export class TimeWindows implements FixedWindows {
   readonly graceMs: number
 
   constructor(sizeMs: number, options: GraceOptions & { readonly advanceMs?: number } = {}) {
-    warnOfNames('TimeWindows', options, ['advanceMs', 'graceMs'])
+    rejectUnknownNames('TimeWindows', options, ['advanceMs', 'graceMs'])
     const { advanceMs = sizeMs, graceMs = 0 } = options
     requirePositive('sizeMs', sizeMs)
     requirePositive('advanceMs', advanceMs)
@@ -107,7 +107,7 @@ export class SlidingWindows {
   readonly graceMs: number
 
   constructor(timeDifferenceMs: number, options: GraceOptions = {}) {
-    warnOfNames('SlidingWindows', options, ['graceMs'])
+    rejectUnknownNames('SlidingWindows', options, ['graceMs'])
     const { graceMs = 0 } = options
     if (!(timeDifferenceMs >= 0))
       throw topologyInvalid(`timeDifferenceMs is ${timeDifferenceMs}: it must not be negative`)
@@ -130,7 +130,7 @@ export class SessionWindows {
   readonly graceMs: number
 
   constructor(inactivityGapMs: number, options: GraceOptions = {}) {
-    warnOfNames('SessionWindows', options, ['graceMs'])
+    rejectUnknownNames('SessionWindows', options, ['graceMs'])
     const { graceMs = 0 } = options
     if (!(inactivityGapMs >= 0)) throw topologyInvalid(`inactivityGapMs is ${inactivityGapMs}: it must not be negative`)
     this.inactivityGapMs = inactivityGapMs
@@ -163,7 +163,7 @@ export class JoinWindows {
   readonly isEager: boolean
 
   constructor(timeDifferenceMs: number, options: JoinWindowsOptions = {}) {
-    warnOfNames('JoinWindows', options, ['beforeMs', 'afterMs', 'graceMs', 'isEager'])
+    rejectUnknownNames('JoinWindows', options, ['beforeMs', 'afterMs', 'graceMs', 'isEager'])
     const { beforeMs = timeDifferenceMs, afterMs = timeDifferenceMs, graceMs = 0, isEager = false } = options
     this.isEager = isEager
     if (!(beforeMs + afterMs >= 0))

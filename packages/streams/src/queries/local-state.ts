@@ -1,6 +1,6 @@
 // Read access to the local stores by name, across all tasks of this instance.
 import { errorText } from '@odradek/base'
-import { type World, warnOfNames } from '@odradek/world'
+import { rejectUnknownNames, type World } from '@odradek/world'
 import { storeUnavailable } from '../errors.ts'
 import type { GlobalTask } from '../processor/global-task.ts'
 import type { StreamTask } from '../processor/task.ts'
@@ -91,7 +91,7 @@ export class LocalState {
   }
 
   read<S>(name: string, options: ReadStoreOptions = {}, viewOf: StoreView = plainValues): S {
-    warnOfNames('A query of a store', options, ['partition', 'staleStores'], this.#instance.world.logger)
+    rejectUnknownNames('A query of a store', options, ['partition', 'staleStores'])
     const { partition, staleStores = false } = options
     this.#requireStore(name)
     const isWanted = (part: LocalPartition): boolean =>

@@ -15,7 +15,7 @@ import {
 } from '@odradek/client'
 import { DELETE_RECORDS_BY_ID, MetricsSnapshot, worldOf } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
-import { type World, warnOfNames } from '@odradek/world'
+import { rejectUnknownNames, type World } from '@odradek/world'
 import { SHUTDOWN_REQUESTED } from '../assignment/group-member.ts'
 import { TaskSources } from '../assignment/task-sources.ts'
 import type { TopicsPlan } from '../assignment/topics-plan.ts'
@@ -491,10 +491,10 @@ export class KafkaStreams implements AsyncDisposable {
    * session expires.
    */
   close(options: StreamsCloseOptions = {}): Promise<void> {
-    warnOfNames('close()', options, ['leaveGroup', 'timeoutMs'], this.#world.logger)
     this.#closing ??= this.#close(options)
     this.#closeRequest.resolve()
-    return this.#closing
+    // Checked last, so that a misspelled option does not prevent the final commit.
+    return this.#closing.then(() => rejectUnknownNames('close()', options, ['leaveGroup', 'timeoutMs']))
   }
 
   [Symbol.asyncDispose](): Promise<void> {

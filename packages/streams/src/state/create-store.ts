@@ -1,5 +1,5 @@
 // Builders for the stores of this package, for the DSL and for custom processors.
-import { warnOfNames } from '@odradek/world'
+import { rejectUnknownNames } from '@odradek/world'
 import type { SerdeSource } from '../serdes/serde-source.ts'
 import { KeyValueStoreWithHeaders, SessionStoreWithHeaders, WindowStoreWithHeaders } from './headers-store.ts'
 import { KeyValueStore, TimestampedKeyValueStore } from './key-value-store.ts'
@@ -70,7 +70,7 @@ const operatorNames = [
  */
 function common(options: CommonOptions): CommonOptions {
   const own = Object.entries(options).filter(([name]) => !operatorNames.includes(name))
-  warnOfNames('A store', Object.fromEntries(own), storeNames)
+  rejectUnknownNames('A store', Object.fromEntries(own), storeNames)
 
   const { storeType, logging, caching, entriesMax, storeSupplier } = options
   return { storeType: entriesMax === undefined ? storeType : 'memory', logging, caching, storeSupplier }

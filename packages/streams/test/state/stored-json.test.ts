@@ -1,6 +1,5 @@
 // Values come back from stores and internal topics as they went in.
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
 import { test } from 'node:test'
 import { json, type Serde, string, topic } from '@odradek/client'
 import { z } from 'zod'
@@ -78,14 +77,15 @@ test('plain JSON in a changelog is read through the schema, and is written where
   assert.deepEqual(resolveSerde(json(inCents), {}, 'value').deserialize(ofSourceTopic, 't'), { amount: 200 })
 })
 
-test('an unknown option of an operator or a window is named in a warning', async () => {
+test('an unknown option of an operator or a window is rejected', () => {
   const repartitioned = { name: 'wide', partition: 9 }
-  new StreamsBuilder().stream('in').repartition(repartitioned)
-  assert.match(String(await once(process, 'warning')), /repartition\(\) has no "partition".*did you mean partitions/)
+  assert.throws(() => new StreamsBuilder().stream('in').repartition(repartitioned), {
+    code: 'INVALID_CONFIG',
+    message: 'repartition() has no "partition": did you mean partitions?'
+  })
 
   const windows = { advanceMs: 5, grace: 9 }
-  new TimeWindows(10, windows)
-  assert.match(String(await once(process, 'warning')), /TimeWindows has no "grace"/)
+  assert.throws(() => new TimeWindows(10, windows), { code: 'INVALID_CONFIG', message: /TimeWindows has no "grace"/ })
 })
 
 test('a schema inside a list transforms once', () => {

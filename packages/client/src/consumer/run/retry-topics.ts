@@ -5,7 +5,7 @@
 // waits longer than its topic's delay. A replay topic is the retry topic of attempt 0: it has no delay, and its records
 // start again with all their retries.
 import { ErrorCode } from '@odradek/protocol'
-import { type TimerHandle, warnOfNames } from '@odradek/world'
+import { rejectUnknownNames, type TimerHandle } from '@odradek/world'
 import { type ConfigEntry, describeConfigs } from '../../admin/configs.ts'
 import { createTopics, describeTopics } from '../../admin/topics.ts'
 import { type DeadLetter, describeFailure } from '../../failures/copies.ts'
@@ -54,7 +54,7 @@ const headerNames: ReadonlySet<string> = new Set(Object.values(header))
  * again later. Meanwhile, the run continues with the next record.
  */
 export function retryTopics(options: RetryTopicsOptions): RetryTopics {
-  warnOfNames('retryTopics()', options, ['delaysMs', 'topic', 'create'])
+  rejectUnknownNames('retryTopics()', options, ['delaysMs', 'topic', 'create'])
   const { delaysMs, topic = defaultName, create = false } = options
   if (!Array.isArray(delaysMs) || delaysMs.length < 1 || delaysMs.length > TOPICS_MAX)
     throw invalidConfig(`delaysMs must have 1 to ${TOPICS_MAX} delays`)

@@ -3,7 +3,7 @@
 // record. If a record exhausts its retries and there is no dead letter topic, the run rejects with its error, and the
 // record stays uncommitted. `runBatch` differs only in that a handler takes several records at once (batches.ts).
 
-import { exactBackoffMs, TurnGate, warnOfNames, warnProcess } from '@odradek/world'
+import { exactBackoffMs, rejectUnknownNames, TurnGate, warnProcess } from '@odradek/world'
 import { closedError, timedOut } from '../../errors.ts'
 import type { DeadLetterSender } from '../../failures/copies.ts'
 import { describeRecord, Failures, type NextStep, PermanentError } from '../../failures/failures.ts'
@@ -46,7 +46,7 @@ export interface Batching<K, V> {
  * A retry policy with exponential backoff: the delay starts at `initialMs` and doubles with each retry, up to `maxMs`.
  */
 export function backoff(retries: number, options: { initialMs?: number; maxMs?: number } = {}): RetryPolicy {
-  warnOfNames('backoff()', options, ['initialMs', 'maxMs'])
+  rejectUnknownNames('backoff()', options, ['initialMs', 'maxMs'])
   if (typeof options !== 'object') warnProcess(`backoff() takes { initialMs, maxMs }, and ignores ${options}`)
 
   // Values may come from a file or the environment. null means unset, and an empty string must not count as 0.
