@@ -105,19 +105,19 @@ ${upstreamFixesSection()}
 
 ## Other systems
 
-The full test suite runs the systems marked *test*. The others were run once, and no test repeats that run. [Other tools](docs/guides/other-tools.md) has the tested client libraries, and the settings that some of these systems need.
+The full test suite runs the systems marked *test*. The others were run once, and are not tested regularly. [Other tools](docs/guides/other-tools.md) has the tested client libraries, and the settings that some of these systems need.
 
 | system | version | what ran | evidence |
 |---|---|---|---|
 | Apache Flink | 2.2.1 with connector 5.0.0 | the exactly-once sink with \`POOLING\`, through a kill and a restore of the job | test |
-| Apache Flink | 2.2.1 with connector 5.0.0, and 1.20.4 with 3.4.0 | the exactly-once sink with its default naming, through kills of the job and of brokers | one run on 0.9 |
-| Apache Spark | 4.3.0 | reads, compared with Apache Kafka | one run on 0.9 |
-| Telegraf | 1.37.2 | writing and reading 9,000 lines | one run on 0.9 |
-| rsyslog, syslog-ng, ClickHouse | 8.2302, 3.38, 18.16 | shipping 9,000 lines | one run on 0.9 |
+| Apache Flink | 2.2.1 with connector 5.0.0, and 1.20.4 with 3.4.0 | the exactly-once sink with its default naming, through kills of the job and of brokers | one run |
+| Apache Spark | 4.3.0 | reads, compared with Apache Kafka | one run |
+| Telegraf | 1.37.2 | writing and reading 9,000 lines | one run |
+| rsyslog, syslog-ng, ClickHouse | 8.2302, 3.38, 18.16 | shipping 9,000 lines | one run |
 | kafka-go, kafka-python | 0.4.51, 2.0.2 | reading a topic with delayed delivery | test |
 | rskafka | 0.6 | reading a topic with delayed delivery | one run |
 | Sarama, librdkafka, Java's consumer | 1.60.1 set to Kafka 1.0 and 2.1, 2.16 set to 0.11, 2.1.1 | reading a topic with delayed delivery, with old Fetch versions | one run |
-| Burrow | 1.2.1 | **fails**, as on Apache Kafka: it is too old for Kafka 4 | one run on 0.9 |
+| Burrow | 1.2.1 | **fails**, as on Apache Kafka: it is too old for Kafka 4 | one run |
 
 ## APIs
 

@@ -4,7 +4,7 @@
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { methodsPage, optionsPage } from '../reference/api-pages.ts'
+import { optionsPage } from '../reference/api-pages.ts'
 import { backupFindingsPage } from '../reference/backup-findings-page.ts'
 import { connectorSettingsPage } from '../reference/connector-settings-page.ts'
 import { errorsPage } from '../reference/errors-page.ts'
@@ -16,7 +16,6 @@ const pages = {
   'docs/reference/backup-findings.md': backupFindingsPage(),
   'docs/reference/errors.md': errorsPage(),
   'docs/reference/extensions.md': extensionsPage(),
-  'docs/reference/methods.md': methodsPage(),
   'docs/reference/options.md': optionsPage(),
   'docs/reference/permissions.md': permissionsPage(),
   'docs/reference/recommended-options.md': recommendedOptionsPage(),

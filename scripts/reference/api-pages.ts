@@ -1,42 +1,17 @@
-// The methods and options of the client, the serdes, Streams and the brokers for tests.
+// The options of the client, the serdes, Streams and the brokers for tests.
 import { members } from './doc-comments.ts'
 import { code, page, table } from './markdown.ts'
 
 /** Each source is a file below `packages`, followed by names of its types. */
-function section(kind: string, ...sources: string[]): string {
+function options(...sources: string[]): string {
   const all = sources.flatMap((source) => {
     const [file, ...types] = source.split(' ')
     return types.flatMap((type) => members(file, type))
   })
   const rows = all.filter(({ doc }) => doc !== '').map(({ name, doc }) => [code(name), doc])
   const plain = all.filter(({ doc }) => doc === '').map(({ name }) => code(name))
-  return table([kind, 'description'], rows) + (plain.length === 0 ? '' : `\n\nAlso: ${plain.join(', ')}.`)
+  return table(['option', 'description'], rows) + (plain.length === 0 ? '' : `\n\nAlso: ${plain.join(', ')}.`)
 }
-
-const methods = (...sources: string[]): string => section('method', ...sources)
-const options = (...sources: string[]): string => section('option', ...sources)
-
-export const methodsPage = (): string =>
-  page(
-    'Methods',
-    'The [client reference](client.md) and the guide to [Streams](../guides/streams.md) have examples. Your editor shows these texts with their types. See also the [options](options.md).',
-    {
-      Kafka: methods('client/src/kafka.ts Kafka'),
-      'Every client': methods('client/src/metrics/measured-client.ts MeasuredClient'),
-      Producer: methods('client/src/producer/producer.ts Producer'),
-      Consumer: methods('client/src/consumer/consumer.ts Consumer'),
-      'Share consumer': methods('client/src/share/share-consumer.ts ShareConsumer'),
-      Queue: methods('client/src/queue/queue.ts Queue'),
-      ResultQueue: methods('client/src/queue/results/result-queue.ts ResultQueue'),
-      Admin: methods('client/src/admin/admin.ts Admin'),
-      SchemaRegistry: methods('schema-registry/src/schema-registry.ts SchemaRegistry'),
-      KafkaStreams: methods('streams/src/runtime/kafka-streams.ts KafkaStreams'),
-      ProcessorContext: methods('streams/src/processor/types.ts ProcessorContext ProcessingContext'),
-      'Metrics of processors': methods('streams/src/processor/custom-metrics.ts StreamsMetrics ExtensibleSensor'),
-      BytesStore: methods('streams/src/state/state-store.ts BytesStore'),
-      TopologyTestDriver: methods('streams/src/testing/topology-test-driver.ts TopologyTestDriver')
-    }
-  )
 
 export const optionsPage = (): string =>
   page(

@@ -13,7 +13,7 @@ const processTerm = (term) =>
 
 /** Guides come first, then the reference, then the pages for contributors and the changes of releases. */
 const boostDocument = (id) => {
-  if (/^\/docs\/(?!older-releases)(guides\/|[a-z-]+\.html)/.test(id)) return 2
+  if (/^\/docs\/(guides\/|[a-z-]+\.html)/.test(id)) return 2
   return /reference\/|README|COMPATIBILITY|performance\.html/.test(id) ? 1 : 0.3
 }
 
