@@ -1,7 +1,10 @@
 // Writes COMPATIBILITY.md and docs/reference/settings.md from the broker's handler tables and the settings with an
 // effect.
 //
-//   node scripts/generate/compatibility.ts [--check]
+//   node scripts/generate/compatibility.ts [--check | --all-settings]
+//
+// The page of settings has only Odradek's own settings and its differences. For the site, `--all-settings` prints that
+// page with Apache Kafka's other settings too, and writes nothing.
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -28,6 +31,7 @@ import { allowedClasses } from '../../packages/config/src/allow-list.ts'
 import { toDefinitions } from '../../packages/config/src/definition.ts'
 import { clientDocs } from '../../packages/config/src/docs/client.ts'
 import { limitedSettings } from '../../packages/config/src/next-settings.ts'
+import { ownRows, ownTopicRows } from '../../packages/config/src/own-settings.ts'
 import { conformanceSection, upstreamFixesSection } from './conformance-counts.ts'
 
 const root = join(import.meta.dirname, '../..')
@@ -154,6 +158,7 @@ const authorizerDefinitions = toDefinitions(
     'allow.everyone.if.no.acl.found': 'With an authorizer: whether every client may use a resource that has no ACL.'
   }
 )
+const hasAllSettings = process.argv.includes('--all-settings')
 const NO_EFFECT = '**No effect.**'
 const development = developmentProperties({ port: 9092, dataDir: './data' })
 
@@ -180,11 +185,26 @@ function isOnlyAccepted(one: ConfigDefinition, effects: ReadonlySet<string>): bo
   return notes.includes(NO_EFFECT) && !/Only|odradek/i.test([one.doc, ...notes].join())
 }
 
+/** Whether a server's setting is Odradek's own, is restricted, or has a description or a default that concerns Odradek. */
+const differsOnServer = (one: ConfigDefinition, effects: ReadonlySet<string>): boolean =>
+  [...ownRows, ...ownTopicRows].some(({ name }) => name === one.name) ||
+  /odradek|\*\*|Development node/i.test([one.doc, ...serverNotes(one, effects)].join())
+
+/** The description of a client's setting states a difference from Java's client with one of these words. */
+const differsOnClient = (one: ConfigDefinition): boolean =>
+  /Default[:,]|Unless this is set|Refused|Node|Odradek|Java/.test(one.doc || clientDocs[one.name])
+
 /** The settings of a broker, a topic or a group. Those that change nothing are only named. */
 function serverSection(definitions: Iterable<ConfigDefinition>, effects: ReadonlySet<string>): string {
   const { idle = [], described = [] } = Object.groupBy(definitions, (one) =>
     isOnlyAccepted(one, effects) ? 'idle' : 'described'
   )
+  if (!hasAllSettings)
+    return settingsTable(
+      described.filter((one) => differsOnServer(one, effects)),
+      effects
+    )
+
   const table = settingsTable(described, effects)
   if (idle.length === 0) return table
   return `${table}\n\n**No effect:**\n${wrappedList(idle.map(({ name }) => name).sort())}`
@@ -217,6 +237,9 @@ function settingsTable(definitions: Iterable<ConfigDefinition>, effects?: Readon
   return ['| setting | type | default | meaning |', '|---|---|---|---|', ...rows].join('\n')
 }
 
+const clientSection = (definitions: ConfigDefinition[]): string =>
+  settingsTable(definitions.filter((one) => hasAllSettings || differsOnClient(one)))
+
 const clients = {
   Producer: producerConfigDefinitions,
   Consumer: consumerConfigDefinitions,
@@ -230,7 +253,9 @@ const isCommon = (one: ConfigDefinition): boolean =>
 
 /** The share consumer's settings are described once, with the consumer's, unless their rows differ. */
 function shareConsumerSection(): string {
-  const own = [...shareConsumerConfigDefinitions.values()].filter((one) => !one.internal && !isCommon(one))
+  const own = [...shareConsumerConfigDefinitions.values()].filter(
+    (one) => !one.internal && !isCommon(one) && (hasAllSettings || differsOnClient(one))
+  )
   const same = own.filter((one) => {
     const other = consumerConfigDefinitions.get(one.name)
     return other !== undefined && settingsTable([other]) === settingsTable([one])
@@ -254,19 +279,26 @@ const sections = [
   ['Group', serverSection(groupConfigDefinitions.values(), new Set(groupEffects))],
   ['Quota', settingsTable(quotaConfigDefinitions.values())],
   ['Client metrics', settingsTable(clientMetricsConfigDefinitions.values())],
-  ['Every client', settingsTable([...adminConfigDefinitions.values()].filter(isCommon))],
+  ['Every client', clientSection([...adminConfigDefinitions.values()].filter(isCommon))],
   ...Object.entries(clients).map(([name, definitions]) => [
     name,
     definitions === shareConsumerConfigDefinitions
       ? shareConsumerSection()
-      : settingsTable([...definitions.values()].filter((one) => !isCommon(one)))
+      : clientSection([...definitions.values()].filter((one) => !isCommon(one)))
   ])
 ]
+
+const scope = hasAllSettings
+  ? 'This page lists all settings.'
+  : `This page lists the settings that Odradek adds, and those that differ from Apache Kafka. All others work as in Apache Kafka, except those [without effect](../../COMPATIBILITY.md#broker-settings).
+On the site, this page lists all settings. In a checkout, \`node scripts/generate/compatibility.ts --all-settings\` prints them.`
 
 const settingsText = `<!-- Generated by scripts/generate/compatibility.ts. Do not edit. -->
 # Settings
 
 ${sections.map(([name]) => `[${name}](#${name.toLowerCase().replaceAll(' ', '-')})`).join(' · ')}
+
+${scope}
 
 A node reads \`server.properties\`, then \`KAFKA_*\` variables, then \`--override\`; the last value wins. \`kafka-configs\` changes dynamic broker settings and those of
 topics, groups, quotas and client metrics while the cluster runs. The defaults are those of [Apache Kafka](../../COMPATIBILITY.md#which-kafka); settings that begin with \`odradek.\` are Odradek's own.
@@ -281,11 +313,17 @@ topics, groups, quotas and client metrics while the cluster runs. The defaults a
 
 ${sections.map(([name, table]) => `## ${name}\n\n${table}\n`).join('\n')}`
 
-for (const [file, wanted] of Object.entries({ 'COMPATIBILITY.md': text, 'docs/reference/settings.md': settingsText })) {
+function update(file: string, wanted: string): void {
   const path = join(root, file)
   if (!process.argv.includes('--check')) writeFileSync(path, wanted)
   else if (!existsSync(path) || readFileSync(path, 'utf8') !== wanted) {
     console.error(`${file} is stale: run node scripts/generate/compatibility.ts`)
     process.exitCode = 1
   }
+}
+
+if (hasAllSettings) process.stdout.write(settingsText)
+else {
+  update('COMPATIBILITY.md', text)
+  update('docs/reference/settings.md', settingsText)
 }

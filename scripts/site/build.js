@@ -1,7 +1,7 @@
 // Builds dist/site: the manual with VitePress, the API reference with TypeDoc, and the playground.
 // The tools are installed into this folder, apart from the workspace.
 import { execFileSync, execSync, spawnSync } from 'node:child_process'
-import { cpSync, globSync, rmSync } from 'node:fs'
+import { cpSync, globSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 const here = import.meta.dirname
@@ -19,6 +19,10 @@ rmSync(pages, { recursive: true, force: true })
 for (const path of globSync(['*.md', 'docs'], { cwd: root }))
   cpSync(join(root, path), join(pages, path), { recursive: true })
 cpSync(join(root, 'README.md'), join(pages, 'index.md'))
+writeFileSync(
+  join(pages, 'docs/reference/settings.md'),
+  execFileSync(process.execPath, [join(root, 'scripts/generate/compatibility.ts'), '--all-settings'])
+)
 
 // The README links to a sample configuration, which is not a page.
 process.env.VITE_EXTRA_EXTENSIONS = 'properties'

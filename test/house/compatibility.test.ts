@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 
@@ -7,6 +8,19 @@ test('COMPATIBILITY.md matches the handler tables and the lists of settings', ()
   const script = join(import.meta.dirname, '../../scripts/generate/compatibility.ts')
   const result = spawnSync(process.execPath, [script, '--check'], { encoding: 'utf8' })
   assert.equal(result.status, 0, result.stderr)
+})
+
+test("the site's page of settings has the rows and headings of the manual's, and Apache Kafka's other settings", () => {
+  const script = join(import.meta.dirname, '../../scripts/generate/compatibility.ts')
+  const site = spawnSync(process.execPath, [script, '--all-settings'], { encoding: 'utf8' }).stdout
+  const manual = readFileSync(join(import.meta.dirname, '../../docs/reference/settings.md'), 'utf8')
+
+  const missing = manual.split('\n').filter((line) => /^(\||#)/.test(line) && !site.includes(line))
+  assert.deepEqual(missing, [])
+  for (const name of ['log.retention.hours', 'segment.bytes', 'max.poll.records'])
+    assert.ok(site.includes(`| \`${name}\` |`) && !manual.includes(`| \`${name}\` |`), name)
+  for (const name of ['odradek.cores', 'num.network.threads', 'linger.ms'])
+    assert.ok(manual.includes(`| \`${name}\` |`), name)
 })
 
 test('the reference matches the doc comments and the definitions of connectors', () => {

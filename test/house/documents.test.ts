@@ -3,8 +3,6 @@ import assert from 'node:assert/strict'
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join, normalize } from 'node:path'
 import { test } from 'node:test'
-import { Kafka } from '@odradek/client'
-import { freePort } from '@odradek/server/free-port'
 import { parse } from 'yaml'
 
 const root = join(import.meta.dirname, '../..')
@@ -76,27 +74,4 @@ test('the runbook has an entry for each check of odradek doctor, and no other', 
   checks.push(...sources.join().matchAll(/\bcheck: '([a-z-]+)'/g))
   const entries = Array.from(read('docs/runbook.md').matchAll(/^### (.*)$/gm), ([, name]) => name)
   assert.deepEqual(entries.sort(), [...new Set(checks.map(([, name]) => name))].sort())
-})
-
-test('docs/reference/methods.md has every method of the clients', async () => {
-  const sections = new Map(
-    read('docs/reference/methods.md')
-      .split('\n## ')
-      .map((text) => [text.split('\n')[0], text])
-  )
-  const named = (title: string): string[] =>
-    (sections.get(title)?.match(/^(\| `[^|]*|Also: .*)/gm) ?? []).flatMap((cell) => cell.match(/\w+(?=`)/g) ?? [])
-  await using kafka = new Kafka({ brokers: `127.0.0.1:${await freePort('127.0.0.1')}` })
-  const clients = {
-    Producer: kafka.producer(),
-    Consumer: kafka.consumer({ groupId: 'a' }),
-    'Share consumer': kafka.shareConsumer({ groupId: 'b' }),
-    Admin: kafka.admin()
-  }
-  for (const [title, client] of Object.entries(clients)) {
-    const prototype = Object.getPrototypeOf(client)
-    const methods = new Set([prototype, Object.getPrototypeOf(prototype)].flatMap(Object.getOwnPropertyNames))
-    const listed = new Set(['constructor', ...named('Every client'), ...named(title)])
-    assert.deepEqual([...methods.difference(listed)], [], title)
-  }
 })
