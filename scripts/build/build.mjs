@@ -151,7 +151,7 @@ async function writeLib(emitted, to, modules, folders) {
   if (modules.includes(kafkajsEntry)) writeKafkajsPaths(to)
   await acceptUndefinedOptions(join(lib, 'cjs'))
   linkDeclarations(lib, modules)
-  await writeCommonJs(lib, modules)
+  if (modules.length > 0) await writeCommonJs(lib, modules)
   if (hasServer) await bundleServers(lib)
   if (existsSync(join(lib, 'protocol'))) {
     // The client of the HTTP service runs in browsers.
@@ -167,12 +167,13 @@ async function writeLib(emitted, to, modules, folders) {
 
 /**
  * Builds a package other than `odradek` from the sources in `folder`. `changes` overrides fields of its package.json.
+ * Only its commands and its main entry point are published, because its subpaths serve the other workspaces.
  */
 async function buildOther(emitted, to, folder, changes = {}) {
   const source = { ...readJson(root, 'packages', folder, 'package.json'), ...changes }
-  const { name, version, description, license, type, exports, bin = {} } = source
-  const fileOf = (path) => (path.startsWith('./bin/') ? `./lib${path.slice(1)}` : `./lib/${moduleOf(folder, path)}`)
-  const modules = [...new Set(Object.values(exports))].filter((path) => path.endsWith('.ts'))
+  const { name, version, description, license, type, bin = {} } = source
+  const exports = changes.exports ?? ('.' in source.exports ? { '.': source.exports['.'] } : {})
+  const modules = [...new Set(Object.values(exports))]
   const parts = await writeLib(
     emitted,
     to,
@@ -186,10 +187,10 @@ async function buildOther(emitted, to, folder, changes = {}) {
     )
     return Object.fromEntries(all.filter(([dependency]) => !dependency.startsWith('@odradek/')))
   }
-  const entry = (path) => (path.endsWith('.ts') ? conditionsOf(moduleOf(folder, path)) : fileOf(path))
+  const entry = (path) => conditionsOf(moduleOf(folder, path))
   const mapValues = (object, change) =>
     Object.fromEntries(Object.entries(object).map(([key, value]) => [key, change(value)]))
-  const main = conditionsOf(moduleOf(folder, exports['.']))
+  const main = exports['.'] && entry(exports['.']).require
   const manifest = {
     name,
     version,
@@ -198,10 +199,10 @@ async function buildOther(emitted, to, folder, changes = {}) {
     type,
     engines: { node: `>=${oldestNode}` },
     // Tools that do not read `exports` find the main entry point by these.
-    main: main.require.default,
-    types: main.require.types,
+    main: main?.default,
+    types: main?.types,
     exports: { ...mapValues(exports, entry), './package.json': './package.json' },
-    bin: mapValues(bin, fileOf),
+    bin: mapValues(bin, (path) => `./lib${path.slice(1)}`),
     // npm includes LICENSE by itself, but not NOTICE.
     files: [...(changes.files ?? ['lib']), 'NOTICE'],
     dependencies: needs('dependencies'),
@@ -276,8 +277,7 @@ async function buildAll(out, isPacked) {
   mkdirSync(out, { recursive: true })
   const emitted = await emit(join(out, 'lib'))
   await buildPublished(emitted, join(out, 'odradek'))
-  await buildOther(emitted, join(out, 'client'), 'client', { exports: { '.': './src/index.ts' } })
-  for (const folder of ['cli', 'opentelemetry', 'schema-registry'])
+  for (const folder of ['cli', 'client', 'opentelemetry', 'schema-registry'])
     await buildOther(emitted, join(out, folder), folder)
   // This package is installed under the name `kafkajs`. Its version is that of the kafkajs interface, which dependents
   // check.

@@ -1,8 +1,8 @@
 // One node of the cluster that chaos.ts runs: its settings come as JSON. With --format it formats a wiped disk first.
 // With --zero-copy it serves records from files, and prints how many bytes have gone by sendfile.
 import type { BrokerServer } from '@odradek/broker'
-import { makePrivateFolder, runServer } from '@odradek/cli'
 import { formatStorage } from '@odradek/metadata'
+import { makePrivateFolder, runServer } from '@odradek/server/run-server'
 import { createRuntimeMetrics } from '@odradek/world/node'
 import { formatNewDirectories } from '../../packages/server/src/format.ts'
 

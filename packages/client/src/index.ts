@@ -56,12 +56,11 @@ export type {
   OffsetSpec,
   RecordsToDelete
 } from './admin/offsets.ts'
-export {
-  type ClientQuota,
-  type ClientQuotaAlteration,
-  type ClientQuotaFilter,
-  type QuotaEntity,
-  quotaEntityKey
+export type {
+  ClientQuota,
+  ClientQuotaAlteration,
+  ClientQuotaFilter,
+  QuotaEntity
 } from './admin/quotas.ts'
 export {
   type LogDirDescription,
@@ -187,7 +186,6 @@ export type {
   TopicLike
 } from './producer/types.ts'
 export type { DelayedJob, FailedJob, Job, JobCounts, JobStatus, ListedJob, Schedule, WaitingJob } from './queue/jobs.ts'
-export { findQueues, type QueueLayout, queueLayout } from './queue/layout.ts'
 export type { PauseOptions, QueueLimits, QueuePause } from './queue/limits/options.ts'
 export type {
   AddManyOptions,

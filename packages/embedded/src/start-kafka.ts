@@ -340,7 +340,7 @@ class Embedded implements EmbeddedKafka {
     return this.#reading
   }
 
-  /** Makes all clients except nodes and services wait until `started` settles. */
+  /** @internal Makes all clients except nodes and services wait until `started` settles. */
   holdClients(started: Promise<void>): void {
     for (const { faults } of this.brokers) {
       const open = (): void => {
@@ -404,7 +404,7 @@ class Embedded implements EmbeddedKafka {
     })
   }
 
-  /** Creates the remaining declared resources. The brokers have already created the declared topics at startup. */
+  /** @internal Creates the remaining declared resources. The brokers have already created the declared topics at startup. */
   async completeDeclared(): Promise<void> {
     const declared = await this.#reading
     const [{ server, schemaRegistry: registry }] = this.brokers

@@ -1,6 +1,7 @@
 // The commits of a kafkajs consumer: which resolved offsets are uncommitted, when an automatic commit is due, and the
 // COMMIT_OFFSETS event.
-import { type Consumer as NativeConsumer, partitionKey, type TopicPartition } from '@odradek/client'
+import type { Consumer as NativeConsumer, TopicPartition } from '@odradek/client'
+import { partitionKey } from '@odradek/client/internal'
 import type { Clock } from '@odradek/world'
 import { toKafkaJSError } from './errors.ts'
 import { consumerEvents, type Events } from './events.ts'

@@ -8,7 +8,6 @@ import {
   type ProducerOptions,
   type ProducerRecord,
   type QueueOptions,
-  queueLayout,
   type RecordMetadata,
   type TopicLike,
   topic
@@ -19,6 +18,7 @@ import {
   Interceptors,
   invalidConfig,
   jobHints,
+  queueLayout,
   type RecordPreparer,
   requireOptions,
   toDueTime,

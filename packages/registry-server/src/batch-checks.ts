@@ -12,7 +12,7 @@ import {
   type SchemaRegistry,
   unframe,
   withSchemaIdHeader
-} from '@odradek/schema-registry'
+} from '@odradek/schema-registry/internal'
 import { Code, errorText } from './refusal.ts'
 import { splitSubject } from './subjects.ts'
 

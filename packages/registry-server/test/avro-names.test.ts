@@ -40,13 +40,9 @@ test('records with such names are encoded and decoded, also in the branches of a
   assert.deepEqual(serde.deserialize(bytes, 's'), value)
 })
 
-test('a program writes and reads a union branch under the same key as on 0.9, unless that key is ambiguous', async () => {
-  const branches = ['Größe', '사람', '회사'].map((name) => record(`shop.${name}`, { name: 'n', type: 'int' }))
+test('a union branch is rejected under a key that is not its name', async () => {
+  const branches = ['Größe', 'Farbe'].map((name) => record(`shop.${name}`, { name: 'n', type: 'int' }))
   const serde = await createSerde(record('Item', { name: 'detail', type: branches }))
-  const bytes = Buffer.from(serde.serialize({ detail: { 'shop.Gr__e': { n: 1 } } }, 's') ?? '')
-  await serde.load(bytes)
-  const detail = serde.deserialize(bytes, 's')?.detail as Record<string, unknown>
-  assert.deepEqual(detail['shop.Gr__e'], { n: 1 })
-  assert.deepEqual(Object.keys(detail), ['shop.Größe'])
-  assert.throws(() => serde.serialize({ detail: { 'shop.__': { n: 1 } } }, 's'))
+  assert.ok(serde.serialize({ detail: { 'shop.Größe': { n: 1 } } }, 's'))
+  assert.throws(() => serde.serialize({ detail: { 'shop.Gr__e': { n: 1 } } }, 's'), /does not fit.*Gr__e/)
 })

@@ -1,10 +1,8 @@
-export { Lru as BoundedMap } from '@odradek/base'
 export { type AvroOptions, avro } from './avro/serde.ts'
-export { type CompiledSchema, compileSchema } from './compiled-schema.ts'
 export { RegistryError } from './errors.ts'
 export { type JsonSchemaOptions, jsonSchema } from './json-schema/serde.ts'
 export { loadSchemas, type Serdes, withSchemas } from './load-schemas.ts'
-export { type ProtobufFile, type ProtobufOptions, parseProtobufFile, protobuf } from './protobuf/serde.ts'
+export { type ProtobufOptions, protobuf } from './protobuf/serde.ts'
 export type { RegistryAuth } from './registry-connection.ts'
 export {
   type Compatibility,
@@ -16,4 +14,3 @@ export {
 export type { SchemaSerde, SerdeOptions } from './schema-serde.ts'
 export type { SubjectContext, SubjectNameStrategy } from './subjects.ts'
 export type { RegisteredSchema, RequestOptions, ResolvedSchema, Schema, SchemaReference, SchemaType } from './types.ts'
-export { type SchemaId, unframe, withSchemaIdHeader } from './wire-format.ts'

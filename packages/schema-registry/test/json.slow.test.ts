@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { partial } from '@odradek/testkit/partial'
-import { type ResolvedSchema, unframe } from '../src/index.ts'
+import { type ResolvedSchema, unframe } from '../src/internal.ts'
 import { exampleRecord, jsonEncoder, TypeScriptFile } from '../src/json.ts'
 import { jsonDecoder, jsonMapping } from '../src/json-records.ts'
 

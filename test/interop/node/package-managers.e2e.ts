@@ -26,7 +26,7 @@ await kafka.close()
 const PROGRAMS: Readonly<Record<string, string>> = {
   odradek: logIn('odradek'),
   '@odradek/client': logIn('@odradek/client'),
-  '@odradek/cli': "import '@odradek/cli'",
+  '@odradek/cli': "import.meta.resolve('@odradek/cli/package.json')",
   '@odradek/opentelemetry': "import '@odradek/opentelemetry'",
   '@odradek/schema-registry': `
 import { avro, SchemaRegistry } from '@odradek/schema-registry'

@@ -1,6 +1,6 @@
 // A backup of a running cluster, using only standard Kafka requests: read, plan, store, and then prune.
 import { BufferPool, errorText, formatAddress } from '@odradek/base'
-import { queueLayout } from '@odradek/client'
+import { queueLayout } from '@odradek/client/internal'
 import { readGeneration } from '@odradek/operations/generation'
 import { listQueueNames } from '@odradek/operations/queues'
 import { Lease } from '../archive/leases.ts'

@@ -83,7 +83,7 @@ function toQuotaEntity(parts: readonly { entityType: string; entityName: string 
   return Object.fromEntries(parts.map(({ entityType, entityName }) => [entityType, entityName]))
 }
 
-/** Keys are `quotaEntityKey`s. */
+/** Results are keyed by entity, for example `user=alice,client-id=<default>`. */
 export function alterClientQuotas(
   cluster: Cluster,
   alterations: readonly ClientQuotaAlteration[],

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
+import { findQueues } from '@odradek/client/internal'
 import {
   backoff,
   buffer,
-  findQueues,
   type Job,
   type Kafka,
   PermanentError,

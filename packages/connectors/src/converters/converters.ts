@@ -14,7 +14,7 @@ import {
   ServiceError,
   type Settings
 } from '@odradek/connect'
-import type { SchemaId, SchemaRegistry } from '@odradek/schema-registry'
+import type { SchemaId, SchemaRegistry } from '@odradek/schema-registry/internal'
 import { createNodeWorld } from '@odradek/world/node'
 import { loadHttpsOptions } from '../http-client.ts'
 import { ApicurioRegistry, type Registry } from './apicurio-registry.ts'
@@ -22,7 +22,7 @@ import { type Format, schemaKey } from './format.ts'
 import { framer, unframe } from './framing.ts'
 import { apicurioSettings, checkDefined, confluentSettings, definitions, type RegistrySettings } from './settings.ts'
 
-type RegistryPackage = typeof import('@odradek/schema-registry')
+type RegistryPackage = typeof import('@odradek/schema-registry/internal')
 type LoadFormat = (
   settings: Settings,
   options: { registryPackage: RegistryPackage; keepsValues: boolean }
@@ -57,7 +57,7 @@ export function registryConverters(version: string): ConverterPlugin[] {
       )
       const own = kind === 'apicurio' ? apicurioSettings(settings, isKey) : confluentSettings(settings, isKey)
       return new RegistryConverter(own, isKey, async () => {
-        const loaded = await import('@odradek/schema-registry')
+        const loaded = await import('@odradek/schema-registry/internal')
         const prefix = 'schema.registry.'
         const stores = Object.entries(settings).filter(([setting]) => setting.startsWith(`${prefix}ssl.`))
         const ssl = Object.fromEntries(stores.map(([setting, value]) => [setting.slice(prefix.length), value]))

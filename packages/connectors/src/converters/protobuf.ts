@@ -25,7 +25,7 @@ import {
   toTicks,
   withoutMark
 } from '@odradek/connect'
-import type { ProtobufFile, ResolvedSchema } from '@odradek/schema-registry'
+import type { ProtobufFile, ResolvedSchema } from '@odradek/schema-registry/internal'
 import {
   DAY_MS,
   type Format,

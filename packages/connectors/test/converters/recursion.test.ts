@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { JsonConverter, type SchemaAndValue, type SinkRecord } from '@odradek/connect'
-import { parseProtobufFile } from '@odradek/schema-registry'
+import { parseProtobufFile } from '@odradek/schema-registry/internal'
 import { jsonEncoder } from '@odradek/schema-registry/json'
 import avsc from 'avsc'
 import { avroFormat } from '../../src/converters/avro.ts'

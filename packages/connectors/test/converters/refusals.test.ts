@@ -16,7 +16,7 @@ import {
   ServiceError,
   TIMESTAMP_SCHEMA
 } from '@odradek/connect'
-import { parseProtobufFile } from '@odradek/schema-registry'
+import { parseProtobufFile } from '@odradek/schema-registry/internal'
 import { struct } from '@odradek/testkit/connect-records'
 import { partial } from '@odradek/testkit/partial'
 import { ApicurioRegistry } from '../../src/converters/apicurio-registry.ts'

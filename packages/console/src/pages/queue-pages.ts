@@ -1,5 +1,6 @@
 // The job queues with their counts, the jobs and schedules of one queue, and their buttons.
-import { KafkaError, queueLayout } from '@odradek/client'
+import { KafkaError } from '@odradek/client'
+import { queueLayout } from '@odradek/client/internal'
 import { paginate, wholeNumber } from '@odradek/operations'
 import { PREVIEW_BYTES } from '@odradek/operations/contents'
 import {

@@ -47,7 +47,7 @@ async function loadReader(registered: ResolvedSchema, type: string, version: num
   }
 
   const { protobufFormat, protobufOptions } = await importProtobuf()
-  const { parseProtobufFile } = await import('@odradek/schema-registry')
+  const { parseProtobufFile } = await import('@odradek/schema-registry/internal')
   return protobufFormat({ ...protobufOptions(settings), ...exact }, parseProtobufFile).reader(registered, version)
 }
 

@@ -1,5 +1,6 @@
 // odradek queue: ls, jobs, errors, schedules, cancel, retry, discard, pause, resume, limit, empty, delete.
-import { type QueueLimits, queueLayout } from '@odradek/client'
+import type { QueueLimits } from '@odradek/client'
+import { queueLayout } from '@odradek/client/internal'
 import {
   cancelJobs,
   controlQueue,

@@ -1,8 +1,14 @@
 // The declarations from YAML and modules, in one model. Each declaration records its file and line.
 import { isDeepStrictEqual } from 'node:util'
 import { setAsideTopic } from '@odradek/base'
-import { type AclBinding, type LimitChanges, queueLayout } from '@odradek/client'
-import { failedTopicSettings, KEEP_RECORDS, resultsTopicSettings, toLimitSettings } from '@odradek/client/internal'
+import type { AclBinding, LimitChanges } from '@odradek/client'
+import {
+  failedTopicSettings,
+  KEEP_RECORDS,
+  queueLayout,
+  resultsTopicSettings,
+  toLimitSettings
+} from '@odradek/client/internal'
 import { PAUSE_SETTINGS, resultsTopic } from '@odradek/protocol'
 import type { Grant } from '@odradek/security'
 import { Refusal } from '../refusal.ts'

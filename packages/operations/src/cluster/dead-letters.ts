@@ -2,8 +2,14 @@
 // letter topic.
 
 import { replayProgressGroup, topicPartitionKey } from '@odradek/base'
-import { queueLayout, type ReplayResult } from '@odradek/client'
-import { listDeniedTopics, permissionDenied, replayDeadLetters, requireTopicPermission } from '@odradek/client/internal'
+import type { ReplayResult } from '@odradek/client'
+import {
+  listDeniedTopics,
+  permissionDenied,
+  queueLayout,
+  replayDeadLetters,
+  requireTopicPermission
+} from '@odradek/client/internal'
 import { findQueueCandidate } from '@odradek/protocol'
 import { requireGroupPermission } from '../permissions.ts'
 import { checkShareMove, requireNoQueueTopic } from '../queues/guards.ts'

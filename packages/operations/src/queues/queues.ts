@@ -1,7 +1,8 @@
 // Operations on the queues of `kafka.queue`: counting and listing jobs.
 
 import { errorText, OdradekError } from '@odradek/base'
-import { type Admin, type ListedJob, type Queue, type QueueLimits, queueLayout } from '@odradek/client'
+import type { Admin, ListedJob, Queue, QueueLimits } from '@odradek/client'
+import { queueLayout } from '@odradek/client/internal'
 import { type Content, toContent } from '../records/contents.ts'
 import { Refusal } from '../refusal.ts'
 import { listQueueNames } from './queue-names.ts'

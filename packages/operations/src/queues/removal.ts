@@ -1,7 +1,7 @@
 // Empties and deletes queues. Both can be repeated after an interruption.
 import { setAsideTopic } from '@odradek/base'
-import { type Admin, type KafkaError, queueLayout } from '@odradek/client'
-import { requireTopicPermission } from '@odradek/client/internal'
+import type { Admin, KafkaError } from '@odradek/client'
+import { queueLayout, requireTopicPermission } from '@odradek/client/internal'
 import { resultsTopic } from '@odradek/protocol'
 import { requireDeletableTopics, requireGroupPermission } from '../permissions.ts'
 import { Refusal } from '../refusal.ts'

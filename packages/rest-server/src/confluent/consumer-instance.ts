@@ -2,13 +2,8 @@
 // stay buffered until a response containing them has been written completely, and no commit passes a buffered record.
 // In Confluent's proxy: KafkaConsumerState.
 import { SerialQueue } from '@odradek/base'
-import {
-  type Consumer,
-  type ConsumerRecord,
-  partitionKey,
-  type TopicPartition,
-  type TopicPartitionOffset
-} from '@odradek/client'
+import type { Consumer, ConsumerRecord, TopicPartition, TopicPartitionOffset } from '@odradek/client'
+import { partitionKey } from '@odradek/client/internal'
 import { sleep, type World } from '@odradek/world'
 import { ProxyCode, ProxyError } from './errors.ts'
 import type { V2Format } from './formats.ts'

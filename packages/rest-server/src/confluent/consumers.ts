@@ -1,7 +1,8 @@
 // The routes below /consumers. A consumer instance lives in this process, is visible only to its creator, and expires
 // after a period without requests.
 import { errorText, Shares } from '@odradek/base'
-import { type ConsumerOptions, type ConsumerRecord, partitionKey, type TopicPartition } from '@odradek/client'
+import type { ConsumerOptions, ConsumerRecord, TopicPartition } from '@odradek/client'
+import { partitionKey } from '@odradek/client/internal'
 import type { RoutePermission } from '@odradek/operations'
 import type { ServedResponse, TimerHandle, World } from '@odradek/world'
 import { splitSendId } from '../record-headers.ts'

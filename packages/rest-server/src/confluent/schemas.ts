@@ -11,7 +11,7 @@ import {
   type ResolvedSchema,
   SchemaRegistry,
   type SchemaRegistryOptions
-} from '@odradek/schema-registry'
+} from '@odradek/schema-registry/internal'
 import { jsonDecoder, jsonEncoder, withSchemaIdHeader } from '@odradek/schema-registry/json'
 import type { Clock } from '@odradek/world'
 import type { ClientOptions, EncodingJob, Principal } from '../principals.ts'

@@ -51,33 +51,11 @@ function translateBranch(branches: readonly Type[], value: object, to: 'escaped'
   const entries = Object.entries(value)
   if (entries.length !== 1) return value
   const [[key, inner]] = entries
-  const branch = findBranch(branches, key)
+  const branch = branches.find(({ branchName = '' }) => branchName === key || restoreFullName(branchName) === key)
   if (branch?.branchName === undefined) return value
 
-  const translated = translateNames(branch, inner, to)
-  if (to === 'escaped') return { [branch.branchName]: translated }
-
-  const name = restoreFullName(branch.branchName)
-  const alias = asciiKey(branch)
-  const wrapped = { [name]: translated }
-  if (alias === name || findBranch(branches, alias) !== branch) return wrapped
-  return Object.defineProperty(wrapped, alias, {
-    get: () => wrapped[name],
-    set: (next) => void Object.assign(wrapped, { [name]: next })
-  })
-}
-
-function findBranch(branches: readonly Type[], key: string): Type | undefined {
-  const named = branches.find(({ branchName = '' }) => branchName === key || restoreFullName(branchName) === key)
-  if (named !== undefined) return named
-
-  const aliased = branches.filter((branch) => asciiKey(branch) === key)
-  return aliased.length === 1 ? aliased[0] : undefined
-}
-
-/** The key of a branch up to release 0.9, which the types that it generated still use: `Gr__e` for `Größe`. */
-function asciiKey({ branchName = '' }: Type): string {
-  return restoreFullName(branchName).replace(/[^\w.]/g, '_')
+  const name = to === 'escaped' ? branch.branchName : restoreFullName(branch.branchName)
+  return { [name]: translateNames(branch, inner, to) }
 }
 
 type Composite = types.RecordType & types.WrappedUnionType & types.ArrayType & types.MapType

@@ -1,5 +1,6 @@
 // Maps the partitions of each store to the instances that host them, based on the group's assignment.
-import { partitionKey, type Serializer, type TopicPartition } from '@odradek/client'
+import type { Serializer, TopicPartition } from '@odradek/client'
+import { partitionKey } from '@odradek/client/internal'
 import type { AssignmentInfo, PartitionsByHost } from '../assignment/assignment-info.ts'
 import type { TopicsPlan } from '../assignment/topics-plan.ts'
 import type { TaskId } from '../processor/task-id.ts'

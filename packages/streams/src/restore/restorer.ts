@@ -6,10 +6,9 @@ import {
   type Consumer,
   type Kafka,
   KafkaError,
-  partitionKey,
   type TopicPartition
 } from '@odradek/client'
-import { type GuardedReader, listEpochEnds, RebuildHistory } from '@odradek/client/internal'
+import { type GuardedReader, listEpochEnds, partitionKey, RebuildHistory } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import { untilAborted, type World } from '@odradek/world'
 import { requireSynchronous } from '../errors.ts'

@@ -1,8 +1,8 @@
 // Keeps standby stores up to date, with one consumer for all their changelogs. Each task holds the positions of its
 // stores, so the loop can be stopped and restarted whenever the set of standbys changes.
 
-import { type Consumer, partitionKey, type TopicPartition } from '@odradek/client'
-import { RebuildHistory, workTracker } from '@odradek/client/internal'
+import type { Consumer, TopicPartition } from '@odradek/client'
+import { partitionKey, RebuildHistory, workTracker } from '@odradek/client/internal'
 import type { TaskId } from '../processor/task-id.ts'
 import { type CommittedOffsets, committedTime } from '../thread/offset-metadata.ts'
 import { isRecoverable } from '../thread/record-collector.ts'

@@ -63,8 +63,6 @@ export interface TopologyTestDriverOptions
    * 760; 0 turns it off.
    */
   readonly statestoreCacheMaxBytes?: number
-  /** @deprecated It has no effect. */
-  readonly emitsAfterUpdate?: boolean
 }
 
 export interface InputOptions<K, V> {

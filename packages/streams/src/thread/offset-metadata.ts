@@ -1,6 +1,7 @@
 // The metadata of a committed offset: the partition's stream time, and values that processors need after a restart. It
 // is base64-encoded, in the format of the Java library.
-import { type OffsetAndMetadata, partitionKey, type TopicPartition } from '@odradek/client'
+import type { OffsetAndMetadata, TopicPartition } from '@odradek/client'
+import { partitionKey } from '@odradek/client/internal'
 import { isOptional } from '../processor/observed-time.ts'
 import { longBytes, readLong } from '../state/bytes.ts'
 import { intBytes, sized } from '../state/record-context.ts'

@@ -1,6 +1,7 @@
 // A repartition topic has no retention by default, but a cluster's policy can require one. The brokers can then delete
 // records that no task has processed, during a stop or a backfill.
-import { type Consumer, partitionKey, type TopicPartition } from '@odradek/client'
+import type { Consumer, TopicPartition } from '@odradek/client'
+import { partitionKey } from '@odradek/client/internal'
 
 /** Returns a warning if records after a position that is out of range were deleted. `consumer` has the group's id. */
 export async function findRepartitionLoss(

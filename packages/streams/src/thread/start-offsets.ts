@@ -1,7 +1,7 @@
 // The first offset of a partition whose source has its own reset policy. Other partitions follow `auto.offset.reset` of
 // the consumer.
-import { type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
-import { WATCH_RESET } from '@odradek/client/internal'
+import { type Consumer, KafkaError, type TopicPartition } from '@odradek/client'
+import { partitionKey, WATCH_RESET } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import type { OffsetReset, SourceNode } from '../topology/topology-builder.ts'
 

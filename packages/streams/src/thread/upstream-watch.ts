@@ -1,7 +1,8 @@
 // A topic between two subtopologies is also empty while the upstream one is stalled, here or on another instance. This
 // class records the end offsets of the upstream inputs, and waits until the group has committed them. Everything that
 // existed at that time has then been forwarded, so downstream tasks may advance their idle time up to it.
-import { type CallOptions, partitionKey, type TopicPartition } from '@odradek/client'
+import type { CallOptions, TopicPartition } from '@odradek/client'
+import { partitionKey } from '@odradek/client/internal'
 import { upstreamTopics } from '../assignment/topics-plan.ts'
 import type { TasksEvents, TasksHost } from './thread-tasks.ts'
 

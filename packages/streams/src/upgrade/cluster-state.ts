@@ -1,6 +1,7 @@
 // The cluster requests of the upgrade check. Callers name internal topics without the application id.
 import { CHANGELOG_SENTINEL_MS, hasChangelogSentinel } from '@odradek/base'
-import { type Admin, type Kafka, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
+import { type Admin, type Kafka, KafkaError, type TopicPartition } from '@odradek/client'
+import { partitionKey } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { ReadOptions } from '../runtime/options.ts'

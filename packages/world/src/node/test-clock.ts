@@ -41,7 +41,7 @@ export class TestClock implements Clock, Timers {
     this.#timers = ignoresFakeTimers ? realTimers : nodeTimers
   }
 
-  /** Set while the time passes too fast for any client to keep a lock. Resolves at the end of that advance. */
+  /** @internal Set while the time passes too fast for any client to keep a lock. Resolves when that advance ends. */
   get racing(): Promise<void> | undefined {
     return this.#racing?.promise
   }
@@ -67,8 +67,8 @@ export class TestClock implements Clock, Timers {
   }
 
   /**
-   * Limits the speed relative to real time. Nodes need real time to exchange requests, and would otherwise consider
-   * each other dead.
+   * @internal Limits the speed relative to real time. Nodes need real time to exchange requests, and would otherwise
+   * consider each other dead.
    */
   limitSpeed(speedMax: number): void {
     this.#speedMax = Math.min(this.#speedMax, speedMax)

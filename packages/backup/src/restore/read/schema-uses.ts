@@ -6,7 +6,7 @@
 import { SCHEMAS_TOPIC } from '@odradek/base'
 import { decodeRecords, type RecordBatch } from '@odradek/protocol'
 import { State, splitSubject, type Version } from '@odradek/registry-server/log'
-import type { CompiledSchema, compileSchema, SchemaType } from '@odradek/schema-registry'
+import type { CompiledSchema, compileSchema, SchemaType } from '@odradek/schema-registry/internal'
 import {
   hasSchemaId,
   readSchemaId,
@@ -80,7 +80,7 @@ export async function prepareSchemaScan(job: Job, inputs: Inputs, { targets, mer
     const registries = [source.manifest, source.earlier].flatMap((manifest) => saved.get(manifest) ?? [])
     if (!registries.some((registry) => differing.includes(registry))) continue
     // Import lazily, because the schema parsers are slow to load.
-    const { compileSchema: compile } = await import('@odradek/schema-registry')
+    const { compileSchema: compile } = await import('@odradek/schema-registry/internal')
     finders.set(source.topic.name, new SchemaFinder(source.topic.name, registries, compile))
   }
 

@@ -2,12 +2,12 @@
 // program creates.
 
 import { setAsideTopic } from '@odradek/base'
-import { queueLayout } from '@odradek/client'
 import {
   failedTopicSettings,
   findDifferences,
   KEEP_RECORDS,
   ownSettings,
+  queueLayout,
   READ_ALL_JOBS,
   resultsTopicSettings,
   toLimitSettings

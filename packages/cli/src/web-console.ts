@@ -1,1 +1,0 @@
-export * from '@odradek/server/console'
