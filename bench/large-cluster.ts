@@ -1,5 +1,5 @@
 // Runs requests, periodic tasks, failures and tools against a large cluster and against one of a tenth of its size, and
-// prints how long each stalls a node. docs/internals/large-clusters.md explains the table.
+// prints how long each stalls a node. docs/internals/performance.md explains the table.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { dirname, join } from 'node:path'

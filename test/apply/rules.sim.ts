@@ -1,5 +1,5 @@
-// The rules of docs/internals/apply.md, on real brokers in virtual time. secured.e2e.ts has those that need passwords,
-// a registry, a worker or a module.
+// The rules of docs/internals/operations.md, on real brokers in virtual time. secured.e2e.ts has those that need
+// passwords, a registry, a worker or a module.
 import assert from 'node:assert/strict'
 import { lossBySetting } from '@odradek/operations'
 import { executePlan, NOTHING, parseDeclarations, planApply } from '@odradek/operations/apply'

@@ -1,4 +1,4 @@
-// The rules of docs/internals/apply.md for users: their rights, and the order of their passwords.
+// The rules of docs/internals/operations.md for users: their rights, and the order of their passwords.
 // Runs alone, because passwords.ts replaces the salting of passwords.
 import assert from 'node:assert/strict'
 import { executePlan, parseDeclarations, planApply } from '@odradek/operations/apply'

@@ -3,7 +3,7 @@
 // A request needs a permit, which bounds the heap, and then runs in the time slices of a lane, which bound the turn.
 // Reads have their own permits, so they never wait for another request's controller. A queued request with many
 // elements is still undecoded, and counts towards the request memory budget. A connection has at most one queued
-// request. See docs/internals/large-clusters.md.
+// request. See docs/internals/performance.md.
 import { LARGE_REQUESTS, LOOP, Semaphore } from '@odradek/base'
 import { ApiKey } from '@odradek/protocol'
 import type { MemoryBudget } from '@odradek/transport'

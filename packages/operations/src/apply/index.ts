@@ -1,5 +1,5 @@
 // Topics, queues, users, schemas and connectors from files: reading, planning, changing and exporting
-// (docs/internals/apply.md).
+// (docs/internals/operations.md).
 export {
   type Declarations,
   type DeclaredQueue,

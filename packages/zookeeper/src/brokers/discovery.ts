@@ -1,7 +1,7 @@
 // Cluster discovery, before a broker's node starts: finds the cluster in ZooKeeper or bootstraps a new one, claims the
 // broker.id, and formats new log directories. Only the broker whose proposal became /cluster/id formats itself as a
 // voter, and only once, so one ZooKeeper path never yields two quorums. Every step can be repeated after a crash or a
-// lost connection. docs/internals/brokers-on-zookeeper.md explains the design.
+// lost connection. docs/internals/zookeeper.md explains the design.
 import { OdradekError, randomUuid, type Uuid } from '@odradek/base'
 import type { ConfigTexts, HostPort } from '@odradek/config'
 import { formatStorage, storageDirectories } from '@odradek/metadata'
