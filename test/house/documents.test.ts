@@ -72,6 +72,6 @@ test('the runbook has an entry for each check of odradek doctor, and no other', 
   const sources = find('packages/operations/src/checkup/*.ts', 'packages/odradek/src/examine-directory.ts').map(read)
   const checks = Array.from(sources.join().matchAll(/'([a-z-]+)',\s+(?:severity: |\w+ \? )?'(?:error|warning)'/g))
   checks.push(...sources.join().matchAll(/\bcheck: '([a-z-]+)'/g))
-  const entries = Array.from(read('docs/runbook.md').matchAll(/^### (.*)$/gm), ([, name]) => name)
+  const entries = Array.from(read('docs/runbook.md').matchAll(/^### ([a-z-]+)$/gm), ([, name]) => name)
   assert.deepEqual(entries.sort(), [...new Set(checks.map(([, name]) => name))].sort())
 })

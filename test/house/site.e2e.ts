@@ -14,7 +14,7 @@ const root = join(import.meta.dirname, '../..')
 const QUERIES: Record<string, string[]> = {
   retry: ['guides/queues', 'guides/client'],
   'schema evolution': ['guides/schema-registry', 'guides/iceberg'],
-  'consumer lag': ['guides/groups-and-transactions', 'symptoms'],
+  'consumer lag': ['guides/groups-and-transactions', 'runbook'],
   tls: ['guides/security'],
   upgrade: ['upgrading'],
   docker: ['guides/deploy'],
@@ -25,13 +25,13 @@ const QUERIES: Record<string, string[]> = {
   prometheus: ['guides/metrics'],
   'change data capture': ['guides/connect-postgres'],
   'add a broker': ['guides/nodes', 'guides/cluster'],
-  'disk full': ['guides/cluster'],
+  'disk full': ['runbook'],
   'unit test': ['guides/testing'],
   'migrate from kafkajs': ['guides/from-kafkajs'],
   acl: ['guides/security'],
   'dead letter queue': ['guides/client', 'reference/client'],
   'windowed join': ['guides/streams'],
-  'message too large': ['symptoms']
+  'message too large': ['runbook']
 }
 
 async function search(browser: Browser, query: string): Promise<string[]> {

@@ -110,8 +110,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "An unclean leader election in {{ $labels.kafka_cluster }} may have lost records."
-          runbook: docs/symptoms.md#an-unclean-election-may-have-lost-records
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/symptoms.md#an-unclean-election-may-have-lost-records
+          runbook: docs/runbook.md#an-unclean-election-may-have-lost-records
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#an-unclean-election-may-have-lost-records
 
       - alert: KafkaControllerVoteMissing
         expr: odradek_controller_vote_missing{kafka_cluster!=""} == 1
@@ -164,8 +164,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot connect to broker {{ $labels.peer }}, which blocks replication and transactions between them."
-          runbook: docs/symptoms.md#a-link-between-brokers-is-broken
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/symptoms.md#a-link-between-brokers-is-broken
+          runbook: docs/runbook.md#a-link-between-brokers-is-broken
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#a-link-between-brokers-is-broken
 
       - alert: KafkaTieredStorageHeldUp
         expr: sum without (broker_id) (odradek_remote_held_up_partitions{kafka_cluster!=""}) > 0
@@ -316,8 +316,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "No worker runs some tasks of the connector {{ $labels.connector }}."
-          runbook: docs/symptoms.md#connect-tasks-stay-unassigned
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/symptoms.md#connect-tasks-stay-unassigned
+          runbook: docs/runbook.md#connect-tasks-stay-unassigned
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#connect-tasks-stay-unassigned
 
       # An outage of the cluster itself has already paged. Disks and missing replicas explain only failed writes.
       - alert: KafkaConnectWorkerCutOff
@@ -334,8 +334,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The Connect worker {{ $labels.instance }} cannot reach its cluster, or cannot write to it."
-          runbook: docs/symptoms.md#a-connect-worker-is-cut-off
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/symptoms.md#a-connect-worker-is-cut-off
+          runbook: docs/runbook.md#a-connect-worker-is-cut-off
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#a-connect-worker-is-cut-off
 
       # Mirror connectors that run in a Connect worker have no flow label, and can be paused.
       - alert: KafkaMirrorStalled
@@ -352,8 +352,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "MirrorMaker on {{ $labels.instance }} has stopped copying records or committed offsets{{ with $labels.flow }} in the flow {{ . }}{{ end }}."
-          runbook: docs/symptoms.md#mirrormaker-has-stalled
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/symptoms.md#mirrormaker-has-stalled
+          runbook: docs/runbook.md#mirrormaker-has-stalled
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#mirrormaker-has-stalled
 
       # A record that the target rejects stops its partition, but does not fail the task.
       - alert: KafkaMirrorLagGrowing
