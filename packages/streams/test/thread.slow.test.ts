@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { simulate } from '@odradek/testkit'
+import { SlicedTurnBudget, type World } from '@odradek/world'
 import { TimeWindows } from '../src/dsl/windows.ts'
 import { StreamRecord } from '../src/processor/record.ts'
 import { currentSignal } from '../src/processor/stream-functions.ts'
@@ -14,6 +15,11 @@ function scenario(name: string, run: (cluster: SimulatedCluster) => Promise<void
       await sim.complete(run(await SimulatedCluster.start(sim, { in: 1, out: 1 }, brokerCount)))
     })
   })
+}
+
+function withClock(world: World, monotonicMs: () => number): World {
+  const clock = { now: () => world.clock.now(), monotonicMs }
+  return { ...world, clock, turnBudget: new SlicedTurnBudget(clock, world.timers) }
 }
 
 const numbered = (count: number, key?: string): [string, string][] =>
@@ -103,7 +109,7 @@ scenario(
     const { sim } = cluster
     const { world } = sim.node('a')
     let [busyMs, callsInTurn, most, calls] = [0, 0, 0, 0]
-    const clock = { now: () => world.clock.now(), monotonicMs: () => world.clock.monotonicMs() + busyMs }
+    const busyWorld = withClock(world, () => world.clock.monotonicMs() + busyMs)
     const slow = (): void => {
       busyMs += 11
       calls++
@@ -125,10 +131,30 @@ scenario(
         .toStream()
         .foreach(slow)
     }
-    await cluster.instance('a', program, { world: { ...world, clock }, commitIntervalMs: 2000 }).start()
+    await cluster.instance('a', program, { world: busyWorld, commitIntervalMs: 2000 }).start()
     await cluster.until(async () => (await cluster.committed('in')) === 10)
     assert.equal(calls, 26)
     assert.ok(most <= 2, `${most} slow calls in one turn`)
+  }
+)
+
+scenario(
+  'a thread with a backlog gets half of a process whose other work takes 100 ms in each turn',
+  async (cluster) => {
+    const { world } = cluster.sim.node('a')
+    let [calls, otherMs] = [0, 0]
+    const busyWorld = withClock(world, () => world.clock.monotonicMs() + calls + otherMs)
+    const blockEachTurn = (): void => {
+      otherMs += 100
+      if (calls < 1000) world.timers.defer(blockEachTurn)
+    }
+    await cluster.send('in', numbered(1000))
+    const program: Program = (builder) =>
+      builder.stream('in', text).foreach(() => void (calls++ === 0 && world.timers.defer(blockEachTurn)))
+    const options = { world: busyWorld, consumer: { maxPollRecords: 20 }, commitIntervalMs: 60_000 }
+    await cluster.instance('a', program, options).start()
+    await cluster.until(() => calls === 1000)
+    assert.ok(otherMs <= 1500, `1000 ms of records took ${otherMs} ms of other work`)
   }
 )
 
@@ -138,7 +164,6 @@ scenario('a function that blocks beyond the transaction after many quick calls i
   const { clock } = node.world
   const calls: string[] = []
   let endMs = 0
-  const monotonicMs = (): number => Math.max(endMs, clock.monotonicMs())
   const block = (key: string): void => {
     if (calls.push(key) !== 100) return
     endMs = clock.monotonicMs() + 20_000
@@ -146,7 +171,7 @@ scenario('a function that blocks beyond the transaction after many quick calls i
     sim.at(20_000, 'the call ends', () => node.resume())
   }
   const results = cluster.follow('out')
-  const world = { ...node.world, clock: { now: () => clock.now(), monotonicMs } }
+  const world = withClock(node.world, () => Math.max(endMs, clock.monotonicMs()))
   const limits = { producer: { transactionTimeoutMs: 1000, lingerMs: 0 }, consumer: { sessionTimeoutMs: 60_000 } }
   const program: Program = (builder) => builder.stream('in', text).peek(block).to('out', text)
   await cluster.instance('a', program, { ...exactlyOnce, ...limits, commitIntervalMs: 500, world }).start()
@@ -173,10 +198,7 @@ test('the slow calls of one thread wait for the transaction of another', async (
       node.suspend()
       sim.at(4000, 'the call ends', () => node.resume())
     }
-    const world = {
-      ...node.world,
-      clock: { now: () => clock.now(), monotonicMs: () => Math.max(endMs, clock.monotonicMs()) }
-    }
+    const world = withClock(node.world, () => Math.max(endMs, clock.monotonicMs()))
     const program: Program = (builder) => {
       builder
         .stream('in', text)
@@ -342,8 +364,7 @@ for (const sessionMsMax of [1_800_000, 29_000])
         node.suspend()
         sim.at(2 * SESSION_MS, 'the call ends', () => node.resume())
       }
-      const monotonicMs = (): number => Math.max(endMs, clock.monotonicMs())
-      const world = { ...node.world, clock: { now: () => clock.now(), monotonicMs } }
+      const world = withClock(node.world, () => Math.max(endMs, clock.monotonicMs()))
       const program: Program = (builder) => builder.stream('in', text).peek(block).to('out', text)
       const run = async (): Promise<void> => {
         await cluster.send('in', numbered(4))

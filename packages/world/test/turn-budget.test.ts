@@ -4,8 +4,15 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { createNodeWorld } from '../src/node/index.ts'
 import { SlicedTurnBudget } from '../src/turn-budget.ts'
 
-/** Runs loops whose steps take 1 ms each. Returns the steps of each turn, as the names of their loops. */
-async function runLoops(stepCounts: Record<string, number>): Promise<string[]> {
+interface Load {
+  /** The duration of a step, by loop. Default: 1 ms. */
+  readonly stepMs?: Record<string, number>
+  /** The other work before each turn. */
+  readonly otherMs?: readonly number[]
+}
+
+/** Returns the steps of each turn, as the names of their loops. */
+async function runLoops(stepCounts: Record<string, number>, { stepMs, otherMs = [] }: Load = {}): Promise<string[]> {
   let nowMs = 0
   const turns = ['']
   const deferred: (() => void)[] = []
@@ -14,11 +21,12 @@ async function runLoops(stepCounts: Record<string, number>): Promise<string[]> {
   const loops = Object.entries(stepCounts).map(async ([name, count]) => {
     for (let step = 0; step < count; step++) {
       if (budget.isSpent()) await budget.nextSlice()
-      nowMs++
+      nowMs += stepMs?.[name] ?? 1
       turns[turns.length - 1] += name
     }
   })
   while (deferred.length > 0) {
+    nowMs += otherMs[turns.length - 1] ?? 0
     turns.push('')
     for (const run of deferred.splice(0)) await nextTurn(run())
   }
@@ -33,6 +41,26 @@ test('loops share one slice in each turn, and take turns in order', async () => 
 test('short loops that wait resume in the same turn, until its slice is spent', async () => {
   const short = Object.fromEntries([...'bcdefghijklm'].map((name) => [name, 1]))
   assert.deepEqual(await runLoops({ a: 5, ...short }), ['aaaaa', 'bcdef', 'ghijk', 'lm'])
+})
+
+const lengths = (turns: string[]) => turns.map(({ length }) => length)
+
+test('a loop gets as much time as the other work that it has waited for, and then short slices again', async () => {
+  assert.deepEqual(lengths(await runLoops({ a: 100 }, { otherMs: [40, 40, 2] })), [5, 40, 40, 5, 5, 5])
+})
+
+test('a slow loop lengthens the slices of the other loops, but not its own', async () => {
+  const turns = await runLoops({ s: 4, a: 20, b: 20 }, { stepMs: { s: 15 } })
+  const [a, b] = ['a'.repeat(10), 'b'.repeat(10)]
+  assert.deepEqual(turns, ['s', 's', a, b, 's', a, b, 's'])
+})
+
+test('loops do not keep long slices by waiting for each other', async () => {
+  assert.deepEqual(lengths(await runLoops({ a: 35, b: 30 }, { otherMs: [20] })), [5, 20, 20, 5, 5, 5, 5])
+})
+
+test('after a frozen process resumes, a slice lasts at most 3 s', async () => {
+  assert.deepEqual(lengths(await runLoops({ a: 3010 }, { otherMs: [60_000] })), [5, 3000, 5])
 })
 
 test('a loop that waits for I/O between its steps never yields', async () => {

@@ -28,7 +28,7 @@ import type { CheckpointDetails, PartitionEvidence } from '../state/checkpoint.t
 import { CustomStorage } from '../state/custom-storage.ts'
 import type { StateFolder } from '../state/disk/state-folder.ts'
 import type { Checkpoints, TaskStorage } from '../state/task-storage.ts'
-import { SLICE_MS, TimeSlices } from '../thread/time-slices.ts'
+import { CHECK_INTERVAL_MS, TimeSlices } from '../thread/time-slices.ts'
 import { type Progress, RestoreWriter, UNWRITTEN_BYTES_MAX } from './restore-writer.ts'
 import { listEndOffsets } from './restorer.ts'
 import { guardReader, RENEW_MS, verifyState } from './verify-state.ts'
@@ -455,9 +455,8 @@ export class GlobalStores {
   /** Returns false when the application closes before the records are finished. */
   async #finishRecords(): Promise<boolean> {
     while (!this.task.isIdle) {
-      await (this.task.canWork ? this.#slices.yield() : this.#slices.sleep(SLICE_MS))
+      await (this.task.canWork ? this.#slices.yield() : this.#slices.sleep(CHECK_INTERVAL_MS))
       if (this.#isClosing) return false
-      this.#slices.begin()
       this.task.work()
     }
     return true
@@ -471,7 +470,6 @@ export class GlobalStores {
 
     this.#metrics?.thread.tick()
     this.#isWritable = false
-    this.#slices.begin()
     for (const record of records) {
       this.task.add(record)
       if (!this.#slices.isSliceOver()) this.task.work()

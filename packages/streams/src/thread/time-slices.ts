@@ -1,15 +1,14 @@
-// Cooperative time slicing: work runs for a short time, and then yields the event loop to sockets, timers and other
-// threads. Heartbeats depend on these yields.
+// How Streams waits for the process's turn budget, which it shares with all other loops. Heartbeats depend on these yields.
 import type { World } from '@odradek/world'
 import type { TimeSlicer } from '../processor/agenda.ts'
 
-export const SLICE_MS = 10
+/** How long a thread works or waits for its tasks before it looks at its other duties, such as polling. */
+export const CHECK_INTERVAL_MS = 10
 
 export class TimeSlices implements TimeSlicer {
   /** The longest time for which the user's functions have blocked the event loop, and with it the heartbeats. */
   longestBlockMs = 0
   readonly #world: World
-  #endMs = 0
   #wake: (() => void) | undefined
 
   constructor(world: World) {
@@ -20,12 +19,8 @@ export class TimeSlices implements TimeSlicer {
     return this.#world.clock.monotonicMs()
   }
 
-  begin(): void {
-    this.#endMs = this.monotonicMs() + SLICE_MS
-  }
-
   isSliceOver(): boolean {
-    return this.monotonicMs() >= this.#endMs
+    return this.#world.turnBudget?.isSpent() === true
   }
 
   /** Runs synchronous work that calls user functions. */
@@ -39,25 +34,22 @@ export class TimeSlices implements TimeSlicer {
   /** Makes a pending `sleep` return early. */
   readonly wake = (): void => this.#wake?.()
 
-  /** Yields for one event loop iteration. */
+  /** Yields for at least one event loop iteration. */
   yield(): Promise<void> {
-    return new Promise((resolve) => this.#world.timers.defer(resolve))
+    const { turnBudget, timers } = this.#world
+    return turnBudget?.nextSlice() ?? new Promise((resolve) => timers.defer(resolve))
   }
 
-  /** Yields and begins the next slice, if the current one is over. */
   async yieldIfOver(): Promise<void> {
-    if (!this.isSliceOver()) return
-    await this.yield()
-    this.begin()
+    if (this.isSliceOver()) await this.yield()
   }
 
   /** Runs the steps of a long loop, and returns its result. */
   async run<T>(steps: Iterator<unknown, T>): Promise<T> {
-    this.begin()
     for (;;) {
       const step = steps.next()
       if (step.done) return step.value
-      if (this.isSliceOver()) await this.yieldIfOver()
+      if (this.isSliceOver()) await this.yield()
     }
   }
 

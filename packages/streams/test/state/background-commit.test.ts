@@ -81,10 +81,10 @@ test('a batch that the disk refuses is reported, and leaves the checkpoint befor
   assert.equal(status, 0, stderr)
 })
 
-/** Each look at the clock ends a time slice. */
+/** Each step ends a time slice. */
 function withShortSlices(): World {
-  let ms = 0
-  return { ...world, clock: { ...world.clock, monotonicMs: () => (ms += 100) } }
+  const nextSlice = () => new Promise<void>((resolve) => world.timers.defer(resolve))
+  return { ...world, turnBudget: { isSpent: () => true, isSpentSampled: () => true, nextSlice } }
 }
 
 test('a write in slices stores exactly the state at its start, whatever is read, changed or expired meanwhile', async () => {

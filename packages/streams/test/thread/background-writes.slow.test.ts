@@ -73,8 +73,8 @@ for (const guarantee of ['at_least_once', 'exactly_once_v2'] as const) {
       import { countingInstance } from '${import.meta.resolve('./counting-instance.ts')}'
       const { commitInBatch } = DiskBytes.prototype
       DiskBytes.prototype.commitInBatch = function () {
-        queueMicrotask(() => process.kill(process.pid, 'SIGKILL'))
-        return commitInBatch.call(this)
+        commitInBatch.call(this)
+        process.kill(process.pid, 'SIGKILL')
       }
       await countingInstance(JSON.parse(process.argv[1])).start()`
     const args = ['--input-type=module', '--eval', program, JSON.stringify(instance('a'))]

@@ -1,9 +1,10 @@
-// The turns of two tasks of a thread. Each piece of their work takes 4 ms.
+// The turns of two tasks of a thread. Each piece of their work takes 2 ms.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { TopicPartition } from '@odradek/client'
 import { FakeCalls } from '@odradek/testkit/fake-calls'
 import { partial } from '@odradek/testkit/partial'
+import { SlicedTurnBudget } from '@odradek/world'
 import { TaskExecutor } from '../../src/thread/task-executor.ts'
 import { TimeSlices } from '../../src/thread/time-slices.ts'
 
@@ -14,7 +15,7 @@ function create(idleMs = 0) {
   let workedMs = 0
   const nowMs = () => calls.nowMs + workedMs
   const work = (name: string): true => {
-    workedMs += 4
+    workedMs += 2
     calls.note(name)
     return true
   }
@@ -43,7 +44,8 @@ function create(idleMs = 0) {
   /** By `topic isolation` and `topic upstream`. */
   const agesMs: Record<string, number> = {}
   const collector = { isFull: false, drain: calls.method('drain') }
-  const slices = new TimeSlices(partial({ clock: { monotonicMs: nowMs }, timers: calls.world.timers }))
+  const [clock, timers] = [{ monotonicMs: nowMs }, calls.world.timers]
+  const slices = new TimeSlices(partial({ clock, timers, turnBudget: new SlicedTurnBudget(clock, timers) }))
   const executor = new TaskExecutor(
     partial({
       settings: { 'max.task.idle.ms': idleMs },
@@ -73,16 +75,21 @@ test('a task that uses up its slices does not starve the other, and a commit tak
   for (const _ of [1, 2, 3, 4]) await process()
   assert.equal(turns(), 'aaabbbaaaa')
   assert.equal(executor.hasWork, false)
-  assert.equal(slices.longestBlockMs, 12)
+  assert.equal(slices.longestBlockMs, 6)
 })
 
-test('expired entries are removed a slice at a time, without a wait in between, and not while records wait', () => {
-  const { tasks, executor, turns } = create()
+test('expired entries are removed a slice at a time, without a wait in between, and not while records wait', async () => {
+  const { calls, tasks, executor, slices, turns } = create()
   Object.assign(tasks[0], { expired: 4 })
   Object.assign(tasks[1], { expired: 1 })
-  const step = () => [executor.removeExpired(), turns(), executor.hasWork].slice(1)
+  const step = async () => {
+    await calls.complete(slices.yield())
+    assert.equal(slices.isSliceOver(), false)
+    executor.removeExpired()
+    return [turns(), executor.hasWork]
+  }
   assert.deepEqual(
-    [step(), step()],
+    [await step(), await step()],
     [
       ['aaa', true],
       ['aaaab', false]
@@ -90,7 +97,7 @@ test('expired entries are removed a slice at a time, without a wait in between, 
   )
   Object.assign(tasks[0], { expired: 1, records: 1 })
   Object.assign(tasks[1], { expired: 1 })
-  assert.equal(step()[0], 'aaaabb')
+  assert.equal((await step())[0], 'aaaabb')
 })
 
 for (const reason of ['is full', 'has results of a busy task'])
@@ -101,6 +108,14 @@ for (const reason of ['is full', 'has results of a busy task'])
     calls.fail('drain')
     await assert.rejects(process(), /drain fails/)
   })
+
+test('a thread returns to its other duties while a task waits for a call', async () => {
+  const { calls, tasks, process } = create()
+  tasks[0].isBusy = true
+  const beginMs = calls.nowMs
+  await process()
+  assert.ok(calls.nowMs - beginMs < 20)
+})
 
 test('timers get a turn between slow punctuations', async () => {
   const { calls, executor } = create()

@@ -142,8 +142,10 @@ scenario('a replay that fails after a commit resumes on other instances', async 
   await deploy(users)
   // Each row ends its time slice, and is committed.
   let callsBeforeSlice = 0
-  mock.method(TimeSlices.prototype, 'begin', () => {
+  const { yield: yieldTurn } = TimeSlices.prototype
+  mock.method(TimeSlices.prototype, 'yield', function (this: TimeSlices) {
     callsBeforeSlice = callCount
+    return yieldTurn.call(this)
   })
   mock.getter(RecordCollector.prototype, 'wantsCommit', () => callCount > 0)
   mock.method(TimeSlices.prototype, 'isSliceOver', () => callCount > callsBeforeSlice)

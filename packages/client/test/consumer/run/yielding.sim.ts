@@ -36,6 +36,11 @@ class Host {
     this.kafka = application.cluster.connect({ ...world, turnBudget })
   }
 
+  /** Work of the program that is not in one of our loops. */
+  block(ms: number): void {
+    this.#cpuMs += ms
+  }
+
   compute(): void {
     const atMs = this.#application.nowMs
     if (atMs !== this.#turn.atMs) this.#turn = { atMs, count: 0 }
@@ -94,7 +99,8 @@ async function disturb(application: Application, name: string, seed: number): Pr
   const { cluster } = application
   const random = cluster.sim.prng.fork(`yielding ${name} ${seed}`)
   await write(application)
-  const host = new Host(application, random.pick([0.1, 1]))
+  const checkMs = random.pick([0.1, 1])
+  const host = new Host(application, checkMs)
   const left = PARTITIONS.map(() => new Set(Array(RECORDS).keys()))
   const groupProtocol = seed % 2 === 0 ? 'classic' : 'consumer'
 
@@ -136,7 +142,11 @@ async function disturb(application: Application, name: string, seed: number): Pr
 
   for (const member of members) await member.leave()
   await host.kafka.close()
-  assert.ok(host.longestTurn <= readers[name].turnMax, `${host.longestTurn} records in one turn`)
+  // Slow clock readings are other work for the loops that wait meanwhile.
+  assert.ok(
+    host.longestTurn <= readers[name].turnMax + Math.floor(5 * checkMs),
+    `${host.longestTurn} records in one turn`
+  )
 }
 
 for (const name of Object.keys(readers)) {
@@ -146,6 +156,28 @@ for (const name of Object.keys(readers)) {
       (application) => disturb(application, name, seed)
     )
   }
+}
+
+for (const [name, { read }] of Object.entries(readers)) {
+  scenario(`${name} gets half of a process whose other work takes 100 ms in each turn`, async (application) => {
+    await write(application)
+    const host = new Host(application, 0)
+    const consumer = host.kafka.consumer(MEMBER)
+    let handledMs = 0
+    const reading = read(consumer, () => {
+      host.compute()
+      handledMs++
+    })
+    while (handledMs === 0) await application.cluster.sleep(5)
+
+    let otherMs = 0
+    for (; handledMs < PARTITIONS.length * RECORDS; otherMs += 100) {
+      host.block(100)
+      await application.cluster.sleep(5)
+    }
+    await Promise.all([consumer.close(), reading])
+    assert.ok(otherMs <= 1.5 * handledMs, `${handledMs} ms of records took ${otherMs} ms of other work`)
+  })
 }
 
 /** Its buffer holds the first partition, and a poll needs many turns to decompress it. */
