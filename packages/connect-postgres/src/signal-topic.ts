@@ -31,7 +31,13 @@ export class SignalTopic {
     this.#session = session
     this.#topic = topic
     this.#kafka = new Kafka({ brokers: consumer['bootstrap.servers'], world: session.world })
-    this.#consumer = this.#kafka.consumer({ 'auto.offset.reset': 'earliest', ...consumer, 'enable.auto.commit': false })
+    this.#consumer = this.#kafka.consumer({
+      'auto.offset.reset': 'earliest',
+      'isolation.level': 'read_uncommitted',
+      'allow.auto.create.topics': true,
+      ...consumer,
+      'enable.auto.commit': false
+    })
     this.#consumer.assign([{ topic, partition: 0 }])
     const [storedTopic, offset] = nextSignal?.split(':') ?? []
     if (storedTopic === topic) this.#consumer.seek({ topic, partition: 0 }, Number(offset))

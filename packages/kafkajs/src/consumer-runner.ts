@@ -35,8 +35,8 @@ import type { Batch, EachBatchPayload, TopicPartitionOffsetAndMetadata } from '.
 
 export interface RunnerInit extends Omit<CommitsInit & HeartbeatsInit, 'clock'> {
   readonly topics: ReadonlyMap<string, { readonly fromBeginning: boolean }>
-  /** True if only some of the topics have `fromBeginning`. */
-  readonly isMixed: boolean
+  /** True if a partition without a committed offset starts at its beginning, although `native` would start at its end. */
+  readonly overridesLatest: (partition: TopicPartition) => boolean
   readonly rebalanceTimeoutMs: number
   readonly pause: (topic: string, partition: number) => () => void
   readonly role: GroupRole
@@ -483,21 +483,21 @@ export class ConsumerRunner {
   // ---- the group
 
   async #assigned(partitions: readonly TopicPartition[]): Promise<void> {
-    const { native, isMixed, topics, events, logger, role } = this.#init
+    const { native, overridesLatest, events, logger, role } = this.#init
     for (const { topic, partition } of partitions)
       this.#works.set(partitionKey(topic, partition), new PartitionWork(topic, partition))
-    if (isMixed && partitions.length > 0) {
-      const committed = await native.committed(partitions).catch((error) => {
+    const candidates = partitions.filter(overridesLatest)
+    if (candidates.length > 0) {
+      const committed = await native.committed(candidates).catch((error) => {
         // Crash, because another poll would start at the end of topics that must be read from the beginning.
         const failure = toKafkaJSError(error)
         this.#crash(error instanceof KafkaError && error.retriable ? this.#retriesExceededError(failure, 0) : failure)
         throw error
       })
-      const fresh = partitions.filter(
+      const fresh = candidates.filter(
         ({ topic, partition }) => committed.get(partitionKey(topic, partition)) === undefined
       )
-      const first = fresh.filter(({ topic }) => topics.get(topic)?.fromBeginning)
-      if (first.length > 0) native.seekToBeginning(first)
+      if (fresh.length > 0) native.seekToBeginning(fresh)
     }
     for (const { topic, partition } of partitions) {
       const work = this.#works.get(partitionKey(topic, partition)) as PartitionWork

@@ -4,6 +4,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { errorText, isError } from '@odradek/base'
 import type { Consumer as NativeConsumer } from '@odradek/client'
+import { RESUME_AT_LOG_START } from '@odradek/client/internal'
 import { exactBackoffMs } from '@odradek/world'
 import { describeGroups } from './admin-groups.ts'
 import { type GroupRole, nativeAssignors } from './assigners.ts'
@@ -57,6 +58,8 @@ class ShimConsumer {
   readonly #config: ConsumerConfig & typeof defaults
   readonly #events: Events<typeof consumerEvents>
   readonly #topics = new Map<string, { readonly fromBeginning: boolean }>()
+  /** The partition count of each topic when it was first subscribed to; 0 if it was missing. */
+  readonly #firstCounts = new Map<string, number>()
   /** Paused partitions by topic; undefined means all partitions of the topic. */
   readonly #paused = new Map<string, Set<number> | undefined>()
   /** As in kafkajs, the first call that needs a broker connects if the application has not. */
@@ -154,20 +157,31 @@ class ShimConsumer {
     const connected = this.#connection.current ?? (await this.#connection.open())
     const patterns = topics.filter((topic) => topic instanceof RegExp)
     const known = patterns.length > 0 ? await connected.admin.listTopics({ listInternal: true }) : new Map()
-    for (const name of known.keys()) {
-      if (patterns.some((pattern) => name.search(pattern) >= 0)) this.#topics.set(name, { fromBeginning })
-    }
+    const matches = [...known.keys()].filter((name) => patterns.some((pattern) => name.search(pattern) >= 0))
+    for (const name of matches) this.#topics.set(name, { fromBeginning })
     await this.#prepareTopics(connected, names)
+    if (matches.length > 0) await this.#describe(connected, matches)
+  }
+
+  /** Records the partition counts, and returns the error of each topic that cannot be described. */
+  async #describe({ admin }: Connected, names: readonly string[]) {
+    const { values, errors } = await admin.describeTopics(names).outcomes()
+    for (const name of names) {
+      const isMissing = errors.get(name)?.code === 'UNKNOWN_TOPIC_OR_PARTITION'
+      const count = isMissing ? 0 : values.get(name)?.partitions.length
+      if (count !== undefined && !this.#firstCounts.has(name)) this.#firstCounts.set(name, count)
+    }
+    return errors
   }
 
   /**
    * Triggers auto-creation of missing topics, if that is allowed. A topic that stays missing is consumed once it
    * exists.
    */
-  async #prepareTopics({ kafka, admin }: Connected, names: readonly string[]): Promise<void> {
+  async #prepareTopics(connected: Connected, names: readonly string[]): Promise<void> {
     const deadlineMs = performance.now() + CREATION_MS
     for (let missing = names, failures = 0; ; failures++) {
-      const { errors } = await admin.describeTopics(missing).outcomes()
+      const errors = await this.#describe(connected, missing)
       if (errors.size === 0) return
       const final = [...errors.values()].find(({ retriable }) => !retriable)
       if (final !== undefined) throw final
@@ -178,7 +192,7 @@ class ShimConsumer {
           .warn('The consumer waits for topics that are missing', { topics: missing })
         return
       }
-      const creator = kafka.consumer()
+      const creator = connected.kafka.consumer({ allowAutoCreateTopics: true })
       await Promise.all(missing.map((name) => creator.partitionsFor(name))).finally(() => creator.close())
       await delay(exactBackoffMs({ initialMs: 50, maxMs: 1000 }, failures))
     }
@@ -200,14 +214,18 @@ class ShimConsumer {
 
   async #launch(connected: Connected, config: ConsumerRunConfig): Promise<void> {
     const { groupId, rebalanceTimeout, heartbeatInterval } = this.#config
-    const beginnings = new Set([...this.#topics.values()].map(({ fromBeginning }) => fromBeginning))
+    const isAllFromBeginning = this.#topics.values().every(({ fromBeginning }) => fromBeginning)
     const role: GroupRole = { isLeader: false, protocol: '' }
-    const native = this.#native(connected, beginnings.size === 1 && beginnings.has(true), role)
+    const native = this.#native(connected, isAllFromBeginning, role)
+    native[RESUME_AT_LOG_START]()
     const runner: ConsumerRunner = new ConsumerRunner({
       native: withRetryBudget(native, this.#base),
       groupId,
       topics: this.#topics,
-      isMixed: beginnings.size > 1,
+      overridesLatest: ({ topic, partition }) => {
+        const hasAppeared = partition >= (this.#firstCounts.get(topic) ?? Infinity)
+        return !isAllFromBeginning && (hasAppeared || this.#topics.get(topic)?.fromBeginning === true)
+      },
       config,
       retries: this.#base.retries,
       rebalanceTimeoutMs: rebalanceTimeout,

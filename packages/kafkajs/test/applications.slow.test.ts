@@ -471,3 +471,35 @@ for (const way of ['eachMessage', 'eachBatch'] as const)
     await until(() => events.length === (way === 'eachMessage' ? 16 : 8))
     assert.doesNotMatch(events.join(), /call,call,call,call/)
   })
+
+test('without fromBeginning, a partition that appears is read from its start, and older messages are not', async () => {
+  const [admin, producer] = [await opened(kafka.admin()), await opened(kafka.producer())]
+  await admin.createTopics({ topics: [{ topic: 'growing', numPartitions: 1 }] })
+  await producer.send({ topic: 'growing', messages: [{ value: 'old' }] })
+  const values: string[] = []
+  const consumer = await opened(kafka.consumer({ groupId: 'growing' }))
+  await consumer.subscribe({ topic: 'growing' })
+
+  await admin.createPartitions({ topicPartitions: [{ topic: 'growing', count: 2 }] })
+  const later = await opened(kafka.producer())
+  await later.send({ topic: 'growing', messages: [{ partition: 1, value: 'first' }] })
+  await consumer.run({ eachMessage: async ({ message }) => void values.push(String(message.value)) })
+  await later.send({ topic: 'growing', messages: [{ partition: 1, value: 'second' }] })
+  await until(() => values.length >= 2)
+  assert.deepEqual(values, ['first', 'second'])
+})
+
+test('without fromBeginning, a group that retention has overtaken continues at the start of the log', async () => {
+  const [topic, admin, producer] = ['overtaken', await opened(kafka.admin()), await opened(kafka.producer())]
+  await admin.createTopics({ topics: [{ topic, numPartitions: 1 }] })
+  await producer.send({ topic, messages: ['read', 'expired', 'retained'].map((value) => ({ value })) })
+  await admin.setOffsets({ groupId: topic, topic, partitions: [{ partition: 0, offset: '1' }] })
+  await admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset: '2' }] })
+
+  const values: string[] = []
+  const consumer = await opened(kafka.consumer({ groupId: topic }))
+  await consumer.subscribe({ topic })
+  await consumer.run({ eachMessage: async ({ message }) => void values.push(String(message.value)) })
+  await until(() => values.length > 0)
+  assert.deepEqual(values, ['retained'])
+})

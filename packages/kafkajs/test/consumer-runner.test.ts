@@ -58,7 +58,7 @@ function run(t: TestContext, config: ConsumerRunConfig, more: Partial<RunnerInit
       ['a', { fromBeginning: true }],
       ['b', { fromBeginning: false }]
     ]),
-    isMixed: false,
+    overridesLatest: () => false,
     config,
     retries: mergeRetries(),
     rebalanceTimeoutMs: 60_000,
@@ -103,7 +103,7 @@ test('without autoCommit nothing is committed, not even at the end', async (t) =
 })
 
 test('each topic has its own fromBeginning', async (t) => {
-  const { rewound, started } = run(t, {}, { isMixed: true })
+  const { rewound, started } = run(t, {}, { overridesLatest: ({ topic }) => topic === 'a' })
   await started
   assert.deepEqual(rewound, ['a'])
 })
@@ -169,7 +169,7 @@ test('a consumer that cannot learn which topics to read from the beginning reads
   run(
     t,
     { eachMessage },
-    { isMixed: true, retries, onCrash: ({ name }) => outcome.resolve(name) },
+    { overridesLatest: () => true, retries, onCrash: ({ name }) => outcome.resolve(name) },
     { committed: refuse('REQUEST_TIMED_OUT') }
   )
   assert.equal(await outcome.promise, 'KafkaJSNumberOfRetriesExceeded')

@@ -101,6 +101,7 @@ export class ClusterPair {
   consumer(kafka: Kafka, fixed: ConsumerOptions = {}): Consumer {
     return kafka.consumer({
       'auto.offset.reset': 'earliest',
+      'isolation.level': 'read_uncommitted',
       // A deleted topic would otherwise be recreated.
       'allow.auto.create.topics': false,
       ...this.#clientSettings(kafka, 'consumer'),

@@ -96,7 +96,9 @@ export class Principal {
 
   /** The caller must close the consumer, and hold this principal until then. */
   openConsumer(own: ConsumerOptions = {}): Consumer {
-    return this.kafka.consumer({ ...this.#options.consumer, 'allow.auto.create.topics': false, ...own })
+    // The defaults of Confluent's REST Proxy.
+    const defaults = { 'auto.offset.reset': 'latest', 'isolation.level': 'read_uncommitted' } as const
+    return this.kafka.consumer({ ...defaults, ...this.#options.consumer, 'allow.auto.create.topics': false, ...own })
   }
 
   /** Keeps the clients open until the returned function is called. The service already does this for each request. */

@@ -94,9 +94,16 @@ export const makeProducer = (settings: Settings, io: ToolIo): Promise<Producer> 
     kafka.producer(known as ProducerOptions)
   )
 
-/** Uses the classic protocol by default, like Kafka's tools. */
+/** The defaults of Kafka's tools, where those of Odradek's client differ. */
+const APACHE_CONSUMER_DEFAULTS = {
+  'group.protocol': 'classic',
+  'auto.offset.reset': 'latest',
+  'isolation.level': 'read_uncommitted',
+  'allow.auto.create.topics': 'true'
+}
+
 export const makeConsumer = (settings: Settings, io: ToolIo): Promise<Consumer> =>
-  createClient('consumer', { 'group.protocol': 'classic', ...settings }, io, (kafka, known) =>
+  createClient('consumer', { ...APACHE_CONSUMER_DEFAULTS, ...settings }, io, (kafka, known) =>
     kafka.consumer(known as ConsumerOptions)
   )
 

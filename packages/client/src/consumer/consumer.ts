@@ -29,7 +29,7 @@ import { Collector } from './fetch/collector.ts'
 import { Fetcher, fetcherSettings } from './fetch/fetcher.ts'
 import { type Isolation, listLogOffsets, offsetsForTimes } from './fetch/log-offsets.ts'
 import type { PartitionState } from './fetch/partition-state.ts'
-import { Positions } from './fetch/positions.ts'
+import { Positions, RESUME_AT_LOG_START } from './fetch/positions.ts'
 import { parseResetStrategy } from './fetch/reset-strategy.ts'
 import { ResetWarnings, WATCH_RESET } from './fetch/reset-warnings.ts'
 import { TopicDeserializers } from './fetch/topic-deserializers.ts'
@@ -44,7 +44,7 @@ import { PollTimer } from './group/poll-timer.ts'
 import { createRenewal } from './group/renewal.ts'
 import { Subscriber, type SubscribeTo } from './group/subscriber.ts'
 import { ConsumerInterceptors } from './interceptors.ts'
-import type { ConsumerInit } from './options.ts'
+import { type ConsumerInit, withSafeDefaults } from './options.ts'
 import { PollWait } from './poll-wait.ts'
 import { busyError, ReaderSlot } from './reader-slot.ts'
 import { awaitReady } from './readiness.ts'
@@ -78,6 +78,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   readonly #cluster: Cluster
   readonly #world: World
   readonly #settings: ConsumerSettings
+  /** The run writes to its retry topics, so brokers may create those, unless the program forbids it. */
+  readonly #mayCreateRetryTopics: boolean
   readonly #assignment = new Assignment((state) => this.#fetcher.onChange(state))
   readonly #fetcher: Fetcher
   readonly #collector: Collector<K, V>
@@ -114,7 +116,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   #shutdown: ShutdownDeadline | undefined
 
   constructor(init: ConsumerInit) {
-    const { cluster, settings } = init
+    const { cluster } = init
+    const settings = withSafeDefaults(init)
     super(cluster)
     this.#cluster = cluster
     this.#world = cluster.world
@@ -124,6 +127,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#closing = new CloseCoordinator(cluster, settings['max.poll.interval.ms'])
     cluster.work.warnAfterMs = settings['max.poll.interval.ms']
     this.#settings = settings
+    this.#mayCreateRetryTopics = init.settings['allow.auto.create.topics']
     this.#deserializers = new TopicDeserializers(settings)
     this.#deadLetters = init.deadLetters
     this.#interceptors = new ConsumerInterceptors(settings['interceptor.classes'], cluster.world.logger)
@@ -160,6 +164,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       offsets: this.#offsets,
       warnings: this.#resetWarnings,
       resetStrategyFor,
+      resumesAtLogStart: !init.given.has('auto.offset.reset'),
       onReset: init.onOffsetReset,
       isReadCommitted,
       states,
@@ -367,7 +372,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     const groupId = this.#settings['group.id'] ?? ''
     const listGroupOffsets = (signal: AbortSignal) => listCommitted(cluster, groupId, signal)
 
-    return withRetryTopics(cluster, groupId, to, validateRunOptions(options), (retries) => {
+    const setup = { ...validateRunOptions(options), allowsCreation: this.#mayCreateRetryTopics }
+    return withRetryTopics(cluster, groupId, to, setup, (retries) => {
       this.#deserializers.retries = retries
       if (to !== undefined) this.subscribe(to, options.listener)
 
@@ -557,6 +563,11 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   /** @internal */
   [WATCH_RESET](...reset: Parameters<ResetWarnings['watch']>): ((offset: number) => void) | undefined {
     return this.#resetWarnings?.watch(...reset)
+  }
+
+  /** @internal */
+  [RESUME_AT_LOG_START](): void {
+    this.#positions.resumesAtLogStart = true
   }
 
   /** @internal */

@@ -50,7 +50,7 @@ export interface ConsumerOptions<K = Buffer, V = Buffer> extends Omit<ClientOpti
   readonly decompressedBytesMax?: number
   /**
    * Called when a position is out of range, for example because of retention, before `auto.offset.reset` applies. It
-   * must not throw.
+   * replaces the warning about deleted records, and must not throw.
    */
   readonly onOffsetReset?: (position: TopicPartitionOffset) => void
   /**
@@ -73,4 +73,14 @@ export interface ConsumerInit {
   readonly streamsApplication?: StreamsApplication
   readonly onOffsetReset?: (position: TopicPartitionOffset) => void
   readonly deadLetters?: () => DeadLetterSender
+}
+
+/** Replaces the defaults of Apache Kafka that skip records, deliver aborted ones, or create a topic by accident. */
+export function withSafeDefaults({ settings, given }: Pick<ConsumerInit, 'settings' | 'given'>): ConsumerSettings {
+  const defaults: Partial<ConsumerSettings> = {
+    'auto.offset.reset': settings['group.id'] ? 'earliest' : 'latest',
+    'isolation.level': 'read_committed',
+    'allow.auto.create.topics': false
+  }
+  return { ...settings, ...Object.fromEntries(Object.entries(defaults).filter(([name]) => !given.has(name))) }
 }

@@ -24,7 +24,7 @@ async function read({ cluster }: Application, consumer: Consumer, ms = 1500): Pr
 }
 
 function create({ kafka }: Application, options: ConsumerOptions = {}): Consumer {
-  return kafka.consumer({ groupId: 'g', autoCommitIntervalMs: 500, allowAutoCreateTopics: false, ...options })
+  return kafka.consumer({ groupId: 'g', autoCommitIntervalMs: 500, autoOffsetReset: 'latest', ...options })
 }
 
 async function join(app: Application, options: ConsumerOptions = {}): Promise<Consumer> {

@@ -11,7 +11,7 @@ for (const groupProtocol of ['classic', 'consumer'] as const) {
     await producer.send('t', { value: 'before' })
     const seen: string[] = []
     const [running, polling, streaming] = ['run', 'poll', 'stream'].map((groupId) =>
-      kafka.consumer({ groupId, groupProtocol })
+      kafka.consumer({ groupId, groupProtocol, autoOffsetReset: 'latest' })
     )
     void running.run('t', ({ value }) => seen.push(`run ${value}`))
     polling.subscribe('t')

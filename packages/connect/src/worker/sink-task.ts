@@ -97,6 +97,8 @@ export class SinkTask implements RunningTask {
       'client.id': this.#clientId,
       'group.id': `connect-${id.connector}`,
       'auto.offset.reset': 'earliest',
+      'isolation.level': 'read_uncommitted',
+      'allow.auto.create.topics': true,
       ...(copy === undefined ? given : withWholeTopics(given, settings)),
       'enable.auto.commit': false,
       onOffsetReset: (position) => this.#keyed?.losses.onReset(position)
@@ -212,6 +214,7 @@ export class SinkTask implements RunningTask {
 
   #createConsumer(given: Settings): Consumer {
     return this.#host.kafka.consumer({
+      'isolation.level': 'read_uncommitted',
       ...clientSettings(this.#host.worker, this.#settings, 'consumer'),
       ...given,
       'auto.offset.reset': 'earliest',

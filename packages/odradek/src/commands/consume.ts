@@ -28,7 +28,7 @@ export const spec: CommandSpec = {
     offset: {
       value: 'WHERE',
       choices: ['start', 'end'],
-      help: 'start, end, N, -N (the last N), or @TIME in ms or ISO 8601 (default: end)'
+      help: 'start, end, N, -N (the last N), or @TIME in ms or ISO 8601 (default: end; start for a new --group)'
     },
     'from-beginning': { help: 'the same as --offset start' },
     partition: { short: 'p', value: 'N', isMany: true, help: 'read only this partition' },
@@ -69,9 +69,7 @@ export async function consume(argv: readonly string[], io: CommandIo): Promise<n
     const known = Object.fromEntries(Object.entries(settings).filter(([name]) => consumerConfigDefinitions.has(name)))
     const isFromStart = args.has('from-beginning') || offset === 'start'
     const consumer = kafka.consumer({
-      // A mistyped name must not create a topic.
-      'allow.auto.create.topics': false,
-      'auto.offset.reset': 'latest',
+      'isolation.level': 'read_uncommitted',
       ...known,
       ...(isFromStart || offset === 'end' ? { 'auto.offset.reset': isFromStart ? 'earliest' : 'latest' } : {}),
       ...(args.has('committed') ? { 'isolation.level': 'read_committed' } : {}),

@@ -19,6 +19,8 @@ const READING = {
   'enable.auto.commit': false,
   'auto.offset.reset': 'earliest'
 } as const
+/** An operator also sees the records of open and aborted transactions, which the console labels. */
+const ALL_RECORDS = { 'isolation.level': 'read_uncommitted' } as const
 const SHORT_DELIVERY = { 'max.block.ms': 10_000, 'delivery.timeout.ms': 20_000, 'request.timeout.ms': 10_000 }
 /** The largest request that a broker accepts by default. */
 const ANY_SIZE = { 'max.request.size': 100 << 20, 'buffer.memory': 100 << 20 }
@@ -35,7 +37,14 @@ export function clientsOf(
   events: Pick<EventSource, 'sasl' | 'directory'> = {}
 ): Clients {
   const openConsumer = (own: ConsumerOptions = {}) =>
-    kafka.consumer({ ...known(settings, consumerConfigDefinitions), ...READING, ...SHORT_WAIT, ...SMALL_FETCH, ...own })
+    kafka.consumer({
+      ...ALL_RECORDS,
+      ...known(settings, consumerConfigDefinitions),
+      ...READING,
+      ...SHORT_WAIT,
+      ...SMALL_FETCH,
+      ...own
+    })
   const metadata = openConsumer()
   const producing = { ...known(settings, producerConfigDefinitions), ...SHORT_DELIVERY }
   const admin = kafka.admin(adminSettings(settings))

@@ -18,7 +18,9 @@ export interface Position {
 }
 
 export type ResetStrategy =
-  | { readonly kind: 'earliest' | 'latest' }
+  | { readonly kind: 'latest' }
+  /** With `onlyAbove`, the position is reset to the end unless the log starts above that offset. */
+  | { readonly kind: 'earliest'; readonly onlyAbove?: number }
   | { readonly kind: 'by_duration'; readonly durationMs: number }
 
 export type PartitionPhase = 'initializing' | 'resetting' | 'validating' | 'fetching'

@@ -17,12 +17,16 @@ import { BackoffTimers } from './backoff-timers.ts'
 import type { PartitionState, ResetStrategy } from './partition-state.ts'
 import type { ResetWarnings } from './reset-warnings.ts'
 
+/** The method of a consumer with which the kafkajs adapter sets `resumesAtLogStart`. */
+export const RESUME_AT_LOG_START = Symbol('resumeAtLogStart')
+
 export interface PositionsOptions {
   readonly cluster: Cluster
   readonly offsets: OffsetStore | undefined
   readonly warnings: ResetWarnings | undefined
   /** Returns undefined for `auto.offset.reset=none`. */
   readonly resetStrategyFor: (topic: string) => ResetStrategy | undefined
+  readonly resumesAtLogStart: boolean
   readonly isReadCommitted: boolean
   readonly states: () => Iterable<PartitionState>
   /** True when no partition needs a position. */
@@ -36,6 +40,8 @@ export interface PositionsOptions {
 const LATE_RESET_MS = 1000
 
 export class Positions {
+  /** True if a position below the start of the log moves to that start, even if the strategy is `latest`. */
+  resumesAtLogStart: boolean
   readonly #options: PositionsOptions
   /** The partitions with a request in flight, each with its `version` at the time of the request. */
   readonly #busy = new Map<PartitionState, number>()
@@ -52,6 +58,7 @@ export class Positions {
 
   constructor(options: PositionsOptions) {
     this.#options = options
+    this.resumesAtLogStart = options.resumesAtLogStart
     this.#waiter = positionWaiter(options.cluster.work)
     this.#backoffTimers = new BackoffTimers(options.cluster.world, () => this.update())
   }
@@ -165,7 +172,7 @@ export class Positions {
     if (strategy !== undefined) {
       const { topic, partition, key, fetchOffset: offset } = state
       const message = `${key} has no offset ${offset}, so its position is reset (auto.offset.reset is ${strategy.kind})`
-      this.#options.cluster.world.logger.log('INFO', 'odradek.client.Consumer', message)
+      this.#logInfo(message)
       const notify = async () => this.#options.onReset?.({ topic, partition, offset })
       notify().catch((error) => warnAsConsumer(this.#options.cluster, 'onOffsetReset threw', error))
       this.#resetInvalid(state, strategy)
@@ -185,10 +192,26 @@ export class Positions {
   #resetInvalid(state: PartitionState, strategy: ResetStrategy): void {
     const previous = state.position.offset
     const isCommitted = this.#committedVersions.get(state) === state.version
-    const report = this.#options.warnings?.watch(state, strategy.kind, previous)
-    state.requestReset(strategy, (offset) => {
-      if (isCommitted || offset > previous) report?.(offset)
+    const reportSkipped = this.#options.warnings?.watch(state, strategy.kind, previous)
+    const triesLogStart = strategy.kind === 'latest' && this.resumesAtLogStart
+    state.requestReset(triesLogStart ? { kind: 'earliest', onlyAbove: previous } : strategy, (offset) => {
+      if (state.reset?.kind === 'earliest') this.#reportDeleted(state, { from: previous, to: offset })
+      else if (isCommitted || offset > previous) reportSkipped?.(offset)
     })
+  }
+
+  /** A reader without a group that asks for `earliest` wants whatever the log still has. */
+  #reportDeleted({ key }: PartitionState, { from, to }: { from: number; to: number }): void {
+    const { cluster, offsets, onReset } = this.#options
+    if (to <= from || onReset !== undefined || (offsets === undefined && !this.resumesAtLogStart)) return
+    warnAsConsumer(
+      cluster,
+      `Offsets ${from} to ${to - 1} of ${key} were deleted before this consumer read them. It continues at offset ${to}. If they held records that it needs, raise the retention of the topic`
+    )
+  }
+
+  #logInfo(message: string): void {
+    this.#options.cluster.world.logger.log('INFO', 'odradek.client.Consumer', message)
   }
 
   close(): void {
@@ -258,8 +281,14 @@ export class Positions {
       state.seek(committed.offset, committed.epoch, committed.epoch >= 0 ? 'validating' : 'fetching')
       if (offsets?.fetchesByTopicId) state.topicId = cluster.topicId(state.topic)
       this.#committedVersions.set(state, state.version)
-    } else if (strategy !== undefined) state.requestReset(strategy, this.#options.warnings?.watch(state, strategy.kind))
-    else {
+    } else if (strategy !== undefined) {
+      const reportSkipped = this.#options.warnings?.watch(state, strategy.kind)
+      state.requestReset(strategy, (offset) => {
+        if (offsets !== undefined)
+          this.#logInfo(`The group has no committed offset for ${state.key}, and starts at offset ${offset}`)
+        reportSkipped?.(offset)
+      })
+    } else {
       state.retryAtMs = cluster.world.clock.monotonicMs() + cluster.backoff.initialMs
       this.#withoutOffset.add(state)
       // The error asks for a commit, which is meant for the current topic.
@@ -321,8 +350,10 @@ export class Positions {
       const isLatest = state.reset?.kind === 'latest'
       const isSeekToEnd = isLatest && state.reset !== resetStrategyFor(state.topic)
 
-      // There is no record at or after that timestamp, so reading starts at the end of the log.
-      if (found.offset < 0) {
+      if (state.reset?.kind === 'earliest' && found.offset <= (state.reset.onlyAbove ?? -Infinity)) {
+        state.requestReset(resetStrategyFor(state.topic) ?? { kind: 'latest' }, state.onReset)
+      } else if (found.offset < 0) {
+        // There is no record at or after that timestamp, so reading starts at the end of the log.
         state.requestReset({ kind: 'latest' }, state.onReset)
         if (isLatest) this.#retryLater([state])
       } else {

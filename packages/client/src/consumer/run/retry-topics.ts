@@ -26,6 +26,11 @@ export interface RetryStage {
   readonly attempt: number
 }
 
+interface RetrySetup extends Pick<RunOptions, 'retry' | 'replayTopics' | 'signal'> {
+  /** True if brokers may create missing retry topics automatically. */
+  readonly allowsCreation?: boolean
+}
+
 const TOPICS_MAX = 100
 /** The longest delay that timers support. */
 const DELAY_MAX_MS = 2 ** 31 - 1
@@ -94,7 +99,7 @@ export function withRetryTopics(
   cluster: Cluster,
   groupId: string,
   to: SubscribeTo | undefined,
-  { retry, replayTopics, signal }: Pick<RunOptions, 'retry' | 'replayTopics' | 'signal'>,
+  { retry, replayTopics, signal, allowsCreation = false }: RetrySetup,
   start: (retries: RetryTopicsRun) => Promise<void>
 ): Promise<void> {
   // A run without retry topics may still have to drain the retry topics of an earlier run.
@@ -103,7 +108,7 @@ export function withRetryTopics(
   if (!isRetryTopics(retry) && !replayTopics) return start(retries)
 
   // Closing the consumer ends a run without an error, also while it creates its topics.
-  return retries.prepare(to, signal).then(
+  return retries.prepare(to, allowsCreation, signal).then(
     () => start(retries),
     (error) => (cluster.isClosed && error.code === 'CLIENT_CLOSED' ? undefined : Promise.reject(error))
   )
@@ -133,7 +138,7 @@ export class RetryTopicsRun {
   }
 
   /** Called before the subscription, which could make brokers create missing topics with other settings. */
-  async prepare(to: SubscribeTo | undefined, signal: AbortSignal | undefined): Promise<void> {
+  async prepare(to: SubscribeTo | undefined, allowsCreation: boolean, signal: AbortSignal | undefined): Promise<void> {
     if (to === undefined)
       throw invalidConfig('run also subscribes to the retry topics: pass the topics by name or by a RegExp')
     if (typeof to === 'object' && 'regex' in to)
@@ -150,6 +155,9 @@ export class RetryTopicsRun {
       const all = to instanceof RegExp ? (await this.#cluster.metadata(undefined, waiting)).topics.keys() : []
       const origins = [...names, ...[...all].filter((name) => name.search(to as RegExp) >= 0)]
       const hasDelays = this.#topics.delaysMs.length > 0
+      const retryNames = names.filter((name) => !this.#origins.has(name)).flatMap((name) => this.#namesOfDelays(name))
+      if (allowsCreation && !this.#topics.create && retryNames.length > 0)
+        await this.#cluster.metadata(retryNames, { ...waiting, allowAutoTopicCreation: true })
       if (hasDelays) await Promise.all(origins.map((name) => this.#findFormerTopics(name, waiting)))
       if (this.#readsReplays) await this.#createReplayTopics(origins, waiting)
     } catch (error) {

@@ -72,7 +72,7 @@ for (const [codes, reloads, isReported] of [
 ] as const)
   test(`errors like ${codes[0]} cause a back-off, ${reloads} requests for metadata and ${isReported ? 'an' : 'no'} error`, async (t) => {
     const { brokers, consumer, deliver, poll, fetching } = await assigned(t, { autoOffsetReset: 'none' })
-    await deliver({ highWatermark: 0 })
+    await deliver({ highWatermark: 0, lastStableOffset: 0 })
     for (const code of codes) {
       const before = brokers.count('Metadata')
       await deliver({ ...refusal(code), records: batch(0) })
@@ -383,7 +383,7 @@ test('a consumer is caught up as of its request, and not by one from before a se
   const { brokers, consumer, deliver } = await assigned(t)
   for (const agoMs of [300, 600]) {
     await brokers.advance(300)
-    await deliver({ highWatermark: 0 })
+    await deliver({ highWatermark: 0, lastStableOffset: 0 })
     assert.equal(consumer.caughtUpAgoMs(A0), agoMs)
     consumer.seek(A0, 0)
   }

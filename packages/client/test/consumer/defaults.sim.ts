@@ -1,0 +1,130 @@
+// A consumer without options skips no record, delivers no aborted one, and creates no topic.
+import assert from 'node:assert/strict'
+import { type Consumer, type ConsumerOptions, type ConsumerRecord, retryTopics } from '../../src/index.ts'
+import { type Application, scenariosOn } from '../support/application.ts'
+
+const scenario = scenariosOn({ topics: { a: 1 } })
+const FIRST = { topic: 'a', partition: 0 }
+
+type Handle = (record: ConsumerRecord) => unknown
+
+async function pollForever(consumer: Consumer, handle: Handle): Promise<void> {
+  for (;;) for (const record of await consumer.poll()) handle(record)
+}
+
+const READERS: Record<string, (consumer: Consumer, handle: Handle, app: Application) => Promise<unknown>> = {
+  run: (consumer, handle) => consumer.run('a', handle),
+  runBatch: (consumer, handle) => consumer.runBatch('a', (records) => records.forEach(handle)),
+  stream: (consumer, handle) => Array.fromAsync(consumer.stream('a'), handle),
+  poll(consumer, handle) {
+    consumer.subscribe('a')
+    return pollForever(consumer, handle)
+  },
+  assign(consumer, handle) {
+    consumer.assign([FIRST])
+    return pollForever(consumer, handle)
+  },
+  async transaction(consumer, handle, { kafka }) {
+    consumer.subscribe('a')
+    for (;;) await kafka.transaction(consumer, async ({ records }) => records.toArray().forEach(handle))
+  }
+}
+
+/** Returns the list of values, which grows until the scenario ends. */
+function start(app: Application, options: ConsumerOptions, reader = 'assign') {
+  const values: string[] = []
+  const consumer = app.kafka.consumer(options)
+  READERS[reader](consumer, ({ value }) => values.push(String(value)), app).catch(({ code }) => values.push(code))
+  return { consumer, values }
+}
+
+async function assertRead({ cluster }: Application, values: string[], expected: string[]): Promise<void> {
+  await cluster.sleep(8000)
+  assert.deepEqual(values, expected)
+}
+
+const commit = ({ cluster }: Application, offset: number) =>
+  cluster.admin.alterConsumerGroupOffsets('g', [{ ...FIRST, offset }])
+
+for (const reader of Object.keys(READERS))
+  scenario(`a new group gets every committed record, and no other, with ${reader}`, async (app) => {
+    await app.fill(FIRST, 2)
+    const producer = app.kafka.producer({ transactionalId: 't' })
+    const aborted = producer.transaction(async ({ send }) => {
+      await send('a', { value: 'aborted' })
+      throw new Error('no funds')
+    })
+    await assert.rejects(aborted, /no funds/)
+    await producer.transaction(({ send }) => send('a', { value: 'committed' }))
+
+    const { values } = start(app, { groupId: 'g', enableAutoCommit: reader !== 'transaction' }, reader)
+    await assertRead(app, values, ['v0', 'v1', 'committed'])
+    assert.deepEqual(app.machine.warnings, [])
+  })
+
+for (const groupProtocol of ['classic', 'consumer'] as const)
+  scenario(`a ${groupProtocol} group reads an added partition from its start`, async (app) => {
+    const { consumer, values } = start(app, { groupId: 'g', groupProtocol, metadataMaxAgeMs: 1000 }, 'run')
+    await consumer.ready()
+    await app.cluster.admin.createPartitions({ a: 2 })
+    await app.fill({ topic: 'a', partition: 1 }, 2)
+    await assertRead(app, values, ['v0', 'v1'])
+  })
+
+scenario(
+  'a group that retention has overtaken continues at the start of the log, and reports the range',
+  async (app) => {
+    await app.fill(FIRST, 5)
+    await commit(app, 1)
+    await app.cluster.admin.deleteRecords([{ ...FIRST, beforeOffset: 3 }])
+    await assertRead(app, start(app, { groupId: 'g' }).values, ['v3', 'v4'])
+    assert.equal(app.machine.warnings.length, 1)
+    assert.match(app.machine.warnings[0], /Offsets 1 to 2 of a-0 were deleted/)
+  }
+)
+
+scenario('a group whose offset is beyond the end starts at the oldest record', async (app) => {
+  await app.fill(FIRST, 2)
+  await commit(app, 99)
+  await assertRead(app, start(app, { groupId: 'g' }).values, ['v0', 'v1'])
+})
+
+for (const [offset, autoOffsetReset, expected] of [
+  [undefined, undefined, []],
+  [1, undefined, ['v3', 'v4']],
+  [99, undefined, []],
+  [1, 'latest', []]
+] as const)
+  scenario(
+    `without a group, the position ${offset} and the reset ${autoOffsetReset} give [${expected}]`,
+    async (app) => {
+      await app.fill(FIRST, 5)
+      await app.cluster.admin.deleteRecords([{ ...FIRST, beforeOffset: 3 }])
+      const { consumer, values } = start(app, { autoOffsetReset })
+      if (offset !== undefined) consumer.seek(FIRST, offset)
+      await assertRead(app, values, [...expected])
+      assert.equal(await consumer.position(FIRST), 5)
+      assert.equal(app.machine.warnings.length, expected.length > 0 ? 1 : 0)
+    }
+  )
+
+scenario('a consumer waits for a missing topic, and then reads it from its start', async (app) => {
+  await app.cluster.admin.deleteTopics(['a'])
+  const { consumer, values } = start(app, { groupId: 'g' }, 'run')
+  await app.cluster.sleep(3000)
+  assert.deepEqual(await consumer.partitionsFor('a'), [])
+  assert.equal((await app.cluster.admin.listTopics()).has('a'), false)
+  await app.fill(FIRST, 2)
+  await assertRead(app, values, ['v0', 'v1'])
+})
+
+for (const allowAutoCreateTopics of [undefined, false])
+  scenario(
+    `brokers create the retry topics of a run unless that is forbidden (${allowAutoCreateTopics})`,
+    async (app) => {
+      const consumer = app.kafka.consumer({ groupId: 'g', allowAutoCreateTopics })
+      void consumer.run('a', () => {}, { retry: retryTopics({ delaysMs: [100] }) })
+      await app.cluster.sleep(3000)
+      assert.equal((await app.cluster.admin.listTopics()).has('a.retry.1'), allowAutoCreateTopics ?? true)
+    }
+  )
