@@ -27,7 +27,7 @@ export class Collector<K, V> {
   /** Appends to `records`, and returns their ranges. Returns a promise only if they must wait. */
   collect(records: ConsumerRecord<K, V>[], options: TakeOptions): RecordRange[] | Promise<RecordRange[]> {
     const { fetcher, find } = this.#options
-    const found = options.max > 0 ? fetcher.collect(options.max, find, records, options.partitionLimit) : []
+    const found = options.max > 0 ? fetcher.collect(find, records, options) : []
     if (options.isComplete && fetcher.isInterrupted) return this.#collectRest(records, found, options)
     return this.#finish(records, found, options)
   }
@@ -42,7 +42,7 @@ export class Collector<K, V> {
     while (turnBudget !== undefined && fetcher.isInterrupted) {
       found = await this.#hold(turnBudget.nextSlice(), records, found, options)
       if (found.length === 0) return found
-      found.push(...fetcher.collect(options.max, find, records, options.partitionLimit))
+      found.push(...fetcher.collect(find, records, options))
     }
     return this.#finish(records, found, options)
   }

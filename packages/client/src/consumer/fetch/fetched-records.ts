@@ -110,13 +110,13 @@ export class FetchedRecords {
 
   /**
    * Appends up to `max` records to `out`. Corrupt data throws a KafkaError, usually CORRUPT_MESSAGE, but only if this
-   * call has appended no records. If `mustStop` returns true, the next compressed batch is left to a later call.
+   * call has appended no records. If `mustStop` returns true, the next batch is left to a later call.
    */
   take<K, V>(
     max: number,
     deserializers: Deserializers<K, V>,
     out: ConsumerRecord<K, V>[],
-    mustStop?: () => boolean
+    mustStop?: (next: RecordBatch) => boolean
   ): number {
     if (this.#decodeError !== undefined) throw this.#decodeError
     const start = out.length
@@ -184,7 +184,7 @@ export class FetchedRecords {
   }
 
   /** Opens the next batch with records; false when there is none, or when it must wait. */
-  #openBatch<K, V>(deserializers: Deserializers<K, V>, mustStop: (() => boolean) | undefined): boolean {
+  #openBatch<K, V>(deserializers: Deserializers<K, V>, mustStop?: (next: RecordBatch) => boolean): boolean {
     for (;;) {
       this.batchLastOffset = Number.POSITIVE_INFINITY
       const batch = nextBatch(this.#bytes, this.#position, this.#bytes.length)
@@ -193,7 +193,7 @@ export class FetchedRecords {
         this.#position = this.#bytes.length
         return false
       }
-      if (batch.isCompressed && mustStop?.()) return false
+      if (mustStop?.(batch)) return false
       this.batchLastOffset = batch.lastOffset
       if (this.#settings.checksCrc) batch.ensureValid()
       this.#batch = batch

@@ -7,7 +7,7 @@
 
 import type { Uuid } from '@odradek/base'
 import type { ConsumerSettings } from '@odradek/config'
-import { ErrorCode, FetchRequest, FetchResponse, IsolationLevel } from '@odradek/protocol'
+import { ErrorCode, FetchRequest, FetchResponse, IsolationLevel, type RecordBatch } from '@odradek/protocol'
 import type { ClientConnection, SessionPartition, SessionRequest } from '@odradek/transport'
 import { KafkaError, toKafkaError } from '../../errors.ts'
 import { fetchWaiter } from '../../health/cluster-waits.ts'
@@ -17,10 +17,12 @@ import { backoffMs } from '../../network/retry.ts'
 import { partitionKey } from '../../types.ts'
 import type { ConsumerMetrics } from '../consumer-metrics.ts'
 import type { ConsumerRecord } from '../record.ts'
+import type { TakeOptions } from '../run/engine.ts'
 import { BackoffTimers } from './backoff-timers.ts'
 import { type FetchPlan, FetchPlanner, type NodeFetch, type PlannerOptions } from './fetch-planner.ts'
 import { type Deserializers, type FetchedPartition, FetchedRecords } from './fetched-records.ts'
 import type { PartitionState } from './partition-state.ts'
+import { DECODED_BYTES_MAX, recordBytes } from './record-bytes.ts'
 
 export interface FetcherOptions extends PlannerOptions {
   readonly minBytes: number
@@ -148,20 +150,25 @@ export class Fetcher {
 
   /**
    * Appends up to `max` records to `out`, and up to `partitionLimit` of a partition. A partition's error is thrown only while
-   * `out` is empty. Once it has appended a record, it stops decoding when the turn's budget is spent.
+   * `out` is empty. Once it has appended a record, it stops decoding when the turn's budget is spent, or at `bytesMax`.
    */
   collect<K, V>(
-    max: number,
     getDeserializers: (topic: string) => Deserializers<K, V>,
     out: ConsumerRecord<K, V>[],
-    partitionLimit?: (state: PartitionState) => number
+    { max, partitionLimit, bytesMax = DECODED_BYTES_MAX }: TakeOptions
   ): RecordRange[] {
     const taken: RecordRange[] = []
     const left = partitionLimit && new Map<PartitionState, number>()
     const { turnBudget } = this.#options.cluster.world
     const start = out.length
-    const mustStop = (): boolean => (this.isInterrupted ||= out.length > start && turnBudget?.isSpent() === true)
+    const mustYield = (): boolean => (this.isInterrupted ||= out.length > start && turnBudget?.isSpent() === true)
     this.isInterrupted = false
+
+    let [bytes, measured] = [0, 0]
+    const isFull = (): boolean => {
+      for (; measured < out.length; measured++) bytes += recordBytes(out[measured])
+      return bytes >= bytesMax
+    }
 
     let hasDrained = false
     for (const fetched of this.#arrived) {
@@ -177,9 +184,12 @@ export class Fetcher {
       const room = left?.get(state) ?? partitionLimit?.(state) ?? max
       left?.set(state, room)
       if (room <= 0) continue
-      if (mustStop()) break
+      if (mustYield()) break
 
+      // In a run, a partition without queued records always gets one batch, so that a stuck one cannot starve it.
       const from = out.length
+      const hasRecords = (): boolean => left === undefined || state.waitingCount > 0 || out.length > from
+      const mustStop = (next: RecordBatch): boolean => (next.isCompressed && mustYield()) || (hasRecords() && isFull())
       try {
         fetched.take(Math.min(room, max - from), getDeserializers(state.topic), out, mustStop)
       } catch (error) {
@@ -188,13 +198,13 @@ export class Fetcher {
       }
 
       const count = out.length - from
-      left?.set(state, room - count)
+      left?.set(state, hasRecords() && isFull() ? 0 : room - count)
       if (count > 0 || fetched.isDrained) advancePosition(fetched, count)
       if (state.skippedFrom !== undefined) this.#options.onSkipped(state)
       if (count > 0) taken.push({ state, from, to: out.length })
       if (fetched.isDrained) hasDrained = true
       // Later responses must not move the position past the damage, which the next call reports.
-      if (fetched.isDamaged) break
+      if (fetched.isDamaged || (left === undefined && isFull())) break
     }
 
     if (hasDrained) this.sweep()

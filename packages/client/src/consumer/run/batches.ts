@@ -5,13 +5,13 @@
 // record retried or written to a dead letter topic.
 import type { TimerHandle, World } from '@odradek/world'
 import { invalidConfig, quoted } from '../../options.ts'
-import type { ConsumerRecord } from '../record.ts'
+import { recordBytes, type SizedRecord } from '../fetch/record-bytes.ts'
 import type { BatchOptions } from './run-options.ts'
 
 export type BatchLimits = Required<Pick<BatchOptions, 'maxRecords' | 'maxBytes' | 'maxWaitMs'>>
 
 export interface Batchable {
-  readonly record: Pick<ConsumerRecord, 'serializedKeySize' | 'serializedValueSize'>
+  readonly record: SizedRecord
   /** After a failed batch: the most records that a batch with this record may have. */
   readonly batchMax: number | undefined
 }
@@ -44,7 +44,7 @@ export function planBatch<W extends Batchable>(queued: Iterable<W>, limits: Batc
   for (const work of queued) {
     const { record, batchMax } = work
     countMax = Math.min(countMax, batchMax ?? Infinity)
-    bytes += Math.max(0, record.serializedKeySize) + Math.max(0, record.serializedValueSize)
+    bytes += recordBytes(record)
     // The first record always fits, because it would otherwise block its partition.
     if (works.length > 0 && (works.length >= countMax || bytes > limits.maxBytes)) break
 

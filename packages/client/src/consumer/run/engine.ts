@@ -16,6 +16,8 @@ export interface TakeOptions {
   readonly timeoutMs: number
   readonly signal?: AbortSignal
   readonly max: number
+  /** No batch is decoded once the records have this size. Default: `DECODED_BYTES_MAX`. */
+  readonly bytesMax?: number
   /** True if the result must include all buffered records up to `max`, even if they take several turns to decode. */
   readonly isComplete?: boolean
   /** Returns the maximum number of records to take from a partition. Called once per partition that has records. */

@@ -3,11 +3,19 @@
 // others. Records that are already queued stay, so n partitions exceed the limit by a factor of at most 1 + ln n, or
 // have SHARE_MIN records each.
 import type { PartitionState } from '../fetch/partition-state.ts'
+import { recordBytes, type SizedRecord } from '../fetch/record-bytes.ts'
 
 /** The minimum share. A poll scans all partitions, which would be too expensive for single records. */
 const SHARE_MIN = 8
 
+interface Queued {
+  readonly state: PartitionState
+  readonly record: SizedRecord
+}
+
 export class HandlerBacklog {
+  /** The size of all queued records. */
+  bytes = 0
   readonly #limit: number
   readonly #waiting = new Set<PartitionState>()
 
@@ -15,11 +23,15 @@ export class HandlerBacklog {
     this.#limit = limit
   }
 
+  add({ state, record }: Queued): void {
+    if (state.waitingCount++ === 0) this.#waiting.add(state)
+    this.bytes += recordBytes(record)
+  }
+
   /** Returns the partition's new number of queued records. */
-  add(state: PartitionState, count: number): number {
-    if (state.waitingCount === 0) this.#waiting.add(state)
-    state.waitingCount += count
-    if (state.waitingCount === 0) {
+  remove({ state, record }: Queued): number {
+    this.bytes -= recordBytes(record)
+    if (--state.waitingCount === 0) {
       this.#waiting.delete(state)
       state.isBlocked = false
     }

@@ -15,6 +15,7 @@ import { SHUTDOWN_TIMEOUT_MS } from '../../network/shutdown-deadline.ts'
 import { toTopicName } from '../../types.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
 import { reloadDeserializers } from '../fetch/preload.ts'
+import { DECODED_BYTES_MAX } from '../fetch/record-bytes.ts'
 import { type ConsumerRecord, copyRecord, snapshotRecord } from '../record.ts'
 import { Batcher, type BatchLimits } from './batches.ts'
 import type { ConsumerEngine, TakeOptions } from './engine.ts'
@@ -268,6 +269,7 @@ class Runner<K, V> {
         timeoutMs: POLL_MS,
         signal: this.#stop.signal,
         ...this.#demand(hadIdleHandler),
+        bytesMax: Math.max(DECODED_BYTES_MAX, this.#batches?.batcher.limits.maxBytes ?? 0) - this.#backlog.bytes,
         until: () => (!hadIdleHandler && this.#hasIdleHandler) || [...this.#held].some((lane) => !this.#isHeld(lane))
       })
       for (const { state, from, to } of taken) this.#enqueue(state, records.slice(from, to))
@@ -316,12 +318,13 @@ class Runner<K, V> {
   #enqueue(state: PartitionState, records: readonly ConsumerRecord<K, V>[]): void {
     const common = this.#options.concurrency?.by === 'key' ? undefined : this.#lane(state, null)
     const { version, unfinished } = state
-    this.#backlog.add(state, records.length)
     for (let at = 0; at < records.length; at++) {
       const record = records[at]
       const lane = common ?? this.#lane(state, record.rawKey)
       unfinished.add(record.offset)
-      lane.works.push({ state, version, record, lane, batchMax: undefined, isResumed: false, next: undefined })
+      const work = { state, version, record, lane, batchMax: undefined, isResumed: false, next: undefined }
+      lane.works.push(work)
+      this.#backlog.add(work)
     }
   }
 
@@ -375,7 +378,7 @@ class Runner<K, V> {
   /** Like `#takeWork`, this removes the lanes of the returned work from `#ready` until its handler has finished. */
   #takeBatch(batcher: Batcher): Work<K, V>[] {
     for (const { works } of this.#ready.toArray()) {
-      for (; works.first !== undefined && isStale(works.first); works.shift()) this.#backlog.add(works.first.state, -1)
+      for (; works.first !== undefined && isStale(works.first); works.shift()) this.#backlog.remove(works.first)
     }
     for (const lane of this.#ready.remove((each) => each.works.first === undefined || this.#isHeld(each))) {
       if (lane.works.first === undefined) this.#lanes.delete(lane.name)
@@ -385,10 +388,10 @@ class Runner<K, V> {
     const batch = batcher.next(this.#dueWork(), ({ state }) => state.isLeaving || this.#stop.signal.aborted)
     if (batch.length === 0) return batch
 
-    for (const { lane, state } of batch) {
-      lane.works.shift()
-      state.deletedPosition = undefined
-      this.#backlog.add(state, -1)
+    for (const work of batch) {
+      work.lane.works.shift()
+      work.state.deletedPosition = undefined
+      this.#backlog.remove(work)
     }
     const lanes = new Set(batch.map(({ lane }) => lane))
     this.#ready.remove((lane) => lanes.has(lane))
@@ -462,7 +465,7 @@ class Runner<K, V> {
     for (const work of batch.toReversed()) {
       if (!isOutage) work.batchMax = Math.ceil(batch.length / 2)
       work.lane.works.unshift(work)
-      this.#backlog.add(work.state, 1)
+      this.#backlog.add(work)
     }
     for (const lane of [...lanes].reverse()) this.#ready.unshift(lane)
 
@@ -498,7 +501,7 @@ class Runner<K, V> {
         this.#lanes.delete(lane.name)
         continue
       }
-      if (this.#backlog.add(work.state, -1) === 0) this.#wake()
+      if (this.#backlog.remove(work) === 0) this.#wake()
       if (!isStale(work)) return work
       this.#ready.unshift(lane)
     }
@@ -587,7 +590,7 @@ class Runner<K, V> {
   /** The record starts again with its first attempt, as it would for the partition's next owner. */
   #resume(work: Work<K, V>, record: ConsumerRecord<K, V>): void {
     work.lane.works.unshift({ ...work, record, next: undefined })
-    this.#backlog.add(work.state, 1)
+    this.#backlog.add({ state: work.state, record })
     this.#markResumed(work.lane)
   }
 
@@ -738,7 +741,7 @@ class Runner<K, V> {
   #forgetQueued(isRemoved: (work: Work<K, V>) => boolean): void {
     const busy = new Set(this.#inProgress().map(({ lane }) => lane))
     for (const lane of this.#lanes.values()) {
-      for (const { state } of lane.works.remove(isRemoved)) this.#backlog.add(state, -1)
+      for (const work of lane.works.remove(isRemoved)) this.#backlog.remove(work)
       if (lane.works.first === undefined && !busy.has(lane)) {
         this.#lanes.delete(lane.name)
         this.#held.delete(lane)

@@ -63,13 +63,16 @@ test('offsets that are finished or added a second time change nothing', () => {
 test('a stuck partition leaves the others their share of the backlog, and gives up its own when it is empty', () => {
   const backlog = new HandlerBacklog(100)
   const [stuck, other] = [0, 1].map((partition) => new PartitionState('a', partition))
-  backlog.add(stuck, 60)
+  const queued = { state: stuck, record: { serializedKeySize: -1, serializedValueSize: 10 } }
+  for (let count = 0; count < 60; count++) backlog.add(queued)
+  assert.equal(backlog.bytes, 600)
   backlog.markBlocked(true)
   assert.equal(stuck.isBlocked, true)
   assert.equal(backlog.capacities(false)(stuck), 0)
   assert.equal(backlog.capacities(true)(stuck), 40)
   assert.equal(backlog.capacities(false)(other), 50)
-  backlog.add(stuck, -60)
+  while (backlog.remove(queued) > 0) {}
+  assert.equal(backlog.bytes, 0)
   assert.equal(stuck.isBlocked, false)
   assert.equal(backlog.capacities(false)(other), 100)
 })
