@@ -57,6 +57,13 @@ export const clientConsumerMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/mirror/test/stalls.sim.ts', title: 'an idle flow is healthy' }
   },
   {
+    name: 'large records: a later response overtakes one that is left for its size',
+    breaks: 'The records of a partition are delivered in order',
+    file: 'packages/client/src/consumer/fetch/fetcher.ts',
+    edits: [['hasRecords() && isFull() ? 0 : room - count', 'room - count']],
+    killedBy: { file: 'packages/client/test/consumer/run/large-records.sim.ts', title: 'run decodes about 32 MiB' }
+  },
+  {
     name: 'yields: a poll that yields counts its records as delivered',
     breaks: 'A commit covers only delivered records',
     file: 'packages/client/src/consumer/fetch/collector.ts',
