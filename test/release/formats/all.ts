@@ -1,6 +1,9 @@
 import { backups } from './backups.ts'
 import { changelogs } from './changelogs.ts'
 import { chartValues } from './chart-values.ts'
+import { interruptedSnapshot } from './connect/interrupted-snapshot.ts'
+import { sinkFormats } from './connect/sink-formats.ts'
+import { sourceFormats } from './connect/source-formats.ts'
 import { cursors } from './cursors.ts'
 import { declarations } from './declarations.ts'
 import { failovers } from './failovers.ts'
@@ -26,6 +29,7 @@ import { retries } from './retries.ts'
 import { schemas } from './schemas.ts'
 import { successors } from './successors.ts'
 import { tables } from './tables.ts'
+import { tieredStorage } from './tiered-storage.ts'
 import { topologies } from './topologies.ts'
 import { windows } from './windows.ts'
 
@@ -57,6 +61,10 @@ export const featureFormats = [
   changelogs,
   successors,
   producerEpochs,
-  outbox
+  outbox,
+  tieredStorage,
+  interruptedSnapshot,
+  ...sourceFormats,
+  ...sinkFormats
 ]
 export const allFormats = [names, logDirectories, ...featureFormats]
