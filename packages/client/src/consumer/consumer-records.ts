@@ -39,6 +39,9 @@ export function listWhileIterated<T>(records: object, item: T): () => T[] {
   return () => (loop.isRunning ? [item] : [])
 }
 
+/** The property of a poll's records that is true if the last loop over them has not reached their end. */
+export const HAS_UNFINISHED_LOOP = Symbol('hasUnfinishedLoop')
+
 export class ConsumerRecords<K = Buffer, V = Buffer> implements Iterable<ConsumerRecord<K, V>> {
   /** The offset ranges that this poll skipped because they contain only transaction markers or aborted records. */
   readonly skipped: readonly SkippedOffsets[]
@@ -46,6 +49,7 @@ export class ConsumerRecords<K = Buffer, V = Buffer> implements Iterable<Consume
   readonly #taken: readonly RecordRange[]
   readonly #versions: readonly number[]
   #byPartition: Map<string, RecordRange[]> | undefined
+  #hasUnfinishedLoop = false
 
   constructor(
     records: readonly ConsumerRecord<K, V>[],
@@ -64,6 +68,11 @@ export class ConsumerRecords<K = Buffer, V = Buffer> implements Iterable<Consume
 
   get isEmpty(): boolean {
     return this.#records.length === 0
+  }
+
+  /** @internal */
+  get [HAS_UNFINISHED_LOOP](): boolean {
+    return this.#hasUnfinishedLoop
   }
 
   get partitions(): TopicPartition[] {
@@ -86,10 +95,12 @@ export class ConsumerRecords<K = Buffer, V = Buffer> implements Iterable<Consume
     let at = 0
     const loop = loops.get(this)
     if (loop !== undefined) loop.isRunning = true
+    this.#hasUnfinishedLoop = true
     try {
       for (; at < records.length; at++) yield records[at]
     } finally {
       if (loop !== undefined) loop.isRunning = false
+      this.#hasUnfinishedLoop = at < records.length
       this.#finish(at)
     }
   }

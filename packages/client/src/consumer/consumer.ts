@@ -378,7 +378,9 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       if (to !== undefined) this.subscribe(to, options.listener)
 
       const running = runHandlers<SK, SV>(this.#engine<SK, SV>(), handler, options, this.#deadLetters, retries)
-      return withFormerRetryTopics(running, { cluster, subscriber: this.#subscriber, retries, listGroupOffsets })
+      const findsReplayTopics = options.deadLetter !== undefined && options.replayTopics === undefined
+      const watch = { cluster, subscriber: this.#subscriber, retries, findsReplayTopics, listGroupOffsets }
+      return withFormerRetryTopics(running, watch)
     })
   }
 

@@ -5,15 +5,18 @@
 // offset's metadata, from which the next replay knows which dead letters it may repeat. A partition without progress
 // has never been replayed, or its progress has expired, so the replay topics decide what may be repeated there.
 import { replayProgressGroup } from '@odradek/base'
+import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { Admin } from '../admin/admin.ts'
 import { requireNames } from '../call-checks.ts'
 import type { Consumer } from '../consumer/consumer.ts'
 import type { ConsumerOptions } from '../consumer/options.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
-import { createReplayCopy } from '../consumer/run/retry-topics.ts'
+import { INSPECT } from '../consumer/resume/inspection.ts'
+import { REPLAY_CHECK_INTERVAL_MS } from '../consumer/run/former-retry-topics.ts'
+import { createReplayCopy, createReplayTopic, replayTopicName } from '../consumer/run/retry-topics.ts'
 import { illegalState } from '../errors.ts'
-import { unlessAborted } from '../network/retry.ts'
+import { sleep, unlessAborted } from '../network/retry.ts'
 import { invalidConfig } from '../options.ts'
 import { requireTopicPermission } from '../permissions.ts'
 import { partitionKey, type TopicPartition } from '../types.ts'
@@ -21,7 +24,7 @@ import type { DeadLetter } from './copies.ts'
 import { EarlierCopies, type Reading, readBatches } from './earlier-copies.ts'
 
 export interface ReplayOptions {
-  /** The group whose dead letters are replayed. Its `run` or `runBatch` needs `replayTopics: true`. */
+  /** The group whose dead letters are replayed. Its `run` or `runBatch` needs `deadLetter`. */
   readonly groupId: string
   /** Reports what a replay would do, and writes nothing. Default false. */
   readonly dryRun?: boolean
@@ -54,6 +57,9 @@ export type ReplayStep = { readonly kind: 'skip' | 'tooLarge' } | { readonly kin
 
 /** An interrupted replay repeats at most this many dead letters. */
 const BATCH_MAX = 100
+/** How long the members of a group get to find a new replay topic, and to rebalance. */
+const READER_WAIT_MS = 4 * REPLAY_CHECK_INTERVAL_MS
+const READER_POLL_MS = 500
 const FIRST_HEADER = 'dlq.original.topic'
 
 export function planReplay(
@@ -114,9 +120,13 @@ async function readGroupTopics(
   { groupId, signal }: { readonly groupId: string; readonly signal?: AbortSignal | undefined }
 ): Promise<ReadonlySet<string>> {
   const [{ offsets }] = (await admin.listConsumerGroupOffsets([groupId], { signal })).values()
-  const { values } = await admin.describeConsumerGroups([groupId], { signal }).outcomes()
-  const assigned = values.get(groupId)?.members.flatMap(({ assignment }) => assignment) ?? []
+  const assigned = (await listMembers(admin, { groupId, signal })).flatMap(({ assignment }) => assignment)
   return new Set([...offsets.values(), ...assigned].flatMap((each) => each?.topic ?? []))
+}
+
+async function listMembers(admin: Admin, { groupId, signal }: ReplayOptions) {
+  const { values } = await admin.describeConsumerGroups([groupId], { signal }).outcomes()
+  return values.get(groupId)?.members ?? []
 }
 
 /** What remains to be replayed of one partition. An earlier replay may have sent the dead letters before `doubtEnd`. */
@@ -260,8 +270,34 @@ class Replay {
     this.#groupTopics = await readGroupTopics(this.#clients.admin, this.#options)
     if (this.#groupTopics.has(topic)) return
 
+    // Any producer can write a dead letter's headers, so they must name a topic that the group reads.
+    const origin = [...this.#groupTopics].find((name) => replayTopicName(name) === topic)
+    if (origin !== undefined && (await this.#isMissing(topic))) {
+      if (!this.#options.dryRun) await createReplayTopic(this.#consumer[INSPECT].cluster, origin, this.#options.signal)
+      if (this.#options.dryRun || (await this.#awaitReader(topic))) {
+        this.#groupTopics = new Set([...this.#groupTopics, topic])
+        return
+      }
+    }
+
     throw illegalState(
-      `The group ${this.#options.groupId} does not read ${topic}: start its run with replayTopics: true, and then replay again`
+      `The group ${this.#options.groupId} does not read ${topic}: start its run with deadLetter and the Read permission on that topic, and then replay again`
     )
+  }
+
+  async #isMissing(topic: string): Promise<boolean> {
+    const { errors } = await this.#clients.admin.describeTopics([topic], { signal: this.#options.signal }).outcomes()
+    return errors.get(topic)?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+  }
+
+  /** Resolves to false if the group has no members, or if none of them gets the topic in time. */
+  async #awaitReader(topic: string): Promise<boolean> {
+    const { world } = this.#consumer[INSPECT].cluster
+    for (const endMs = world.clock.monotonicMs() + READER_WAIT_MS; ; ) {
+      const members = await listMembers(this.#clients.admin, this.#options)
+      if (members.some(({ assignment }) => assignment.some((each) => each.topic === topic))) return true
+      if (members.length === 0 || world.clock.monotonicMs() >= endMs) return false
+      await sleep(world, READER_POLL_MS, this.#options.signal)
+    }
   }
 }

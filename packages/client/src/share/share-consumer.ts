@@ -20,6 +20,7 @@ import { busyError, ReaderSlot } from '../consumer/reader-slot.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { withFormerRetryTopics } from '../consumer/run/former-retry-topics.ts'
 import { isRetryTopics, type RetryTopicsRun, withRetryTopics } from '../consumer/run/retry-topics.ts'
+import { refusePipelines } from '../consumer/run/stream.ts'
 import type { PollOptions } from '../consumer/types.ts'
 import { nameReadPermission } from '../denials.ts'
 import { closedError, illegalState, type KafkaError, timedOut, toKafkaError } from '../errors.ts'
@@ -282,6 +283,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       this.subscribe(to as ShareSubscribeTo)
     }
     const records = interruptible((exited) => this.#iterate(options, to !== undefined, exited))
+    refusePipelines(records, options)
     return records as unknown as AsyncGenerator<ConsumerRecord<SK, SV>, void, undefined>
   }
 
@@ -545,7 +547,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   // ---- internals
 
   #listUnfinished(signal: AbortSignal) {
-    const isSkipped = (topic: string) => this.#subscriber.hasOwn(topic)
+    const own = this.#subscriber.listOwn()
+    const isSkipped = (topic: string) => own.has(topic)
     return listUnfinished(
       { cluster: this.#cluster, groupId: this.#groupId, createReader: this.#createReader, isSkipped },
       signal

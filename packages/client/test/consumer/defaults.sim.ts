@@ -128,3 +128,79 @@ for (const allowAutoCreateTopics of [undefined, false])
       assert.equal((await app.cluster.admin.listTopics()).has('a.retry.1'), allowAutoCreateTopics ?? true)
     }
   )
+
+const EARLY_EXITS: Record<string, (records: Iterable<ConsumerRecord>) => unknown> = {
+  break(records) {
+    for (const { offset } of records) if (offset === 1) break
+  },
+  'a break at the last record'(records) {
+    for (const { offset } of records) if (offset === 2) break
+  },
+  'an iterator that is dropped': (records) => records[Symbol.iterator]().next()
+}
+
+for (const [name, leave] of Object.entries(EARLY_EXITS))
+  scenario(`${name} aborts a transaction, whose records come again`, async (app) => {
+    await app.fill(FIRST, 3)
+    const consumer = app.kafka.consumer({ groupId: 'g', enableAutoCommit: false })
+    consumer.assign([FIRST])
+    const early = app.kafka.transaction(consumer, async ({ records }) => leave(records), { timeoutMs: 5000 })
+    await assert.rejects(early, { code: 'ILLEGAL_STATE', message: /toArray/ })
+    assert.equal(await app.committed(FIRST), undefined)
+
+    // A look at the first record is no early exit if a complete loop follows.
+    const offsets: number[] = []
+    const complete = async ({ records }: { records: Iterable<ConsumerRecord> }) => {
+      const [first] = records
+      offsets.push(first.offset, ...Array.from(records, ({ offset }) => offset))
+    }
+    await app.kafka.transaction(consumer, complete, { timeoutMs: 5000 })
+    await app.cluster.sleep(500)
+    assert.deepEqual([offsets, await app.committed(FIRST)], [[0, 0, 1, 2], 3])
+  })
+
+/** Runs a group whose handler fails for the original record, and waits for the dead letter. */
+async function failOnce(app: Application, options: ConsumerOptions, replayTopics?: boolean) {
+  await app.cluster.admin.createTopics(['dlq'])
+  await app.fill(FIRST, 1)
+  const handled: string[] = []
+  const start = () => {
+    const consumer = app.kafka.consumer({ groupId: 'g', ...options })
+    const handle = ({ topic, value }: ConsumerRecord) => {
+      if (topic === 'a') throw new Error('the index is read-only')
+      handled.push(`${topic} ${value}`)
+    }
+    void consumer.run('a', handle, { deadLetter: 'dlq', replayTopics })
+    return consumer
+  }
+  const consumer = start()
+  await app.cluster.sleep(8000)
+  const replay = (dryRun = false) => app.kafka.replayDeadLetters('dlq', { groupId: 'g', dryRun })
+  return { consumer, handled, start, replay }
+}
+
+for (const groupProtocol of ['classic', 'consumer'] as const)
+  scenario(`the first replay reaches a running ${groupProtocol} group that has only deadLetter`, async (app) => {
+    const { handled, replay } = await failOnce(app, { groupProtocol })
+    assert.equal((await replay(true)).replayed, 1)
+    assert.equal((await app.cluster.admin.listTopics()).has('a.replay'), false)
+    assert.equal((await replay()).replayed, 1)
+    await assertRead(app, handled, ['a.replay v0'])
+  })
+
+scenario('a replay to a stopped group sends nothing, and succeeds once the group runs', async (app) => {
+  const { consumer, handled, start, replay } = await failOnce(app, {})
+  await consumer.close()
+  await assert.rejects(replay(), { code: 'ILLEGAL_STATE' })
+  start()
+  await app.cluster.sleep(8000)
+  assert.equal((await replay()).replayed, 1)
+  await assertRead(app, handled, ['a.replay v0'])
+})
+
+scenario('a replay sends nothing to a group that has turned replay topics off', async (app) => {
+  const { replay } = await failOnce(app, {}, false)
+  await assert.rejects(replay(), { code: 'ILLEGAL_STATE' })
+  const ends = await app.cluster.admin.listOffsets([{ topic: 'a.replay', partition: 0, spec: 'latest' }])
+  assert.equal(ends.get('a.replay-0')?.offset, 0)
+})

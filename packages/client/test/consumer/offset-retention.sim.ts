@@ -186,23 +186,35 @@ for (const isRecreated of [false, true])
     }
   )
 
-for (const [what, remove] of Object.entries({
-  group: ({ cluster }: Application) => cluster.admin.deleteConsumerGroups(['g']),
-  offset: ({ cluster }: Application) => cluster.admin.deleteConsumerGroupOffsets('g', [QUIET]),
-  topic: ({ cluster }: Application) => cluster.admin.deleteTopics(['a'])
-}))
-  scenario(`a renewal does not undo the deletion of the ${what}`, async (app) => {
-    const consumer = create(app)
-    consumer.assign([BUSY, QUIET])
-    await read(app, consumer)
-    await pass(app, HOUR_MS)
-    await read(app, consumer)
-    await remove(app)
-    await pass(app, HOUR_MS)
-    await read(app, consumer)
-    await consumer.close()
-    assert.equal(await app.committed(QUIET), undefined)
-  })
+for (const minutes of [1, 30, 60])
+  scenario(
+    `an idle consumer with assign() keeps its offset with a retention of ${minutes} minutes`,
+    async (app) => {
+      await app.fill(QUIET, 3)
+      const consumer = create(app)
+      consumer.assign([QUIET])
+      await read(app, consumer)
+      for (let step = 0; step < 15; step++) {
+        await pass(app, 5 * 60_000)
+        await read(app, consumer)
+        assert.equal(await app.committed(QUIET), 3)
+      }
+    },
+    { settings: { 'offsets.retention.minutes': String(minutes) } }
+  )
+
+scenario('a renewal restores no offset of a deleted topic', async (app) => {
+  const consumer = create(app)
+  consumer.assign([BUSY, QUIET])
+  await read(app, consumer)
+  await pass(app, HOUR_MS)
+  await read(app, consumer)
+  await app.cluster.admin.deleteTopics(['a'])
+  await pass(app, HOUR_MS)
+  await read(app, consumer)
+  await consumer.close()
+  assert.equal(await app.committed(QUIET), undefined)
+})
 
 scenario('a renewal does not commit an offset into the successor of its topic', async (app) => {
   await app.fill(QUIET, 3)

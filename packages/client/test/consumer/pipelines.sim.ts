@@ -11,7 +11,7 @@ const VALUES = Array.from({ length: 30 }, (_, index) => String(index))
 const config = { 'offsets.topic.num.partitions': 1, 'share.coordinator.state.topic.num.partitions': 1 }
 
 const consumers = {
-  consumer: (kafka: Kafka) => kafka.consumer({ groupId: 'g', autoOffsetReset: 'earliest' }),
+  consumer: (kafka: Kafka) => kafka.consumer({ groupId: 'g' }),
   'share consumer': (kafka: Kafka) => kafka.shareConsumer({ groupId: 'shared' })
 }
 
@@ -59,13 +59,23 @@ for (const [kind, create] of Object.entries(consumers)) {
       const source = create(kafka).stream('orders', { ack: 'manual', signal: stop.signal })
       await assert.rejects(pipeline(source, sink), /disk is full/)
 
-      // A function at the end of a pipeline is a loop like any other.
-      await pipeline(create(kafka).stream('orders'), async (source: Source) => {
-        for await (const { value } of source) {
-          if (written.add(String(value)).size === VALUES.length) break
-        }
-      })
+      for await (const { value } of create(kafka).stream('orders')) {
+        if (written.add(String(value)).size === VALUES.length) break
+      }
       assert.deepEqual(written, new Set(VALUES))
     }
   )
 }
+
+for (const [kind, create] of Object.entries(consumers))
+  scenario(`a pipeline refuses the stream of a ${kind} without manual acks, and reads nothing`, async (kafka) => {
+    const createSink = () => new Writable({ objectMode: true, write: (_, __, done) => done(new Error('was read')) })
+    const passOn = async function* (source: Source) {
+      yield* source
+    }
+    const refusal = { code: 'INVALID_CONFIG', message: /ack: 'manual'/ }
+    const stream = create(kafka).stream('orders')
+    await assert.rejects(pipeline(stream, createSink()), refusal)
+    await assert.rejects(pipeline(stream, passOn, createSink()), refusal)
+    assert.equal(String((await stream.next()).value?.value), '0')
+  })

@@ -131,7 +131,7 @@ const replay: Verb = {
   spec: {
     usage: 'group replay ID --topic TOPIC',
     about:
-      "Replays a group's dead letters to that group alone, whose run needs replayTopics: true. They arrive after newer records of their keys, and can overwrite newer data. Run it again to resume an interrupted replay.",
+      "Replays a group's dead letters to that group alone. They arrive after newer records of their keys, and can overwrite newer data. Run it again to resume an interrupted replay.",
     options: {
       topic: { short: 't', value: 'TOPIC', help: 'the dead letter topic' },
       'dry-run': { help: 'count the dead letters without replaying them' }

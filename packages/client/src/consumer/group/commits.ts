@@ -34,13 +34,14 @@ export const RENEW_OFFSETS = Symbol('renewOffsets')
 /** Longer than a coordinator takes to move to another broker. */
 const COORDINATOR_MOVE_MS = 8000
 
+/** Without a membership, only commits keep an offset alive, and the brokers' retention may be less than an hour. */
+const ASSIGNED_RENEWAL_INTERVAL_MS = 5 * 60_000
+
 export class Commits {
   /** True if the consumer has a group and `enable.auto.commit` is on. */
   readonly isAutomatic: boolean
   readonly #options: CommitsOptions
   readonly #renewal: RenewalTimer
-  /** The wall-clock time at which the last successful renewal began. */
-  #renewedAtMs: number
   #nextCommitMs = 0
   /** While automatic commits fail with retriable errors: when to warn. Infinity after the warning. */
   #warnAtMs: number | undefined
@@ -50,7 +51,6 @@ export class Commits {
     this.isAutomatic = options.store !== undefined && options.settings['enable.auto.commit']
     // The first automatic commit includes every partition.
     this.#renewal = new RenewalTimer(options.cluster.world, this.isAutomatic ? RENEWAL_INTERVAL_MS : 0)
-    this.#renewedAtMs = options.cluster.world.clock.now()
     this.#startInterval()
   }
 
@@ -113,29 +113,22 @@ export class Commits {
 
   /** Keeps the offsets of quiet partitions from expiring. After a failure, the next renewal is early enough. */
   renewWhenDue(): void {
-    if (!this.#renewal.isDue) return
+    const isMember = this.#options.isMember()
+    if (!this.#renewal.isOlderThan(isMember ? RENEWAL_INTERVAL_MS : ASSIGNED_RENEWAL_INTERVAL_MS)) return
     const { assignment, cluster } = this.#options
     const states = [...assignment.states()].filter(({ topic, partition }) => cluster.findPartition(topic, partition))
     if (states.length === 0) return
 
     this.#renewal.restart()
-    const isMember = this.#options.isMember()
     const isWanted = (state: PartitionState, stored: OffsetAndMetadata): boolean => {
       if (state.isGone || state.isLeaving) return false
       // Without a membership, a tool or another consumer may commit for this partition too.
       return isMember || stored.offset === assignment.committedOffset(state)
     }
 
-    // An offset that was renewed on time cannot have expired, so an administrator has deleted it.
-    const nowMs = cluster.world.clock.now()
-    const mayHaveExpired = !isMember && nowMs - this.#renewedAtMs >= 2 * RENEWAL_INTERVAL_MS
-    const findExpired = mayHaveExpired ? (state: PartitionState) => assignment.findLastCommit(state) : undefined
-    this.store.renew(states, isWanted, findExpired).then(
-      () => {
-        this.#renewedAtMs = nowMs
-      },
-      () => {}
-    )
+    // A client cannot tell an expired offset from a deleted one.
+    const findExpired = isMember ? undefined : (state: PartitionState) => assignment.findLastCommit(state)
+    this.store.renew(states, isWanted, findExpired).catch(() => {})
   }
 
   autoCommit(): void {

@@ -16,7 +16,11 @@ export class RenewalTimer {
 
   /** True after the first delay, and then hourly. Retention follows the wall clock, which also counts the sleep of a machine. */
   get isDue(): boolean {
-    return Math.abs(this.#clock.now() - this.#renewedAtMs) >= RENEWAL_INTERVAL_MS
+    return this.isOlderThan(RENEWAL_INTERVAL_MS)
+  }
+
+  isOlderThan(intervalMs: number): boolean {
+    return Math.abs(this.#clock.now() - this.#renewedAtMs) >= intervalMs
   }
 
   restart(): void {

@@ -102,12 +102,12 @@ export class Subscriber {
   }
 
   /**
-   * True for a topic that the application itself subscribed to. The matches of a `{ regex }` are known only from the
+   * The topics that the application itself subscribed to. The matches of a `{ regex }` are known only from the
    * assignment.
    */
-  hasOwn(topic: string): boolean {
+  listOwn(): Set<string> {
     const topics = this.#regex === undefined ? this.#names : this.#options.assignedTopics()
-    return topics.includes(topic) && !this.#included.includes(topic)
+    return new Set(topics).difference(new Set(this.#included))
   }
 
   /** Subscribes to additional topics, which replace those from the previous call. */

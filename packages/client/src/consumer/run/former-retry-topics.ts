@@ -3,9 +3,12 @@
 //
 // The candidates are the topics in which the group has committed offsets. The next record of each shows whether it is a
 // retry topic, and for which original topic.
+//
+// A run with a dead letter topic also looks for the replay topics of its topics, which the first replay creates.
 
-import { FetchRequest, FetchResponse } from '@odradek/protocol'
+import { ErrorCode, FetchRequest, FetchResponse } from '@odradek/protocol'
 import { listConsumerGroupOffsets } from '../../admin/group-offsets.ts'
+import { describeTopics } from '../../admin/topics.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { sleep } from '../../network/retry.ts'
 import { partitionKey, type TopicPartition } from '../../types.ts'
@@ -14,7 +17,7 @@ import { listLogOffsets } from '../fetch/log-offsets.ts'
 import { PartitionState } from '../fetch/partition-state.ts'
 import type { Subscriber } from '../group/subscriber.ts'
 import type { ConsumerRecord } from '../record.ts'
-import type { RetryTopicsRun } from './retry-topics.ts'
+import { type RetryTopicsRun, replayTopicName } from './retry-topics.ts'
 
 export type GroupOffset = TopicPartition & { readonly offset: number }
 
@@ -22,10 +25,15 @@ interface Watch {
   readonly cluster: Cluster
   readonly subscriber: Subscriber
   readonly retries: RetryTopicsRun
+  readonly findsReplayTopics?: boolean
   readonly listGroupOffsets: (signal: AbortSignal) => Promise<readonly GroupOffset[]>
 }
 
+/** Adds the topics that need no further check to `ignored`. */
+type Find = (watch: Watch, ignored: Set<string>, signal: AbortSignal) => Promise<Set<string>>
+
 const CHECK_INTERVAL_MS = 30_000
+export const REPLAY_CHECK_INTERVAL_MS = 10_000
 /** The last version of Fetch that identifies topics by name. */
 const BY_NAME = 12
 
@@ -34,7 +42,24 @@ const BY_NAME = 12
  */
 export async function withFormerRetryTopics(running: Promise<void>, watch: Watch): Promise<void> {
   const stop = new AbortController()
-  void discoverPeriodically(watch, stop.signal)
+  const { signal } = stop
+  const found = { former: new Set<string>(), replay: new Set<string>() }
+
+  const discoverPeriodically = async (kind: keyof typeof found, intervalMs: number, find: Find): Promise<void> => {
+    const ignored = new Set<string>()
+    while (!signal.aborted) {
+      // A failed check, for example during an outage, is retried at the next interval.
+      const topics = watch.subscriber.isAutomatic ? await find(watch, ignored, signal).catch(() => {}) : undefined
+      if (topics !== undefined && !signal.aborted) {
+        found[kind] = topics
+        watch.subscriber.include([...found.former.union(found.replay)].sort())
+      }
+      await sleep(watch.cluster.world, intervalMs, signal).catch(() => {})
+    }
+  }
+  void discoverPeriodically('former', CHECK_INTERVAL_MS, findFormerTopics)
+  if (watch.findsReplayTopics) void discoverPeriodically('replay', REPLAY_CHECK_INTERVAL_MS, findReplayTopics)
+
   try {
     await running
   } finally {
@@ -49,24 +74,39 @@ export async function listCommitted(cluster: Cluster, groupId: string, signal: A
   return [...offsets.values()].filter((offset) => offset !== null)
 }
 
-async function discoverPeriodically(watch: Watch, signal: AbortSignal): Promise<void> {
-  const ordinary = new Set<string>()
-  while (!signal.aborted) {
-    // A failed check, for example during an outage, is retried at the next interval.
-    if (watch.subscriber.isAutomatic) await discoverTopics(watch, ordinary, signal).catch(() => {})
-    await sleep(watch.cluster.world, CHECK_INTERVAL_MS, signal).catch(() => {})
+/** A topic that this client may not describe is `hidden`. It is not requested again, because brokers log each denial. */
+async function findReplayTopics(watch: Watch, hidden: Set<string>, signal: AbortSignal): Promise<Set<string>> {
+  const { cluster, subscriber, retries } = watch
+  const own = subscriber.listOwn()
+  const origins = [...own].filter((topic) => retries.findOrigin(topic) === undefined)
+  const names = origins.map(replayTopicName).filter((name) => !own.has(name) && !hidden.has(name))
+  const options = { signal, includeAuthorizedOperations: true, isBackground: true }
+  const { values, errors } = await describeTopics(cluster, names, options).outcomes()
+  for (const [name, error] of errors) {
+    if (error.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) hidden.add(name)
+    else if (error.errorCode === ErrorCode.REQUEST_TIMED_OUT) throw error
   }
+
+  const readable = new Set<string>()
+  for (const origin of origins) {
+    const described = values.get(replayTopicName(origin))
+    if (described === undefined || described.authorizedOperations?.includes('READ') === false) continue
+    retries.addFormer(described.name, { origin, attempt: 0 })
+    readable.add(described.name)
+  }
+  return readable
 }
 
 /** `ordinary` caches the topics that are known not to be retry topics. */
-async function discoverTopics(watch: Watch, ordinary: Set<string>, signal: AbortSignal): Promise<void> {
+async function findFormerTopics(watch: Watch, ordinary: Set<string>, signal: AbortSignal): Promise<Set<string>> {
   const { cluster, subscriber, retries } = watch
   const offsets = await watch.listGroupOffsets(signal)
 
+  const own = subscriber.listOwn()
   const former = new Set<string>()
   for (const groupOffset of offsets) {
     const { topic } = groupOffset
-    if (subscriber.hasOwn(topic) || ordinary.has(topic) || former.has(topic)) continue
+    if (own.has(topic) || ordinary.has(topic) || former.has(topic)) continue
 
     // Skip a topic that this client is not authorized to read.
     const record = await readNext(cluster, groupOffset, signal).catch(() => undefined)
@@ -75,13 +115,13 @@ async function discoverTopics(watch: Watch, ordinary: Set<string>, signal: Abort
     const stage = retries.readStage(record)
     if (stage === undefined) {
       ordinary.add(topic)
-    } else if (subscriber.hasOwn(stage.origin)) {
+    } else if (own.has(stage.origin)) {
       retries.addFormer(topic, stage)
       former.add(topic)
     }
   }
 
-  if (!signal.aborted) subscriber.include([...former].sort())
+  return former
 }
 
 /** Undefined if the group has read the partition to its end. */

@@ -39,6 +39,7 @@ const RETENTION_MS_MIN = 7 * 86_400_000
 const INHERITED_SETTINGS = ['min.insync.replicas', 'max.message.bytes']
 /** A replay topic accepts larger records than its original topic, because a copy has additional headers. */
 const REPLAY_HEADER_BYTES = 16_384
+const NO_RETRY_TOPICS: RetryTopics = { delaysMs: [], topic: defaultName, create: false }
 
 const header = {
   topic: 'retry.original.topic',
@@ -75,7 +76,7 @@ function defaultName(topic: string, attempt: number): string {
   return `${topic}.retry.${attempt}`
 }
 
-function replayTopicName(topic: string): string {
+export function replayTopicName(topic: string): string {
   return `${topic}.replay`
 }
 
@@ -88,6 +89,11 @@ export function createReplayCopy(
   const facts = Object.entries({ ...origin, attempt: '0', retryTopic: topic })
   const added = facts.map(([name, value]) => ({ key: header[name as keyof typeof header], value }))
   return { ...content, topic, headers: [...content.headers, ...added] }
+}
+
+/** Creates the replay topic of `origin` with that topic's shape and settings, unless it exists. */
+export function createReplayTopic(cluster: Cluster, origin: string, signal: AbortSignal | undefined): Promise<void> {
+  return new RetryTopicsRun(cluster, '', NO_RETRY_TOPICS, true).prepare(origin, false, signal)
 }
 
 export function isRetryTopics(retry: object | undefined): retry is RetryTopics {
@@ -103,7 +109,7 @@ export function withRetryTopics(
   start: (retries: RetryTopicsRun) => Promise<void>
 ): Promise<void> {
   // A run without retry topics may still have to drain the retry topics of an earlier run.
-  const topics = isRetryTopics(retry) ? retry : { delaysMs: [], topic: defaultName, create: false }
+  const topics = isRetryTopics(retry) ? retry : NO_RETRY_TOPICS
   const retries = new RetryTopicsRun(cluster, groupId, topics, replayTopics)
   if (!isRetryTopics(retry) && !replayTopics) return start(retries)
 

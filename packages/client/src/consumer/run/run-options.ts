@@ -69,8 +69,9 @@ export interface RunOptions {
    */
   readonly deadLetterStack?: boolean
   /**
-   * Also reads `${topic}.replay` for each subscribed topic, through which `replayDeadLetters` returns dead letters to
-   * this group. A missing replay topic is created. Default false.
+   * Whether the run also reads `${topic}.replay` for each subscribed topic, through which `replayDeadLetters` returns
+   * dead letters to this group. By default, a run with `deadLetter` reads those that exist and that it may read. With
+   * `true`, it creates missing ones at startup.
    */
   readonly replayTopics?: boolean
   /**

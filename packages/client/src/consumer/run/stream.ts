@@ -19,8 +19,8 @@ export interface StreamOptions {
   /** Aborting this signal stops the loop without an error. */
   readonly signal?: AbortSignal
   /**
-   * With `manual`, only `record.ack()` marks a record as finished. `toReadable()` and `toReadableStream()` require it,
-   * because Node and web streams read ahead.
+   * With `manual`, only `record.ack()` marks a record as finished. `pipeline`, `toReadable()` and `toReadableStream()`
+   * require it, because Node and web streams read ahead.
    */
   readonly ack?: 'auto' | 'manual'
   /** Rebalance callbacks, as for `run`. */
@@ -40,6 +40,20 @@ export function requireTopicsFirst(to: object | string | undefined): void {
     to?.constructor === Object && Object.keys(to).every((name) => ['signal', 'ack', 'listener'].includes(name))
   if (isOptions)
     throw invalidConfig('stream() takes its topics first. To pass only options, call stream(undefined, options)')
+}
+
+/**
+ * Node's `pipeline`, `compose` and `Duplex.from` read the property `pipe` of their source, to tell streams from
+ * iterables. They offer no other way to notice a reader that reads ahead.
+ */
+export function refusePipelines(source: object, { ack }: Pick<StreamOptions, 'ack'>): void {
+  if (ack !== 'manual') Object.defineProperty(source, 'pipe', { get: rejectReadAhead })
+}
+
+function rejectReadAhead(): never {
+  throw invalidConfig(
+    "Pipelines read ahead: create the stream with { ack: 'manual' } and call record.ack() when a record is finished"
+  )
 }
 
 export class RecordStream<K = Buffer, V = Buffer>
@@ -89,6 +103,7 @@ export class RecordStream<K = Buffer, V = Buffer>
     this.#isManual = options.ack === 'manual'
     this.#ownsSubscription = ownsSubscription
     this.#pace = new PollPace(engine.world)
+    refusePipelines(this, options)
     this.#setDrain()
   }
 
@@ -150,10 +165,7 @@ export class RecordStream<K = Buffer, V = Buffer>
   }
 
   #requireManual(): void {
-    if (!this.#isManual)
-      throw invalidConfig(
-        "Pipelines read ahead: create the stream with { ack: 'manual' } and call record.ack() when a record is finished"
-      )
+    if (!this.#isManual) rejectReadAhead()
   }
 
   get #isOver(): boolean {

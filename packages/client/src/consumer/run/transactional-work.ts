@@ -10,11 +10,12 @@ import type { Producer, Transaction } from '../../producer/producer.ts'
 import { UNTIL_IDLE } from '../../producer/transaction-runner.ts'
 import { partitionKey, type TopicPartition } from '../../types.ts'
 import type { Consumer } from '../consumer.ts'
-import type { ConsumerRecords } from '../consumer-records.ts'
+import { type ConsumerRecords, HAS_UNFINISHED_LOOP } from '../consumer-records.ts'
 import { RenewalTimer } from '../group/renewal-timer.ts'
 import type { PollOptions, TopicPartitionOffset } from '../types.ts'
 
 export interface ConsumeTransaction<K, V> extends Pick<Transaction, 'send' | 'sendBatch'> {
+  /** The transaction commits all of these records. Leaving a loop over them early aborts it. */
   readonly records: ConsumerRecords<K, V>
 }
 
@@ -128,6 +129,7 @@ export class TransactionalWork<K, V> {
         await this.#producer.transaction(
           async ({ sendOffsets, ...sending }) => {
             if (!records.isEmpty) await body({ records, ...sending })
+            requireFinishedLoop(records)
             // A topic or an offset may have been deleted while the body ran.
             if (!records.isEmpty && this.#renewal.isDue) renewed = await this.#findRenewed(records, signal)
 
@@ -208,6 +210,13 @@ export class TransactionalWork<K, V> {
 function explainTimeout(error: unknown, { count }: { readonly count: number }, elapsedMs: number): void {
   if (!(error instanceof KafkaError) || !expiredCodes.has(error.code) || elapsedMs < TRANSACTION_TIMEOUT_MS) return
   error.message += ` (the transaction took ${Math.round(elapsedMs)} ms for ${count} records, and transaction.timeout.ms is ${TRANSACTION_TIMEOUT_MS}: lower the consumer's max.poll.records)`
+}
+
+function requireFinishedLoop<K, V>(records: ConsumerRecords<K, V>): void {
+  if (records[HAS_UNFINISHED_LOOP])
+    throw illegalState(
+      'The transaction is aborted, because its loop over tx.records ended early, and a commit would skip the remaining records. Handle every record, or lower maxPollRecords. To skip records on purpose, loop over tx.records.toArray()'
+    )
 }
 
 /** Without its offset, the records of a partition would be transformed again. */
