@@ -6,7 +6,7 @@ const reports = kafka.queue('reports', {
   value: json(z.object({ team: z.string() })),
   failedRetentionMs: 30 * 24 * 3_600_000
 })
-await reports.schedule('daily', { team: 'sales' }, { cron: '0 9 * * *', timeZone: 'Europe/Berlin', strict: true })
+await reports.schedule('daily', { team: 'sales' }, { cron: '0 9 * * *', timeZone: 'Europe/Berlin' })
 
 // Less than the supervisor's limit, which is 30 s in Kubernetes.
 onShutdown(() => kafka.close({ timeoutMs: 25_000 }))

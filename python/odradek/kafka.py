@@ -4,15 +4,12 @@ from __future__ import annotations
 
 import os
 import threading
-import traceback
-import warnings
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Literal
 
 from .channel import Channel
-from .errors import HostError, OdradekError
+from .errors import OdradekError
 from .node import host_command
 
 Settings = Mapping[str, str | int | float | bool]
@@ -42,11 +39,9 @@ def _encode_topics(topics: Topics) -> object:
 class Fault:
     """An injected fault. The end of its `with` block removes it."""
 
-    def __init__(self, channel: Channel, params: Mapping[str, int], origin: traceback.FrameSummary) -> None:
+    def __init__(self, channel: Channel, params: Mapping[str, int]) -> None:
         self._channel = channel
         self._params = params
-        self._origin = origin
-        self._may_warn = True
 
     @property
     def count(self) -> int:
@@ -55,19 +50,9 @@ class Fault:
 
     def remove(self) -> None:
         self._call("removeFault")
-        self._may_warn = False
 
     def _call(self, method: str) -> int:
-        result = self._channel.call(method, self._params)
-        if self._may_warn and (service := result.get("unnamedService")):
-            self._may_warn = False
-            warning = UserWarning(
-                f'An injected fault affected the built-in service "{service}", so it may have missed your client. '
-                "Pass exclude_services=True to inject(), or exclude_services=False if this is intended."
-            )
-            # pytest hides the host's output if a test passes. Unlike `warn`, this cannot fail a test under `-W error`.
-            warnings.showwarning(warning, UserWarning, self._origin.filename, self._origin.lineno or 0)
-        return int(result["count"])
+        return int(self._channel.call(method, self._params)["count"])
 
     def __enter__(self) -> Fault:
         return self
@@ -84,7 +69,6 @@ class _Controls:
         self._target = target
         self.host: str = address["host"]
         self.port: int = address["port"]
-        self._faults: list[Fault] = []
 
     def _call(self, method: str, **params: object) -> Any:
         return self._channel.call(method, {**self._target, **params})
@@ -103,10 +87,7 @@ class _Controls:
         """Makes requests of an API, such as "Produce", fail, wait or lose their response."""
         fault = {"error": error, "delayMs": delay_ms, "close": close, "times": times, "clientId": client_id}
         number = self._call("inject", api=api, fault={**fault, "excludeServices": exclude_services})["fault"]
-        caller = traceback.extract_stack(limit=2)[0]
-        injected = Fault(self._channel, {"kafka": self._target["kafka"], "fault": number}, caller)
-        self._faults.append(injected)
-        return injected
+        return Fault(self._channel, {"kafka": self._target["kafka"], "fault": number})
 
     def pause(self) -> None:
         """Stops responding to clients, like a hung process. Their connections stay open."""
@@ -205,10 +186,6 @@ class Kafka(_Controls):
         # A fork that tears down its inherited fixtures must leave the parent's broker running.
         if self._channel.is_inherited:
             return
-        # A fault that the test has left active may still have a warning. The last call reports any failure.
-        with suppress(HostError, OdradekError):
-            for fault in [each for target in (self, *self.brokers) for each in target._faults if each._may_warn]:
-                fault._call("faultCount")
         self._call("close")
 
     def __enter__(self) -> Kafka:

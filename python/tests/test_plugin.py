@@ -164,11 +164,11 @@ def test_neither(): pass
     assert "session_kafka, which ignores brokers." in output
 
 
-def test_a_fault_that_the_registry_takes_causes_one_warning_and_no_error(tmp_path: Path) -> None:
+def test_a_fault_spares_the_registry_unless_the_test_asks_for_it(tmp_path: Path) -> None:
     tests = """
 import json
 from urllib.request import ProxyHandler, Request, build_opener
-pytestmark = [pytest.mark.kafka(schema_registry=True), pytest.mark.filterwarnings("error::UserWarning")]
+pytestmark = pytest.mark.kafka(schema_registry=True)
 def register(kafka):
     url = f"{kafka.schema_registry_url}/subjects/a/versions"
     request = Request(url, json.dumps({"schema": '"string"'}).encode(), {"Content-Type": "application/json"})
@@ -177,16 +177,9 @@ def register(kafka):
 def test_removed(kafka, exclude):
     with kafka.inject("Produce", close="after", times=1, exclude_services=exclude) as fault:
         register(kafka)
-        assert fault.count == (0 if exclude else 1)
-def test_left_active(kafka):
-    kafka.brokers[0].inject("Produce", delay_ms=1)
-    register(kafka)
+        assert fault.count == (1 if exclude is False else 0)
 """
-    output = run_pytest(tmp_path, tests)
-    assert "4 passed, 2 warnings in" in output
-    assert "test_inner.py::test_removed[None]" in output
-    assert 'test_inner.py:16: UserWarning: An injected fault affected the built-in service "schema-registry"' in output
-    assert "exclude_services=True" in output
+    assert "3 passed in" in run_pytest(tmp_path, tests)
 
 
 def test_a_lost_session_broker_is_reported_to_its_later_tests(tmp_path: Path) -> None:

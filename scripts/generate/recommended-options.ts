@@ -128,15 +128,6 @@ const queues: Recommendation[] = [
     rule: { applies: /\.schedule\(.*\.work\(/s, follows: /keepRetries: true/, unless: TEST_OR_KAFKAJS }
   },
   {
-    name: 'strict',
-    of: '`schedule`',
-    release: '0.9',
-    default: '`false`',
-    recommended: '`true`',
-    harm: 'A time zone such as `BST`, or a cron expression from AWS, only causes a warning and runs at the wrong times.',
-    rule: { applies: /\bcron: /, follows: /strict: true/ }
-  },
-  {
     name: 'isOutage',
     of: '`work`',
     release: '0.11',
@@ -190,7 +181,7 @@ const queues: Recommendation[] = [
     release: '0.5',
     default: 'no validation',
     recommended: '`json(schema)`',
-    harm: 'In JSON, a `Date` silently becomes a string, and a `Map` becomes `{}`.'
+    harm: 'In JSON, a `Date` silently becomes a string.'
   }
 ]
 
@@ -262,14 +253,6 @@ const schemas: Recommendation[] = [
     harm: 'Any program can register a new version.'
   },
   {
-    name: 'readOnly',
-    of: "a consumer's serde",
-    release: '0.1',
-    default: '`false`',
-    recommended: '`true`',
-    harm: 'A consumer registers its reader schema as a new version.'
-  },
-  {
     name: 'match.confluent',
     of: 'the registry, the REST proxy and converters',
     release: '0.9',
@@ -289,15 +272,6 @@ const schemas: Recommendation[] = [
 ]
 
 const tests: Recommendation[] = [
-  {
-    name: 'excludeServices',
-    of: '`inject`',
-    release: '0.9',
-    default: 'unset',
-    recommended: '`true`',
-    harm: 'The built-in schema registry can use up a fault, so that the test passes without it.',
-    rule: { applies: /\.inject\(/, follows: /excludeServices: true|exclude_services=True/ }
-  },
   {
     name: 'auto.create.topics.enable',
     of: '`config` of `startKafka`',

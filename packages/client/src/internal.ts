@@ -52,7 +52,7 @@ export { type CallPart, measureRecord, PLAN_CALL, type RawRecord, singleBatchByt
 export { createRecordPreparer } from './producer/create-record-preparer.ts'
 export { Interceptors } from './producer/interceptors.ts'
 export type { RecordPreparer } from './producer/prepared-record.ts'
-export { toHeaders } from './producer/prepared-record.ts'
+export { copyBytes, toHeaders } from './producer/prepared-record.ts'
 export { createSeparation } from './producer/separation.ts'
 export { checkInterceptors } from './producer/settings.ts'
 export { SHARING } from './producer/sharing.ts'

@@ -47,7 +47,6 @@ import {
 import { Producer, type ProducerOptions } from './producer/producer.ts'
 import { UNTIL_IDLE } from './producer/transaction-runner.ts'
 import { queueLayout } from './queue/layout.ts'
-import type { IfNotJson } from './queue/lossy-json.ts'
 import type { QueueOptions } from './queue/options.ts'
 import { QueuePool } from './queue/pool.ts'
 import { Queue } from './queue/queue.ts'
@@ -191,8 +190,6 @@ export class Kafka implements AsyncDisposable {
     )
   }
 
-  /** @deprecated JSON stores a Date as a string, and a Map or Set as `{}`. Use JSON types, or pass a serde as `value`. */
-  queue<V = unknown>(name: IfNotJson<V, string>): Queue<V>
   /** Creates the client of a queue whose jobs have results, with `submit`, `status` and `result`. */
   queue<V = unknown, R = unknown, In = V, Out = R>(
     name: string,

@@ -3,7 +3,7 @@
 import { closest, OdradekError } from '@odradek/base'
 import { type InterceptedRequest, isNodeClientId, type RequestInterceptor } from '@odradek/broker'
 import { ApiKey, apiKeys, ErrorCode, type ErrorName } from '@odradek/protocol'
-import { type TimerHandle, type Timers, warnProcess } from '@odradek/world'
+import type { TimerHandle, Timers } from '@odradek/world'
 import { isServiceConnection } from '@odradek/world/node'
 import { checkNames } from './check-names.ts'
 import { MetadataDelay } from './metadata-delay.ts'
@@ -29,11 +29,11 @@ export interface RequestFault {
   readonly close?: 'before' | 'after'
   /** The number of requests to affect. Default: all requests, until the fault is removed. */
   readonly times?: number
-  /** Affects only requests with this client id. Default: all clients except brokers. */
+  /** Affects only requests with this client id. Default: all clients except brokers and built-in services. */
   readonly clientId?: string
   /**
    * Excludes the schema registry, the console and `apply`. The HTTP service is still affected, because it sends and
-   * reads the test's records. Default: they are included, with a warning unless `clientId` is set or this is false.
+   * reads the test's records. Default: true, unless `clientId` is set.
    */
   readonly excludeServices?: boolean
 }
@@ -41,8 +41,6 @@ export interface RequestFault {
 export interface ActiveFault extends Disposable {
   /** The number of requests affected so far. */
   readonly count: number
-  /** The client id of the built-in service that the fault has caused a warning about, if any. */
-  readonly unnamedService?: string
   /** Removes the fault. Idempotent. */
   remove(): void
 }
@@ -51,7 +49,6 @@ interface Rule extends RequestFault {
   readonly api: ApiName
   readonly apiKey: number
   count: number
-  unnamedService?: string
 }
 
 /** The console runs in a child process, so only its client id identifies its connections. */
@@ -85,9 +82,6 @@ export function injectInto(brokers: readonly RequestFaults[], api: ApiName, faul
   return {
     get count() {
       return rule.count
-    },
-    get unnamedService() {
-      return rule.unnamedService
     },
     remove,
     [Symbol.dispose]: remove
@@ -180,7 +174,6 @@ export class RequestFaults implements RequestInterceptor {
       if (!isOver) rule.count++
       if (rule.count === rule.times) this.#rules.delete(rule)
       if (isOver) continue
-      warnOfUnnamedService(rule, request)
       return rule
     }
     return undefined
@@ -215,23 +208,14 @@ export class RequestFaults implements RequestInterceptor {
 
 function appliesTo(rule: Rule, request: InterceptedRequest): boolean {
   if (rule.apiKey !== request.apiKey) return false
-  if (rule.excludeServices && isFromService(request)) return false
+  // A service could use up the fault, so that the test would pass although its own client was never affected.
+  const { excludeServices = rule.clientId === undefined } = rule
+  if (excludeServices && isFromService(request)) return false
   return rule.clientId === undefined ? !isNodeClientId(request.clientId) : rule.clientId === request.clientId
 }
 
 function isFromService(request: InterceptedRequest): boolean {
   return request.clientId === CONSOLE_CLIENT_ID || isServiceConnection(request)
-}
-
-/** A service can use up the fault, so that the test passes although its own client was never affected. */
-function warnOfUnnamedService(rule: Rule, request: InterceptedRequest): void {
-  const isIntended = rule.clientId !== undefined || rule.excludeServices !== undefined
-  if (isIntended || rule.unnamedService !== undefined || !isFromService(request)) return
-  rule.unnamedService = request.clientId
-  warnProcess(
-    `An injected ${rule.api} fault affected the built-in service "${request.clientId}", so it may have missed your client. ` +
-      'Pass excludeServices: true to inject(), or excludeServices: false if this is intended.'
-  )
 }
 
 /** Releases the buffers of the response without sending it. */

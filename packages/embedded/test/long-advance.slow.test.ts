@@ -74,7 +74,7 @@ test('a retry is stored once if the broker restarts after its clock was advanced
   const producer = kafka.producer()
   await producer.send('orders', { value: 'first' })
 
-  const lost = broker.inject('Produce', { close: 'after', excludeServices: true })
+  const lost = broker.inject('Produce', { close: 'after' })
   const sent = producer.send('orders', { value: 'second' })
   await eventually(() => assert.ok(lost.count > 0))
   await broker.stop()

@@ -136,7 +136,7 @@ test('three secured brokers keep their faults, clock, restarts and services', as
   await using broker = await startKafka(secured({ brokers: 3, schemaRegistry: true, http: true }).options)
   await using shop = new Kafka(broker.clientProperties('shop'))
   const producer = shop.producer()
-  const lost = broker.inject('Produce', { close: 'after', times: 1, excludeServices: true })
+  const lost = broker.inject('Produce', { close: 'after', times: 1 })
   assert.equal((await producer.send('orders', { value: 'a' })).offset, 0)
   assert.equal(lost.count, 1)
 

@@ -14,6 +14,7 @@ import {
 } from '@odradek/client'
 import {
   checkInterceptors,
+  copyBytes,
   createRecordPreparer,
   Interceptors,
   invalidConfig,
@@ -65,6 +66,8 @@ export class MessageWriter {
   readonly #preparer: RecordPreparer
   readonly #interceptors: Interceptors
   readonly #notifies: boolean
+  /** For a transaction in which a message had to wait for its schema id: when its latest message may be inserted. */
+  readonly #turns = new WeakMap<object, Promise<unknown>>()
   #insertedAtMs = -Infinity
 
   constructor(world: World, { producer, interceptorClasses, notify }: WriterOptions) {
@@ -124,7 +127,11 @@ export class MessageWriter {
     const { name } = topic(record.topic)
     const { partition, timestamp } = record
     const headers = JSON.stringify(own.map(({ key, value }) => [key, toBuffer(value)?.toString('base64') ?? null]))
-    const bytes = [toBuffer(record.key), toBuffer(record.value), headers]
+    // The caller may reuse its buffers while the statement waits.
+    const parts = [copyBytes(record.key), copyBytes(record.value)]
+    if (record.whenFinal !== undefined || this.#turns.has(tx)) await this.#takeTurn(tx, record.whenFinal)
+
+    const bytes = [...parts.map((part) => (typeof part === 'string' ? Buffer.from(part) : part)), headers]
     const times = [job === undefined ? timestamp : job.atMs, job?.delayMs].map((ms) => ms?.toString() ?? null)
 
     const nowMs = this.#world.clock.monotonicMs()
@@ -137,9 +144,18 @@ export class MessageWriter {
     }
     return { topic: name, partition: partition ?? -1, offset: -1, timestamp }
   }
+
+  /** Waits for the message's schema id, and keeps the order of the calls in a transaction. */
+  #takeTurn(tx: object, whenFinal: Promise<unknown> | undefined): Promise<unknown> {
+    const turn = Promise.resolve(this.#turns.get(tx)).then(() => whenFinal)
+    this.#turns.set(
+      tx,
+      turn.catch(() => {})
+    )
+    return turn
+  }
 }
 
-/** Copies bytes, because the caller may reuse its buffer while the statement waits. */
 function toBuffer(bytes: Bytes): Buffer | null {
   return bytes === null ? null : Buffer.from(bytes)
 }

@@ -1,7 +1,12 @@
-// A client's serde is synchronous, while a registry is not. The schema for writing is registered before the serde
-// exists. Data to read may have any schema id: the newest versions of the subject are preloaded, and others
-// by `load`, which consumers await before they return a record. Without that, reading the record throws
-// SCHEMA_NOT_LOADED, which is retriable because the schema is being loaded.
+// A client's serde is synchronous, while a registry is not.
+//
+// A serde cannot know whether its program writes, and a reader's schema must not become the latest version, which
+// producers may use. So its creation registers only the first version of a subject. Any other new schema is registered
+// by the first send (`serializeDraft`) or by `prepareWriting`.
+//
+// Data to read may have any schema id: the newest versions of the subject are preloaded, and others by `load`, which
+// consumers await before they return a record. Without that, reading the record throws SCHEMA_NOT_LOADED, which is
+// retriable because the schema is being loaded.
 
 import { SCHEMA_COLLECTOR } from '@odradek/base'
 import type { Serde } from '@odradek/client'
@@ -11,7 +16,7 @@ import { type Reader, Readers } from './readers.ts'
 import type { SchemaRegistry } from './schema-registry.ts'
 import { type SubjectNameStrategy, subjectName } from './subjects.ts'
 import type { RegisteredSchema, RequestOptions, ResolvedSchema, SchemaReference, SchemaType } from './types.ts'
-import { frame, hasSchemaId, readSchemaId, unframe, withSchemaIdHeader } from './wire-format.ts'
+import { frame, hasSchemaId, readSchemaId, unframe, withSchemaIdHeader, writeSchemaId } from './wire-format.ts'
 
 export interface SerdeOptions extends RequestOptions {
   readonly registry: SchemaRegistry
@@ -31,15 +36,15 @@ export interface SerdeOptions extends RequestOptions {
    */
   readonly context?: string
   /**
-   * Registers `schema` under the subject. Otherwise it must already be registered. Default true, and false with
-   * `useLatestVersion`.
+   * Registers `schema` under the subject: at once if it is the first version, and otherwise at the first send. If false,
+   * it must already be registered. Default true, and false with `useLatestVersion`.
    */
   readonly autoRegisterSchemas?: boolean
   /** Writes with the latest schema of the subject. Default false. */
   readonly useLatestVersion?: boolean
   /** Lets the registry ignore the formatting when it compares schemas. Default false. */
   readonly normalizeSchemas?: boolean
-  /** Registers and requests nothing, and cannot write: for consumers. Default false. */
+  /** Never registers a schema, not even a subject's first version, and cannot write. Default false. */
   readonly readOnly?: boolean
   /** The number of newest versions of the subject that are preloaded, 0 to 100. Default 16. */
   readonly preloadVersions?: number
@@ -60,7 +65,7 @@ export interface SchemaFormat<T, In> {
 }
 
 export interface SchemaSerde<T, In = T> extends Serde<T, In> {
-  /** The id of the schema for writing; undefined when the serde only reads. */
+  /** The id of the schema for writing; undefined when the serde only reads, or until a new version is registered. */
   readonly id: number | undefined
   readonly subject: string | undefined
   /**
@@ -69,10 +74,10 @@ export interface SchemaSerde<T, In = T> extends Serde<T, In> {
    */
   load(bytes: Buffer, topic?: string, part?: 'key' | 'value'): Promise<void> | undefined
   /**
-   * Prepares the serde to write to another topic. Returns undefined if it already can. Kafka Streams calls this for its
-   * sinks and stores.
+   * Registers a new version of the serde's schema, which a direct call of `serialize` needs, or prepares the serde to
+   * write to another topic. Returns undefined if it already can write. Kafka Streams calls this for its sinks and stores.
    */
-  prepareWriting(target: WriteTarget): Promise<void> | undefined
+  prepareWriting(target?: WriteTarget): Promise<void> | undefined
 }
 
 export interface WriteTarget {
@@ -83,9 +88,17 @@ export interface WriteTarget {
   readonly internalTopic?: string
 }
 
+const SUBJECT_NOT_FOUND = 40401
+const FORBIDDEN = 403
+
 interface Writer<In> {
   readonly id: number
   readonly write: (value: In) => readonly Uint8Array[]
+}
+
+interface Unregistered<In> {
+  readonly write: Writer<In>['write']
+  readonly register: () => Promise<number>
 }
 
 /**
@@ -96,11 +109,13 @@ const topicOfStreams =
   /-(?:changelog|repartition|subscription-(?:registration|response)(?:-\d+)?-topic(?:-pk|-fk|-vh)?)$/i
 
 class RegistrySerde<T, In> implements SchemaSerde<T, In> {
-  readonly id: number | undefined
   readonly subject: string | undefined
   readonly withHeaders = withSchemaIdHeader
   readonly #topic: string | undefined
-  readonly #writer: Writer<In> | undefined
+  #writer: Writer<In> | undefined
+  /** Set until the serde's own schema is registered. */
+  #unregistered: Unregistered<In> | undefined
+  #registering: Promise<number> | undefined
   readonly #findWriter: (target: WriteTarget) => Promise<Writer<In>>
   /** The writers of `prepareWriting`, by topic. */
   readonly #prepared = new Map<string, Writer<In>>()
@@ -113,36 +128,85 @@ class RegistrySerde<T, In> implements SchemaSerde<T, In> {
     readonly subject: string | undefined
     readonly topic: string | undefined
     readonly write: ((value: In) => readonly Uint8Array[]) | undefined
+    readonly register: () => Promise<number>
     readonly findWriter: (target: WriteTarget) => Promise<Writer<In>>
     readonly ownReader: Reader<T> | undefined
     readonly readers: Readers<T>
   }) {
-    this.id = settings.id
+    const { id, write, register } = settings
     this.subject = settings.subject
     this.#topic = settings.topic
-    this.#writer = settings.id === undefined || !settings.write ? undefined : { id: settings.id, write: settings.write }
+    if (write !== undefined && id !== undefined) this.#writer = { id, write }
+    else if (write !== undefined) this.#unregistered = { write, register }
     this.#findWriter = settings.findWriter
     this.#ownReader = settings.ownReader
     this.#readers = settings.readers
   }
 
+  get id(): number | undefined {
+    return this.#writer?.id
+  }
+
   serialize(value: In, topic: string): Uint8Array {
     const writer = this.#writerFor(topic)
-    if (writer === undefined)
+    if (writer !== undefined) return this.#frame(writer, value)
+
+    if (this.#writer === undefined && this.#unregistered === undefined)
       throw serializationFailed(
-        this.#writer === undefined
-          ? 'This serde only reads: give it a topic and a schema or useLatestVersion, and not readOnly'
-          : `This serde writes to ${this.#topic}, whose subject is ${this.subject}, and not to ${topic}`
+        'This serde only reads: give it a topic and a schema or useLatestVersion, and not readOnly'
       )
+    throw serializationFailed(
+      this.#isOwnTopic(topic) || topicOfStreams.test(topic)
+        ? `The schema is not registered under ${this.subject} yet: await the serde's prepareWriting() before you call serialize()`
+        : `This serde writes to ${this.#topic}, whose subject is ${this.subject}, and not to ${topic}`
+    )
+  }
+
+  serializeDraft(value: In, topic: string): (Buffer & { whenFinal: Promise<void> }) | undefined {
+    const unregistered = this.#unregistered
+    if (unregistered === undefined || !this.#isOwnTopic(topic)) return undefined
+
+    // An invalid value throws here, and registers nothing.
+    const bytes = this.#frame({ id: 0, write: unregistered.write }, value)
+    const whenFinal = this.#register(unregistered).then((id) => writeSchemaId(bytes, id))
+    // The sender may reject the record for another reason before it awaits this.
+    whenFinal.catch(() => {})
+    return Object.assign(bytes, { whenFinal })
+  }
+
+  #frame({ id, write }: Writer<In>, value: In): Buffer {
     try {
-      return frame(writer.id, writer.write(value))
+      return frame(id, write(value))
     } catch (error) {
       throw serializationFailed(`A value does not fit the schema of ${this.subject}: ${messageOf(error)}`, error)
     }
   }
 
-  prepareWriting(target: WriteTarget): Promise<void> | undefined {
-    if (this.#writerFor(target.topic) !== undefined) return undefined
+  /** Concurrent sends share one request. After a failure, the next send tries again. */
+  #register({ write, register }: Unregistered<In>): Promise<number> {
+    this.#registering ??= register()
+      .then(async (id) => {
+        if (this.#ownReader === undefined) await this.#readers.load(id)
+        this.#writer = { id, write }
+        this.#unregistered = undefined
+        return id
+      })
+      .finally(() => {
+        this.#registering = undefined
+      })
+    return this.#registering
+  }
+
+  #isOwnTopic(topic: string): boolean {
+    return this.#topic === undefined || topic === this.#topic
+  }
+
+  prepareWriting(target?: WriteTarget): Promise<void> | undefined {
+    // A store may have the name of its source topic, to which it writes nothing.
+    const isOwn = target === undefined || (target.internalTopic === undefined && this.#isOwnTopic(target.topic))
+    if (isOwn && this.#unregistered !== undefined) return this.#register(this.#unregistered).then(() => {})
+    if (target === undefined || this.#writerFor(target.topic) !== undefined) return undefined
+
     return this.#findWriter(target).then(async (writer) => {
       if (this.#ownReader === undefined) await this.#readers.load(writer.id)
       this.#prepared.set(target.topic, writer)
@@ -151,7 +215,7 @@ class RegistrySerde<T, In> implements SchemaSerde<T, In> {
   }
 
   #writerFor(topic: string): Writer<In> | undefined {
-    if (this.#writer !== undefined && (this.#topic === undefined || topic === this.#topic)) return this.#writer
+    if (this.#writer !== undefined && this.#isOwnTopic(topic)) return this.#writer
     return (
       this.#prepared.get(topic) ?? (topicOfStreams.test(topic) ? (this.#writer ?? this.#internalWriter) : undefined)
     )
@@ -194,7 +258,7 @@ export async function createSerde<T, In>(
   const subject = unqualified === undefined ? undefined : qualify(unqualified, options)
   const scope = { subject: subject ?? (qualify('', options) || undefined) }
   const written =
-    options.readOnly || subject === undefined ? undefined : await registeredSchema(format.schemaType, subject, options)
+    options.readOnly || subject === undefined ? undefined : await findOwnSchema(format.schemaType, subject, options)
   const writes = written?.latest === undefined ? own : await registry.resolve(written.latest, { ...scope, signal })
   checkType(format, writes)
   const strategy = options.subjectNameStrategy ?? 'TopicName'
@@ -219,6 +283,8 @@ export async function createSerde<T, In>(
     subject,
     topic: written === undefined ? undefined : topic,
     write: written === undefined || writes === undefined ? undefined : format.createWriter(writes),
+    // The signal of the options belongs to the creation of the serde.
+    register: () => registerSchema(format.schemaType, String(subject), { ...options, signal: undefined }),
     findWriter: (target) => findWriter(format, options, { ...target, own, subject }),
     ownReader: own === undefined ? undefined : format.createOwnReader?.(own),
     readers
@@ -340,9 +406,36 @@ async function registeredSchema(
     return { id: latest.id, latest }
   }
   if (schema === undefined) return undefined
+  if (autoRegisterSchemas) return { id: await registerSchema(schemaType, subject, options) }
+
   const given = { schemaType, schema: schemaText(schema), references }
-  if (autoRegisterSchemas) return { id: await registry.register(subject, given, { normalize, signal }) }
   return { id: (await registry.lookup(subject, given, { normalize, signal })).id }
+}
+
+function registerSchema(schemaType: SchemaType, subject: string, options: SerdeOptions): Promise<number> {
+  const { registry, schema = '', references, normalizeSchemas: normalize, signal } = options
+  return registry.register(subject, { schemaType, schema: schemaText(schema), references }, { normalize, signal })
+}
+
+/** `registeredSchema` for a new serde. The result has no id if the registration is left to the first send. */
+async function findOwnSchema(
+  schemaType: SchemaType,
+  subject: string,
+  options: SerdeOptions
+): Promise<{ id?: number; latest?: RegisteredSchema } | undefined> {
+  const lookUp = () => registeredSchema(schemaType, subject, { ...options, autoRegisterSchemas: false })
+  if (options.autoRegisterSchemas === false || options.useLatestVersion) return lookUp()
+
+  try {
+    return await lookUp().catch(async (error) => {
+      if (!(error instanceof RegistryError && error.errorCode === SUBJECT_NOT_FOUND)) throw error
+      return { id: await registerSchema(schemaType, subject, options) }
+    })
+  } catch (error) {
+    // A consumer needs no permission to register, and a producer none to look up.
+    if (error instanceof RegistryError && (isAbsence(error.errorCode) || error.status === FORBIDDEN)) return {}
+    throw error
+  }
 }
 
 /** Loads the schema for writing and the newest versions of its subject, which most records will have. */

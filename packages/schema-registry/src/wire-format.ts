@@ -21,6 +21,11 @@ export function frame(id: number, parts: readonly Uint8Array[]): Buffer {
   return bytes
 }
 
+/** Replaces the id in the result of `frame`. */
+export function writeSchemaId(bytes: Buffer, id: number): void {
+  bytes.writeInt32BE(id, 1)
+}
+
 /** A number, or a GUID. */
 export type SchemaId = number | string
 

@@ -23,7 +23,7 @@ async function read(
   const schemaType = format === avro ? 'AVRO' : format === protobuf ? 'PROTOBUF' : 'JSON'
   const schema = typeof written === 'string' ? written : JSON.stringify(written)
   const serde = await format({
-    ...registryWith({ '/schemas/ids/1': { schemaType, schema } }),
+    registry: registryWith({ '/schemas/ids/1': { schemaType, schema } }).registry,
     readOnly: true,
     ...options
   })
@@ -188,6 +188,7 @@ test('Avro: types need no names, and 1.0 is an integer', async () => {
     {"name":"c","type":["int","double"],"default":1.0}]}`
   const { registry } = registryWith({ '/subjects/orders-value/versions': { id: 1 }, '/schemas/ids/1': { schema } })
   const serde = await avro({ registry, topic: 'orders', schema, preloadVersions: 0 })
+  await serde.prepareWriting()
   const value = { a: 'x', b: Buffer.of(9) }
   assert.deepEqual([...(serde.serialize(value, 'orders') ?? [])].slice(5), [0, 9, 0, 2])
   assert.deepEqual(await read(avro, schema, [0, 9, 0, 2]), { ...value, c: { int: 1 } })

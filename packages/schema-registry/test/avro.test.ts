@@ -175,6 +175,7 @@ test('wrong counts and lengths are refused before anything is allocated', async 
   ]
   for (const [schema, payload] of hostile) {
     const serde = await avro<unknown>({ registry, schema, topic: 'orders' })
+    await serde.prepareWriting()
     const bytes = Buffer.concat([Buffer.of(0), Buffer.alloc(4), Buffer.from(payload, 'hex')])
     bytes.writeInt32BE(serde.id as number, 1)
     assert.throws(() => serde.deserialize(bytes, 'orders'), { code: 'SERIALIZATION_FAILED' }, JSON.stringify(schema))
@@ -237,8 +238,16 @@ test('arrays and maps of every kind of item pass the length check', async () => 
 test('large negative longs keep their sign, and a long with attributes may use all 64 bits', async () => {
   await using fake = await startFakeRegistry()
   const registry = new SchemaRegistry({ url: fake.url })
-  const serde = (type: unknown, longs?: 'bigint') =>
-    avro<{ id: unknown }>({ registry, topic: 'orders', schema: record({ name: 'id', type }), longs })
+  const serde = async (type: unknown, longs?: 'bigint') => {
+    const created = await avro<{ id: unknown }>({
+      registry,
+      topic: 'orders',
+      schema: record({ name: 'id', type }),
+      longs
+    })
+    await created.prepareWriting()
+    return created
+  }
   const nanos = ['null', { type: 'long', logicalType: 'timestamp-nanos' }]
   const [exact, plain, double] = [await serde('long', 'bigint'), await serde('long'), await serde('double')]
   const [optional, annotated] = [await serde(['null', 'long'], 'bigint'), await serde(nanos, 'bigint')]
@@ -267,4 +276,21 @@ test('a Map or a promise is refused, and not written as an empty map or a record
     tags = { a: 1 }
   }
   assert.equal(hex(serde.serialize(new Order(), 'orders')), hex(serde.serialize({ tags: { a: 1 } }, 'orders')))
+})
+
+test('a field that the schema lacks is rejected at any depth, instead of being dropped', async () => {
+  await using fake = await startFakeRegistry()
+  const registry = new SchemaRegistry({ url: fake.url })
+
+  // The second name must be escaped for avsc.
+  for (const [topic, name] of Object.entries({ plain: 'lines', escaped: 'Größen' })) {
+    const line = { type: 'record', name: 'Line', fields: [{ name: 'discount_cents', type: 'int', default: 0 }] }
+    const schema = record(total, { name, type: { type: 'array', items: ['null', line] }, default: [] })
+    const serde = await avro<object>({ registry, schema, topic })
+    const write = (value: object) => hex(serde.serialize(value, topic))
+
+    assert.throws(() => write({ total: 1, card: '4242' }), /shop\.Order has no field "card"\. Remove it/)
+    assert.throws(() => write({ total: 1, [name]: [{ discountCents: 500 }] }), /"discountCents".*discount_cents\?/)
+    assert.equal(write({ [name]: [{}], card: undefined, pay() {}, total: 1 }), write({ total: 1, [name]: [{}] }))
+  }
 })

@@ -74,6 +74,7 @@ test('references are resolved by the name in $ref, relative to $id where there i
   for (const id of [{}, { $id: 'https://shop.example/schemas/order.json' }]) {
     const schema = { ...id, type: 'object', properties: { sum: { $ref: 'money.json' } } }
     const serde = await jsonSchema<object>({ registry, schema, references, topic: 'sales' })
+    await serde.prepareWriting()
     assert.ok(serde.serialize({ sum: { cents: 1 } }, 'sales'))
     assert.throws(() => serde.serialize({ sum: { cents: 1.5 } }, 'sales'), { message: /\/sum\/cents must be integer/ })
   }
@@ -89,6 +90,7 @@ test('each draft is checked by its own rules, and an unknown one is an error', a
   const registry = new SchemaRegistry({ url: fake.url })
   const tuple = async ($schema: string, words: object) => {
     const serde = await jsonSchema<unknown>({ registry, schema: { $schema, ...words }, topic: 't' })
+    await serde.prepareWriting()
     assert.ok(serde.serialize(['a', 1], 't'))
     assert.throws(() => serde.serialize(['a', 'b'], 't'), { message: /\/1 must be number/ }, $schema)
   }
@@ -106,4 +108,11 @@ test('a large integer keeps its digits at any position of a record', () => {
     assert.deepEqual(jsonReader(undefined)(Buffer.from(`["${text}",9007199254740993]`)), [text, 2n ** 53n + 1n])
     assert.equal(jsonReader(undefined)(Buffer.from(`${' '.repeat(length)}9007199254740993`)), 2n ** 53n + 1n)
   }
+})
+
+test('a value that JSON would lose data of is rejected', async () => {
+  await using fake = await startFakeRegistry()
+  const registry = new SchemaRegistry({ url: fake.url })
+  const serde = await jsonSchema({ registry, topic: 'carts', schema: { type: 'object' } })
+  assert.throws(() => serde.serialize({ items: new Map([['tea', 2]]) }, 'carts'), /value\.items is a Map/)
 })

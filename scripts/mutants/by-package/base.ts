@@ -3,6 +3,23 @@ import type { Mutant } from '../mutant.ts'
 
 export const baseMutants: readonly Mutant[] = [
   {
+    name: 'lossless: a large integer is rounded',
+    breaks: 'JSON keeps the digits of an integer',
+    file: 'packages/base/src/lossless-json.ts',
+    edits: [['? BigInt(digits) : value', '? value : value']],
+    killedBy: { file: 'packages/base/test/lossless-json.test.ts', title: 'an integer is read as a bigint' }
+  },
+  {
+    name: 'lossless: a Map is written as {}',
+    breaks: 'JSON keeps the data of a value',
+    file: 'packages/base/src/lossless-json.ts',
+    edits: [['if (loss !== undefined) throw new TypeError(loss)', '']],
+    killedBy: {
+      file: 'packages/base/test/lossless-json.test.ts',
+      title: 'a value that JSON would lose data of is rejected'
+    }
+  },
+  {
     name: 'log: a deletion relies on a copy that was seen long ago',
     breaks: 'D4',
     file: 'packages/base/src/deletion-rule.ts',

@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.ts'
 
 export const clientQueueMutants: readonly Mutant[] = [
   {
+    name: 'lossless: a retry gets the value that its handler changed',
+    breaks: 'each attempt gets the job that was added',
+    file: 'packages/client/src/queue/handler.ts',
+    edits: [['decodeValue(record)', 'record.value']],
+    killedBy: { file: 'packages/client/test/queue/queue.sim.ts', title: 'each attempt gets a new value' }
+  },
+  {
     name: 'adding: a call does not wait for its turn',
     breaks: 'calls with an id keep their order',
     file: 'packages/client/src/queue/add.ts',
@@ -24,23 +31,23 @@ export const clientQueueMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/client/test/queue/adding.sim.ts', title: 'a single call creates a deleted topic again' }
   },
   {
-    name: 'applications: a Quartz schedule runs on other days without a warning',
+    name: 'applications: a Quartz schedule runs on other days',
     breaks: 'an ambiguous schedule is reported',
     file: 'packages/client/src/queue/commands.ts',
-    edits: [['[ambiguity, describeOtherReadings(rule)]', '[ambiguity]']],
+    edits: [[' ?? describeOtherReadings(rule)', '']],
     killedBy: {
       file: 'packages/client/test/queue/ids/ids.sim.ts',
-      title: 'the weekday numbers of Quartz warn once even with strict, and the advice runs from Monday to Friday'
+      title: 'the weekday numbers of Quartz are refused, and the advice runs from Monday to Friday'
     }
   },
   {
-    name: 'schedule: an ambiguous rule is stored despite strict',
+    name: 'schedule: an ambiguous rule is stored',
     breaks: 'the meaning of a schedule',
     file: 'packages/client/src/queue/commands.ts',
-    edits: [['if (strict && ambiguity', 'if (false && ambiguity']],
+    edits: [['describeAmbiguity(rule) ?? ', '']],
     killedBy: {
       file: 'packages/client/test/queue/ids/ids.sim.ts',
-      title: 'with strict, an ambiguous schedule is refused'
+      title: 'an ambiguous schedule is refused'
     }
   },
   {

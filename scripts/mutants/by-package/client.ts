@@ -3,6 +3,16 @@ import type { Mutant } from '../mutant.ts'
 
 export const clientMutants: readonly Mutant[] = [
   {
+    name: 'lossless: a record overtakes one that waits for its schema id',
+    breaks: "a partition's records keep their call order",
+    file: 'packages/client/src/producer/pending-sends.ts',
+    edits: [[' || (this.#behindDraft.size > 0 && this.#behindDraft.has(topic))', '']],
+    killedBy: {
+      file: 'packages/registry-server/test/first-send.slow.test.ts',
+      title: 'the sends that wait for the registration'
+    }
+  },
+  {
     name: 'apply: longs are compared as doubles',
     breaks: 'AP1',
     file: 'packages/client/src/admin/differences.ts',

@@ -21,20 +21,20 @@ export const embeddedMutants: readonly Mutant[] = [
   },
   {
     name: 'a built-in service uses up an injected fault',
-    breaks: "a fault with excludeServices reaches only the test's clients",
+    breaks: "a fault reaches only the test's clients",
     file: 'packages/embedded/src/request-faults.ts',
     edits: [[' || isServiceConnection(request)', '']],
     killedBy: {
       file: 'packages/embedded/test/service-faults.slow.test.ts',
-      title: 'excludeServices spares the registry'
+      title: 'a fault spares the registry'
     }
   },
   {
-    name: 'an injected fault excludes the built-in services by default',
-    breaks: 'a fault without a client id reaches all clients except brokers',
+    name: 'an injected fault reaches the built-in services by default',
+    breaks: "a fault reaches only the test's clients",
     file: 'packages/embedded/src/request-faults.ts',
-    edits: [['rule.excludeServices && ', 'rule.excludeServices !== false && ']],
-    killedBy: { file: 'packages/embedded/test/service-faults.slow.test.ts', title: 'by default, a fault reaches' }
+    edits: [['excludeServices = rule.clientId === undefined', 'excludeServices = false']],
+    killedBy: { file: 'packages/embedded/test/service-faults.slow.test.ts', title: 'a fault spares the registry' }
   },
   {
     name: 'pauses: a skip of simulateKafka leaves the timers behind',

@@ -3,6 +3,23 @@ import type { Mutant } from '../mutant.ts'
 
 export const schemaRegistryMutants: readonly Mutant[] = [
   {
+    name: 'lossless: the Avro serde drops unknown fields',
+    breaks: 'a value is written whole',
+    file: 'packages/schema-registry/src/avro/values.ts',
+    edits: [['if (names !== undefined) {', 'if (false) {']],
+    killedBy: { file: 'packages/schema-registry/test/avro.test.ts', title: 'a field that the schema lacks is rejected' }
+  },
+  {
+    name: "lossless: a reader's schema is registered",
+    breaks: 'a consumer never changes what producers write',
+    file: 'packages/schema-registry/src/schema-serde.ts',
+    edits: [['error.errorCode === SUBJECT_NOT_FOUND', 'isAbsence(error.errorCode)']],
+    killedBy: {
+      file: 'packages/registry-server/test/first-send.slow.test.ts',
+      title: "a reader's schema does not become the latest version"
+    }
+  },
+  {
     name: 'REST proxy: an Avro map starts with 16 buckets',
     breaks: "the bytes and partitions of Confluent's proxy",
     file: 'packages/schema-registry/src/avro/confluent-json.ts',

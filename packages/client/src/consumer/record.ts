@@ -26,6 +26,20 @@ type RecordBytes = Pick<
   'buffer' | 'keyStart' | 'keyLength' | 'valueStart' | 'valueLength' | 'headersStart' | 'headerCount'
 >
 
+type AnyRecord = ConsumerRecord<unknown, unknown>
+
+const UNREAD = Symbol('unread')
+
+/** The deserialized parts of a record. They are valid while the record has this buffer, which a retry replaces. */
+interface Decoded {
+  readonly buffer: Buffer
+  key: unknown
+  value: unknown
+}
+
+/** Lets a view of a record see the changes that a handler has made to its key and value. */
+let shareDecoded: (from: AnyRecord, view: AnyRecord) => void
+
 const noHeaders: readonly RecordHeader[] = Object.freeze([])
 const noBytes = Buffer.alloc(0)
 
@@ -47,6 +61,8 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
   declare private readonly headersStart: number
   declare private readonly headerCount: number
   declare private readonly given: readonly RecordHeader[] | undefined
+  /** This one is #private, so that reading a record works if it is frozen, and does not affect comparisons. */
+  #decoded: Decoded | undefined
 
   constructor(
     source: RecordSource<K, V>,
@@ -121,20 +137,32 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
     return this.valueLength < 0 ? null : this.buffer.subarray(this.valueStart, this.valueStart + this.valueLength)
   }
 
-  /** Deserialized on each access. null if the record has no key. */
+  /** Deserialized on the first access in each attempt. null if the record has no key. */
   get key(): K | null {
-    const { key, topic } = this.source
-    const bytes = this.rawKey
-    if (bytes === null || key === undefined) return bytes as K | null
-    return key.deserialize(key.withHeaders?.(bytes, this.headers, 'key') ?? bytes, topic)
+    const decoded = ConsumerRecord.#findDecoded(this)
+    if (decoded.key === UNREAD) decoded.key = decode(this, this.source.key, this.rawKey, 'key')
+    return decoded.key as K | null
   }
 
-  /** Deserialized on each access. null for a tombstone. */
+  /** Deserialized on the first access in each attempt. null for a tombstone. */
   get value(): V | null {
-    const { value, topic } = this.source
-    const bytes = this.rawValue
-    if (bytes === null || value === undefined) return bytes as V | null
-    return value.deserialize(value.withHeaders?.(bytes, this.headers, 'value') ?? bytes, topic)
+    const decoded = ConsumerRecord.#findDecoded(this)
+    if (decoded.value === UNREAD) decoded.value = decode(this, this.source.value, this.rawValue, 'value')
+    return decoded.value as V | null
+  }
+
+  /** A Proxy of a record has no private fields, so it deserializes on each access. */
+  static #findDecoded(record: AnyRecord): Decoded {
+    const { buffer } = record
+    if (!(#decoded in record)) return { buffer, key: UNREAD, value: UNREAD }
+    if (record.#decoded?.buffer !== buffer) record.#decoded = { buffer, key: UNREAD, value: UNREAD }
+    return record.#decoded
+  }
+
+  static {
+    shareDecoded = (from, view) => {
+      view.#decoded = ConsumerRecord.#findDecoded(from)
+    }
   }
 
   /** The headers, in their original order. Names may repeat. */
@@ -179,12 +207,29 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
   }
 }
 
+function decode<T>(
+  record: AnyRecord,
+  deserializer: Deserializer<T> | undefined,
+  bytes: Buffer | null,
+  part: 'key' | 'value'
+): T | Buffer | null {
+  if (bytes === null || deserializer === undefined) return bytes
+  return deserializer.deserialize(deserializer.withHeaders?.(bytes, record.headers, part) ?? bytes, record.topic)
+}
+
+/** Deserializes the value again, for a record that is kept for several attempts. */
+export function decodeValue<V>(record: ConsumerRecord<unknown, V>): V | null {
+  return decode(record, readSource(record).value, record.rawValue, 'value') as V | null
+}
+
 /** Returns a view of the record in which the given fields are overridden. */
 export function overrideFields<K, V>(
   record: ConsumerRecord<K, V>,
   fields: { readonly timestamp?: number; readonly deliveryCount?: number; readonly given?: readonly RecordHeader[] }
 ): ConsumerRecord<K, V> {
-  return Object.create(ConsumerRecord.prototype, Object.getOwnPropertyDescriptors({ ...record, ...fields }))
+  const view = new ConsumerRecord(readSource(record), record.offset, record.timestamp, Object(record))
+  shareDecoded(record, view)
+  return Object.defineProperties(view, Object.getOwnPropertyDescriptors({ ...record, ...fields }))
 }
 
 /** Copies the record and its bytes, so that a handler that modifies them does not affect a retry. */

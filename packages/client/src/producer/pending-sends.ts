@@ -1,5 +1,5 @@
-// Queues the records that cannot be appended to a batch yet, because their topic or partition is unknown or
-// buffer.memory is full. They wait in order, each until its deadline (max.block.ms).
+// Queues the records that cannot be appended to a batch yet, because their topic or partition is unknown, their
+// schema is being registered, or buffer.memory is full. They wait in order, each until its deadline (max.block.ms).
 //
 // Records whose partition has become known are accepted before later records of their topic, and records that need
 // memory are served first in, first out. A partition's records therefore keep their call order, and a missing partition
@@ -7,7 +7,7 @@
 // gets a result.
 
 import { ErrorCode } from '@odradek/protocol'
-import { onAbort, type TimerHandle, type World } from '@odradek/world'
+import { endsWithin, onAbort, type TimerHandle, type World } from '@odradek/world'
 import { KafkaError, timedOut, withOutcome, writeError } from '../errors.ts'
 import { PendingDelivery } from './delivery.ts'
 import { type PreparedRecord, withCopiedBytes } from './prepared-record.ts'
@@ -41,6 +41,8 @@ export class PendingSends {
   readonly #queue: WaitingSend[] = []
   #head = 0
   readonly #byTopic = new Map<string, WaitingTopic>()
+  /** For each topic, a record whose schema is being registered, and all later records. */
+  readonly #behindDraft = new Map<string, WaitingSend[]>()
   /** Waiting records in the order of the calls. */
   readonly #all = new Set<WaitingSend>()
   #entered = 0
@@ -84,6 +86,11 @@ export class PendingSends {
     return this.#byTopic.size > 0 && this.#byTopic.has(topic)
   }
 
+  /** True if the record must go through `forTopic`, because it or an earlier record of its topic lacks a schema id. */
+  isBehindDraft({ topic, whenFinal }: PreparedRecord): boolean {
+    return whenFinal !== undefined || (this.#behindDraft.size > 0 && this.#behindDraft.has(topic))
+  }
+
   forMemory(record: PreparedRecord, signal: AbortSignal | undefined): Promise<RecordMetadata> {
     return this.#enter(record, signal, (waiting) => {
       this.#queue.push(waiting)
@@ -97,15 +104,42 @@ export class PendingSends {
    */
   forTopic(record: PreparedRecord, signal: AbortSignal | undefined, onFirst: () => void): Promise<RecordMetadata> {
     return this.#enter(record, signal, (waiting) => {
-      const others = this.#byTopic.get(record.topic)
-      if (others !== undefined) {
-        others.sends.push(waiting)
-        others.lowestPartition = Math.min(others.lowestPartition, record.partition ?? 0)
-        return
-      }
-      this.#byTopic.set(record.topic, { sends: [waiting], lowestPartition: record.partition ?? 0 })
-      onFirst()
+      const earlier = this.#behindDraft.get(record.topic)
+      if (earlier !== undefined) earlier.push(waiting)
+      else if (record.whenFinal !== undefined) void this.#awaitDrafts(waiting, onFirst)
+      else this.#awaitTopic(waiting, onFirst)
     })
+  }
+
+  #awaitTopic(waiting: WaitingSend, onFirst: () => void): void {
+    const { topic, partition = 0 } = waiting.record
+    const others = this.#byTopic.get(topic)
+    if (others !== undefined) {
+      others.sends.push(waiting)
+      others.lowestPartition = Math.min(others.lowestPartition, partition)
+      return
+    }
+    this.#byTopic.set(topic, { sends: [waiting], lowestPartition: partition })
+    onFirst()
+  }
+
+  /** Passes a topic's records on in order, each once its bytes are final. The list grows during the loop. */
+  async #awaitDrafts(first: WaitingSend, onFirst: () => void): Promise<void> {
+    const sends = [first]
+    this.#behindDraft.set(first.record.topic, sends)
+
+    for (const waiting of sends) {
+      const { whenFinal } = waiting.record
+      const leftMs = Math.max(0, waiting.deadlineMs - this.#world.clock.monotonicMs())
+      try {
+        const isFinal = whenFinal === undefined || waiting.isGone || (await endsWithin(this.#world, whenFinal, leftMs))
+        if (!isFinal) throw timedOut('Registering the schema', this.#maxBlockMs)
+        if (!waiting.isGone) this.#awaitTopic(waiting, onFirst)
+      } catch (error) {
+        this.#reject(waiting, error)
+      }
+    }
+    this.#behindDraft.delete(first.record.topic)
   }
 
   /**

@@ -8,7 +8,7 @@ import { KafkaError } from '../errors.ts'
 import { isPromiseLike } from '../logging.ts'
 import { describeType, invalidConfig, quoted } from '../options.ts'
 import { serializeValue } from '../serdes/json.ts'
-import type { Serialized, Serializer } from '../serdes/serde.ts'
+import type { Draft, Serialized, Serializer } from '../serdes/serde.ts'
 import { raw } from '../topic.ts'
 import type { Bytes } from './producer-batch.ts'
 import { checkSerializer } from './settings.ts'
@@ -23,6 +23,8 @@ export interface PreparedRecord {
   readonly timestamp: number
   /** An upper bound on the record's encoded size in a batch. */
   readonly sizeMax: number
+  /** Set if the key or value is a `Draft`, which must not be written or partitioned before this resolves. */
+  readonly whenFinal: Promise<unknown> | undefined
   /** Key and value as passed to send, for a custom partitioner. */
   readonly given: { readonly key?: unknown; readonly value: unknown }
 }
@@ -70,8 +72,15 @@ export class RecordPreparer {
       throw invalidConfig(`A timestamp must be a whole number of ms of at least 0, not ${quoted(timestamp)}`)
 
     const key: Bytes =
-      givenKey === null || givenKey === undefined ? null : toBytes(keySerializer.serialize(givenKey, topic))
-    const value: Bytes = givenValue === null ? null : toBytes(serializeValue(valueSerializer, givenValue, topic))
+      givenKey === null || givenKey === undefined
+        ? null
+        : toBytes(keySerializer.serializeDraft?.(givenKey, topic) ?? keySerializer.serialize(givenKey, topic))
+    const value: Bytes =
+      givenValue === null
+        ? null
+        : toBytes(
+            valueSerializer.serializeDraft?.(givenValue, topic) ?? serializeValue(valueSerializer, givenValue, topic)
+          )
     const headers = record.headers === undefined ? undefined : toHeaders(record.headers)
 
     const sizeMax = estimateSize(key, value, headers)
@@ -84,6 +93,7 @@ export class RecordPreparer {
       headers,
       timestamp: timestamp ?? nowMs ?? this.#world.clock.now(),
       sizeMax,
+      whenFinal: isDraft(key) || isDraft(value) ? awaitDrafts([key, value]) : undefined,
       given: record
     }
   }
@@ -158,8 +168,20 @@ export function withCopiedBytes(record: PreparedRecord): PreparedRecord {
   return { ...record, key, value, headers, given }
 }
 
+/** A draft is not copied, because its serializer completes it in place, and never reuses it. */
 export function copyBytes(bytes: Serialized | null): Bytes {
-  return bytes === null || typeof bytes === 'string' ? bytes : Buffer.from(bytes)
+  return bytes === null || typeof bytes === 'string' || isDraft(bytes) ? bytes : Buffer.from(bytes)
+}
+
+function isDraft(bytes: Serialized | null): bytes is Draft {
+  return typeof bytes === 'object' && bytes !== null && (bytes as Partial<Draft>).whenFinal !== undefined
+}
+
+function awaitDrafts(parts: readonly Bytes[]): Promise<unknown> {
+  const all = Promise.all(parts.filter(isDraft).map(({ whenFinal }) => whenFinal))
+  // The record may be rejected for another reason before anything awaits this.
+  all.catch(() => {})
+  return all
 }
 
 function byteLength(bytes: Bytes): number {

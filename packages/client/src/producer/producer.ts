@@ -523,7 +523,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
     // Earlier records that have waited for this topic go first.
     if (state !== undefined && waiting.isWaitingFor(topic)) this.#releaseWaiting(state)
-    if (!hasPartitionOf(state, record)) {
+    if (!hasPartitionOf(state, record) || waiting.isBehindDraft(record)) {
       return this.#trackInTransaction(waiting.forTopic(record, signal, () => this.#lookUp(topic)))
     }
     if (signal?.aborted) return this.#trackInTransaction(Promise.reject(signal.reason))

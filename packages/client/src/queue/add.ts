@@ -7,13 +7,11 @@ import { invalidConfig } from '../options.ts'
 import type { Interceptors } from '../producer/interceptors.ts'
 import type { JoinedProducer } from '../producer/joining.ts'
 import type { RecordMetadata } from '../producer/types.ts'
-import { jsonDetails } from '../serdes/json.ts'
 import type { Serializer } from '../serdes/serde.ts'
 import type { CallOptions } from '../types.ts'
 import { readClockLeadMs } from './broker-clock.ts'
 import { type AddProgress, type Command, type Turn, toAddCommand, withId } from './commands.ts'
-import { hasErrorCode, type QueueContext, warn } from './context.ts'
-import { findLostCollection } from './lossy-json.ts'
+import { hasErrorCode, type QueueContext } from './context.ts'
 import { type JobRecord, toDueTime, toRecord, withDueTime } from './new-jobs.ts'
 import type { NewJob } from './options.ts'
 import type { QueuePool } from './pool.ts'
@@ -111,7 +109,7 @@ async function write<In>(
 
   const serialized = jobs.map((job, at) => {
     const command = commands[at]
-    const record = command?.text === 'cancel' ? CANCELLATION : serialize(host, job)
+    const record = command?.text === 'cancel' ? CANCELLATION : toRecord(job, host.serde, context.layout.topic)
     return command === undefined ? record : withId(record, command.id)
   })
   const dueTimes = jobs.map((job) => toDueTime(job, nowMs) ?? (job.id === undefined ? undefined : AT_ONCE))
@@ -173,21 +171,4 @@ async function sendUnchecked<In>(
 
   await check()
   return send()
-}
-
-function serialize<In>({ context, serde, pool }: AddHost<In>, job: NewJob<In>): JobRecord {
-  const { name, topic } = context.layout
-  const record = toRecord(job, serde, topic)
-  if (typeof record.value !== 'string' || !record.value.includes('{}') || pool.warnedQueues.has(name)) return record
-
-  const details = jsonDetails(serde)
-  const path = details !== undefined && details.schema === undefined ? findLostCollection(job.value) : undefined
-  if (path !== undefined) {
-    pool.warnedQueues.add(name)
-    warn(
-      context,
-      `A job of the queue ${name} loses data: ${path} is a Map or Set, which JSON stores as {}. Use an array or a plain object`
-    )
-  }
-  return record
 }

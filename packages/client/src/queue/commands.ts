@@ -12,7 +12,6 @@ import {
   JOB_ID_HEADER,
   JOB_ID_PARTITION,
   parseJobRefusal,
-  parseScheduleRule,
   toCommandHeaders
 } from '@odradek/protocol'
 import { isNotDone, KafkaError, withOutcome } from '../errors.ts'
@@ -20,7 +19,7 @@ import { invalidConfig, quoted } from '../options.ts'
 import { DELIVERIES, type JoinedProducer } from '../producer/joining.ts'
 import type { RecordMetadata } from '../producer/types.ts'
 import { raw } from '../topic.ts'
-import { hasErrorCode, type QueueContext, warn } from './context.ts'
+import { hasErrorCode, type QueueContext } from './context.ts'
 import type { JobRecord } from './new-jobs.ts'
 import type { JobOptions, ScheduleOptions } from './options.ts'
 
@@ -45,7 +44,6 @@ export interface Writer {
 const IF_PENDING: readonly unknown[] = ['keep', 'replace', 'update']
 /** A hundred years. */
 const EVERY_MS_MAX = 36_500 * 24 * 3_600_000
-const WARNED_SCHEDULES_MAX = 10_000
 
 export function checkId(id: unknown): string {
   if (typeof id !== 'string' || id === '' || !id.isWellFormed()) {
@@ -69,8 +67,13 @@ export function toAddCommand({ id, ifPending }: JobOptions): Command | undefined
   return { id: checkId(id), text: ifPending ?? 'keep' }
 }
 
-export function toScheduleCommand(id: string, { cron, timeZone, everyMs }: ScheduleOptions): Command {
+export function toScheduleCommand(id: string, { cron, timeZone, everyMs, strict }: ScheduleOptions): Command {
   checkId(id)
+  if (strict !== undefined && strict !== true) {
+    throw invalidConfig(
+      `strict cannot be ${quoted(strict)}, because an ambiguous schedule could run at the wrong times. Remove the option`
+    )
+  }
   if ((cron === undefined) === (everyMs === undefined)) throw invalidConfig('A schedule needs either cron or everyMs')
 
   if (everyMs !== undefined) {
@@ -88,37 +91,15 @@ export function toScheduleCommand(id: string, { cron, timeZone, everyMs }: Sched
     throw invalidConfig(`timeZone must be an IANA name, such as 'Europe/Berlin', not ${quoted(timeZone)}`)
   }
 
-  const text = formatScheduleRule({
-    cron: abbreviateCronNames(cron.trim().replace(/\s+/g, ' ')),
-    timeZone: timeZone ?? 'UTC'
-  })
-  if (Buffer.byteLength(text) <= JOB_COMMAND_BYTES_MAX) return { id, text }
-  throw invalidConfig(`cron and timeZone are too long: together they may have about ${JOB_COMMAND_BYTES_MAX} bytes`)
-}
-
-/** `warned` has the declarations that have logged their warnings, because programs may repeat them. */
-export function checkAmbiguity(
-  context: QueueContext,
-  { id, text }: Command,
-  { strict }: ScheduleOptions,
-  warned: Set<string>
-): void {
-  if (strict !== undefined && typeof strict !== 'boolean') {
-    throw invalidConfig(`strict must be true or false, not ${quoted(strict)}`)
+  const rule = { cron: abbreviateCronNames(cron.trim().replace(/\s+/g, ' ')), timeZone: timeZone ?? 'UTC' }
+  const text = formatScheduleRule(rule)
+  if (Buffer.byteLength(text) > JOB_COMMAND_BYTES_MAX) {
+    throw invalidConfig(`cron and timeZone are too long: together they may have about ${JOB_COMMAND_BYTES_MAX} bytes`)
   }
 
-  const rule = parseScheduleRule(text)
-  const ambiguity = describeAmbiguity(rule)
-  if (strict && ambiguity !== undefined) throw invalidConfig(ambiguity)
-
-  const subject = `the schedule ${JSON.stringify(id)} of the queue ${context.layout.name}`
-  const problems = [ambiguity, describeOtherReadings(rule)].filter((problem) => problem !== undefined)
-  const declaration = `${subject} ${text}`
-  if (problems.length === 0 || warned.has(declaration)) return
-
-  if (warned.size === WARNED_SCHEDULES_MAX) warned.clear()
-  warned.add(declaration)
-  warn(context, `Check ${subject}. ${problems.join('. ')}`)
+  const ambiguity = describeAmbiguity(rule) ?? describeOtherReadings(rule)
+  if (ambiguity !== undefined) throw invalidConfig(ambiguity)
+  return { id, text }
 }
 
 export function withId(record: JobRecord, id: string): JobRecord {

@@ -1,6 +1,6 @@
 // Adapts the handler and options of `work` to a share consumer's `run`, which implements the worker loop.
 import { errorText } from '@odradek/base'
-import { type ConsumerRecord, copyRecord } from '../consumer/record.ts'
+import { type ConsumerRecord, copyRecord, decodeValue } from '../consumer/record.ts'
 import { backoff } from '../consumer/run/run.ts'
 import { PermanentError } from '../failures/failures.ts'
 import { linkJob } from '../failures/identity.ts'
@@ -75,7 +75,8 @@ function readJob<V>(original: ConsumerRecord<string, V>, { queue, isReadingPure,
   const exposesBytes = !isJson || original.serializedKeySize >= 0 || original.headers.length > 0
   const record = exposesBytes ? copyRecord(original) : original
   try {
-    const { rawKey, value } = record
+    const { rawKey } = record
+    const value = decodeValue(record)
     const timestamp = readTimestamp(record)
     const headers = callerHeaders(record.headers)
     if (value === null) throw new Error('its value is null')

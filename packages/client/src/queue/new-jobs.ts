@@ -35,7 +35,11 @@ export function toRecord<In>(job: NewJob<In>, serde: Serializer<In>, topic: stri
 
   // The bytes are copied, because the caller or the serde may reuse its buffer before the job is sent.
   const headers = toHeaders(job.headers)?.map((header) => ({ key: header.key, value: copyBytes(header.value) }))
-  const record = { key, value: copyBytes(serializeValue(serde, value, topic)), headers }
+  const record = {
+    key,
+    value: serde.serializeDraft?.(value, topic) ?? copyBytes(serializeValue(serde, value, topic)),
+    headers
+  }
   if (record.value === 'null' && jsonDetails(serde)) throw invalidConfig(`The JSON of the job ${value} is null`)
   if (isDelayed(record)) throw invalidConfig(`Delay a job with delayMs or at, not with the header ${DELIVER_AT_HEADER}`)
   if (headers?.some((header) => header.key === JOB_ID_HEADER || header.key === JOB_COMMAND_HEADER)) {

@@ -70,8 +70,8 @@ export interface ScheduleOptions extends Pick<JobOptions, 'key' | 'headers'>, Ca
   readonly timeZone?: string
   /** The interval in ms, instead of `cron`. The first run is one interval after the schedule is created. */
   readonly everyMs?: number
-  /** Rejects a `cron` in the form of AWS and an ambiguous `timeZone`, instead of logging a warning. Default false. */
-  readonly strict?: boolean
+  /** Has no effect: an ambiguous `cron` or `timeZone` is always rejected. */
+  readonly strict?: true
 }
 
 export interface NewJob<In> extends JobOptions {

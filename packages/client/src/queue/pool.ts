@@ -65,10 +65,6 @@ export class QueuePool {
   readonly busy = new Set<Closeable>()
   /** For each queue, the partition to use for delayed jobs after another partition was full. */
   readonly fallbackPartitions = new Map<string, { readonly partition: number; readonly untilMs: number }>()
-  /** The queues that have logged a warning about a value that JSON cannot store. */
-  readonly warnedQueues = new Set<string>()
-  /** The ambiguous schedules that have logged a warning. */
-  readonly warnedSchedules = new Set<string>()
   readonly commandOrder = new CommandOrder()
   #connections: QueueConnections | undefined
   #leaseCount = 0

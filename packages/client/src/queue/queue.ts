@@ -19,7 +19,7 @@ import type { ShareConsumer } from '../share/share-consumer.ts'
 import { type Topic, topic } from '../topic.ts'
 import type { CallOptions } from '../types.ts'
 import { type AddHost, addJobs, type Ticketing } from './add.ts'
-import { type Command, checkAmbiguity, checkId, toScheduleCommand } from './commands.ts'
+import { type Command, checkId, toScheduleCommand } from './commands.ts'
 import { hasErrorCode, type QueueContext } from './context.ts'
 import {
   countFailedJobs,
@@ -181,11 +181,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
       return [{ value, key: options.key, headers: options.headers }]
     }
     const call = { signal: options?.signal, timeoutMs: options?.timeoutMs }
-    await this.#add(call, readJobs, () => {
-      const command = toScheduleCommand(id, options)
-      checkAmbiguity(this.#context, command, options, this.#pool.warnedSchedules)
-      return command
-    })
+    await this.#add(call, readJobs, () => toScheduleCommand(id, options))
   }
 
   /** Removes the pending job and the schedule with this id, if they exist. A running job continues. */

@@ -1,4 +1,5 @@
 // Predicates for values that are serialized as JSON.
+import { stringifyWithBigints } from '@odradek/base'
 
 export type Fields = Record<string, unknown>
 
@@ -68,7 +69,7 @@ export function isSameValue(a: unknown, b: unknown, depth = 0): boolean {
 }
 
 /**
- * True if `value` contains a Date, bytes, a Map or a Set that the schema preserves in `wanted`, but that a consumer
+ * True if `value` contains a Date or bytes that the schema preserves in `wanted`, but that a consumer
  * would read back as something else.
  */
 export function isLost(value: unknown, wanted: unknown, read: unknown): boolean {
@@ -76,11 +77,18 @@ export function isLost(value: unknown, wanted: unknown, read: unknown): boolean 
     return Object.entries(value).some(([name, field]) => isLost(field, Object(wanted)[name], Object(read)[name]))
   }
 
-  // JSON writes every Map and Set as {}, so their serialized forms would be equal.
-  if (/^(Map|Set)$/.test(builtInKind(value))) return isSameValue(value, wanted) && !isSameValue(value, read)
-
   const isKept = /Date|Uint8/.test(builtInKind(value)) && isSameValue(value, wanted)
-  return isKept && JSON.stringify(value) !== JSON.stringify(read)
+  return isKept && stringifyWithBigints(value) !== stringifyWithBigints(read)
+}
+
+/** `value` without the fields that `written`, which is derived from its JSON, omits. */
+export function withFieldsOf(value: unknown, written: unknown): unknown {
+  if (Array.isArray(value) && Array.isArray(written)) return value.map((item, at) => withFieldsOf(item, written[at]))
+  if (builtInKind(value) !== 'Object' || !isFields(written)) return value
+
+  const fields = value as Fields
+  if (typeof fields.toJSON === 'function' || Object.keys(fields).length === 0) return value
+  return Object.fromEntries(Object.keys(written).map((name) => [name, withFieldsOf(fields[name], written[name])]))
 }
 
 /** `Date`, `Map`, `Uint8Array` and so on; `Object` also for user-defined classes. */

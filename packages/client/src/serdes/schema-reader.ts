@@ -1,5 +1,6 @@
-// Validates parsed JSON with a schema. JSON has no date or binary type, so if the schema rejects the form that
-// JSON.stringify gives such a value, it is revived as a Date or Buffer and validated again.
+// Validates parsed JSON with a schema. JSON has no date, binary or bigint type, so if the schema rejects the form that
+// such a value is written in, it is revived as a Date, Buffer or bigint and validated again.
+import { parseLossless, stringifyWithBigints } from '@odradek/base'
 import { isFields, isPlainJson, parseBuffer } from './json-values.ts'
 import { serializationError } from './serde.ts'
 import type { SchemaIssue, SchemaResult, StandardSchema } from './standard-schema.ts'
@@ -42,7 +43,7 @@ export function readBack(schema: StandardSchema, value: unknown): unknown {
     const direct = isPlainJson(value) ? validate(schema, value) : undefined
     if (direct !== undefined && direct.issues === undefined) return direct.value
 
-    const result = readParsed(schema, JSON.parse(JSON.stringify(value)))
+    const result = readParsed(schema, parseLossless(stringifyWithBigints(value) ?? ''))
     return result.issues === undefined ? result.value : UNREADABLE
   } catch {
     // JSON cannot represent the value, or a transformation has thrown.
@@ -50,7 +51,7 @@ export function readBack(schema: StandardSchema, value: unknown): unknown {
   }
 }
 
-function reviveAt(root: object, { path = [] }: SchemaIssue): number {
+function reviveAt(root: object, { path = [], message }: SchemaIssue): number {
   let parent = root
   let key: PropertyKey = 'value'
   for (const part of path) {
@@ -58,7 +59,11 @@ function reviveAt(root: object, { path = [] }: SchemaIssue): number {
     key = typeof part === 'object' ? part.key : part
     if (!Object.hasOwn(parent, key)) return 0
   }
-  return revive(parent, key)
+
+  // Any integer could be a bigint, so the issue must ask for one. Its digits are exact, but the number may not be.
+  const value: unknown = Reflect.get(parent, key)
+  const isBigint = typeof value === 'number' && /bigint/i.test(message) && /^-?\d+$/.test(String(value))
+  return isBigint ? Number(Reflect.set(parent, key, BigInt(String(value)))) : revive(parent, key)
 }
 
 /** Replaces the dates and bytes in and below a field, since a union reports only its own path. Returns their number. */

@@ -7,8 +7,18 @@ import { describeType } from '../options.ts'
 /** A serializer's result. A string is written as UTF-8, which avoids allocating a buffer. */
 export type Serialized = Uint8Array | string
 
+/** Bytes that lack only a schema id. The serializer writes the id into them, and then resolves `whenFinal`. */
+export type Draft = Buffer & { readonly whenFinal: Promise<void> }
+
 export interface Serializer<T> {
   serialize(value: T, topic: string): Serialized
+  /** Registers what `serialize` needs, such as a schema. Returns undefined if nothing is missing. */
+  prepareWriting?(): Promise<void> | undefined
+  /**
+   * Senders call this before `serialize`. While a schema is not registered, it starts the registration and converts
+   * the value at once, because the caller may change it afterwards. Otherwise it returns undefined.
+   */
+  serializeDraft?(value: T, topic: string): Draft | undefined
 }
 
 export interface Deserializer<T> {

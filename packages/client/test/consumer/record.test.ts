@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBatch, RecordReader } from '@odradek/protocol'
 import { ConsumerRecord, copyRecord, overrideFields, snapshotRecord } from '../../src/consumer/record.ts'
+import { json } from '../../src/serdes/json.ts'
 
 const BATCH_HEADER_BYTES = 61
 const PARTS = [null, '', 'a', 'b'.repeat(200)]
@@ -43,4 +44,26 @@ test('a header name is not confused with the name in the previous record', () =>
   for (const [first, second] of names.flatMap((a) => names.map((b) => [a, b]))) {
     assert.deepEqual([read(first), read(second)], [first.toString(), second.toString()])
   }
+})
+
+test('a change to the key or value lasts for one attempt, and leaves the bytes alone', () => {
+  const bytes = Buffer.from('{"card":"4242"}')
+  const buffer = encodeBatch({ records: [{ key: bytes, value: bytes, timestamp: 1 }] })
+  const reader = new RecordReader(buffer, BATCH_HEADER_BYTES, buffer.length)
+  reader.next()
+  type Payment = { card?: string }
+  const source = { topic: 'a', key: json(), value: json() } as never
+  const [record, frozen] = [0, 0].map(() => new ConsumerRecord<Payment, Payment>(source, 0, 1, reader))
+  Object.freeze(frozen)
+
+  for (const each of [record, frozen]) {
+    delete each.key?.card
+    delete each.value?.card
+    assert.deepEqual([each.key, each.value, overrideFields(each, { timestamp: 2 }).value], [{}, {}, {}])
+    assert.deepEqual([each.rawValue, copyRecord(each).value], [bytes, { card: '4242' }])
+  }
+  assert.deepEqual(new Proxy(record, {}).value, { card: '4242' })
+
+  // This is how a run restores a record for its next attempt.
+  assert.deepEqual(Object.assign(record, copyRecord(record)).value, { card: '4242' })
 })

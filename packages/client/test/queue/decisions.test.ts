@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { errorDetailHeaders } from '../../src/queue/error-details.ts'
-import { findLostCollection, type IfNotJson } from '../../src/queue/lossy-json.ts'
 import { failedTopicSettings } from '../../src/queue/settings.ts'
 import { shouldTrim } from '../../src/queue/trim.ts'
 
@@ -41,12 +40,4 @@ test('the stack and the causes of an error are bounded', () => {
   assert.equal(Buffer.byteLength(stack.value), 4000)
   assert.equal(cause.value, 'Error: middle\nRangeError: inner')
   assert.deepEqual(errorDetailHeaders(null), [])
-})
-
-test('values that JSON would change are detected', () => {
-  const lossy: IfNotJson<{ list: { ids?: Set<number> }[] }, object> = { list: [{ ids: new Set([1]) }] }
-  // @ts-expect-error This type survives JSON.
-  const plain: IfNotJson<{ ids: number[]; rest: unknown }, object> = { ids: [], rest: new Map() }
-  assert.equal(findLostCollection(lossy), 'value.list.0.ids')
-  assert.equal(findLostCollection(plain), undefined)
 })

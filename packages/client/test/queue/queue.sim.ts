@@ -801,3 +801,22 @@ scenario('an add with a transaction that has ended is refused', async ({ kafka, 
   await sleep(1000)
   await assert.rejects(queue.counts(), /no queue mail yet/)
 })
+
+scenario('each attempt gets a new value, and a job that JSON would empty is not added', async ({ kafka, sleep }) => {
+  const carts = kafka.queue<{ items: unknown }>('carts')
+  const jobs = [{ value: { items: [] } }, { value: { items: new Set(['tea']) } }]
+  await assert.rejects(carts.addMany(jobs), { outcome: 'not-done', message: /value\.items is a Set/ })
+
+  const seen: unknown[] = []
+  await carts.add({ items: ['tea'] })
+  void carts.work(
+    ({ value }) => {
+      seen.push(value.items)
+      value.items = []
+      throw new Error('no')
+    },
+    { attempts: 3 }
+  )
+  await sleep(30_000)
+  assert.deepEqual(seen, [['tea'], ['tea'], ['tea']])
+})

@@ -24,8 +24,8 @@ test('dates and bytes come back where the schema asks for them, and text stays t
 })
 
 test('a value that the schema could not read again is refused', () => {
-  assert.throws(() => sent(z.object({ tags: z.set(z.string()) }), { tags: new Set(['a']) }), /Once it is JSON.*tags/)
-  assert.throws(() => sent(z.set(z.string()).catch(new Set()), new Set(['a'])), /would lose .* Set/)
+  assert.throws(() => sent(z.object({ tags: z.set(z.string()) }), { tags: new Set() }), /Once it is JSON.*tags/)
+  assert.throws(() => sent(z.set(z.string()).catch(new Set()), new Set(['a'])), /the value is a Set/)
 })
 
 test('a date is refused where a fallback of the schema would replace it, and is text where text is allowed', () => {
@@ -79,5 +79,27 @@ test('fields that a transformation computes or renames are sent as they were giv
 test('an option that is not a boolean is rejected, because the string "false" would silently count as true', () => {
   for (const name of ['strip', 'defaults']) {
     assert.throws(() => json(z.object({}), { [name]: 'false' }), { code: 'INVALID_CONFIG' })
+  }
+})
+
+test('data that JSON would lose is rejected with its path, unless the schema strips it', () => {
+  const value = { id: 1, tags: new Set(['new']) }
+  const refusal = { code: 'SERIALIZATION_FAILED', message: /for t: value\.tags is a Set/ }
+  assert.throws(() => json().serialize(value, 't'), refusal)
+  for (const tags of [z.any(), z.set(z.string())]) assert.throws(() => sent(z.object({ tags }), value), refusal)
+  assert.throws(() => sent(z.object({ sum: z.unknown() }), { sum: Number.NaN }), /value\.sum is NaN/)
+
+  const narrow = z.object({ id: z.number() })
+  assert.equal(serializeValue(json(narrow, { strip: true }), value, 't'), '{"id":1}')
+  assert.throws(() => serializeValue(json(narrow, { strip: false }), value, 't'), refusal)
+})
+
+test('integers keep their digits, and a schema can ask for a bigint of any size', () => {
+  assert.deepEqual(json().deserialize(Buffer.from('{"id":9007199254740993}'), 't'), { id: 9007199254740993n })
+
+  const schema = z.object({ id: z.bigint(), count: z.number(), at: z.date() })
+  for (const id of [5n, 9007199254740993n, 1234567890123456800n]) {
+    const value = { id, count: 1, at: new Date(0) }
+    assert.deepEqual(json(schema).deserialize(Buffer.from(sent(schema, value)), 't'), value)
   }
 })

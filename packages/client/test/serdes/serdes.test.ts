@@ -51,9 +51,9 @@ describe('serdes', () => {
     assert.deepEqual(json().deserialize(bytesOf(json(), { a: [1, null] }), 't'), { a: [1, null] })
     assert.throws(() => json().deserialize(Buffer.from('{'), 'orders'), /orders \(1 bytes\) is not JSON/)
     assert.deepEqual(json().deserialize(Buffer.from('\ufeff{"a":1}'), 't'), { a: 1 })
-    assert.throws(() => json().serialize({ id: 1n }, 'orders'), {
+    assert.throws(() => json().serialize({ id: Number.NaN }, 'orders'), {
       code: 'SERIALIZATION_FAILED',
-      message: /for orders: .*BigInt/
+      message: /for orders: value\.id is NaN/
     })
     assert.throws(() => json().serialize(undefined, 't'), { code: 'SERIALIZATION_FAILED' })
   })

@@ -97,7 +97,7 @@ function control(kafka: EmbeddedKafka, faults: ActiveFault[], { method, params }
     case 'removeFault': {
       const fault = findFault(faults, params.fault)
       if (method === 'removeFault') fault.remove()
-      return { count: fault.count, unnamedService: fault.unnamedService }
+      return { count: fault.count }
     }
     case 'setDiskFull':
       target.isDiskFull = params.isDiskFull

@@ -1,5 +1,5 @@
 // Finds the cron expressions with the seconds first that Quartz or Spring accepts too, but runs on other days.
-// Each reading is written as an expression that has only this meaning, so following the advice ends the warning.
+// Each reading is written as an expression that has only this meaning, so the advice is always accepted.
 import type { ScheduleRule } from './job-ids.ts'
 
 export const WEEKDAYS = ['SUN', 'MON', 'TUE', 'WED', 'THU', 'FRI', 'SAT']
@@ -10,7 +10,6 @@ type Scheduler = 'Odradek' | 'Quartz' | 'Spring'
 const WEEKDAY_ITEM = /^(?:\*?|(?<from>\d|[A-Z]{3})(?:-(?<to>\d|[A-Z]{3}))?)(?:\/(?<step>[1-7])|(?<nth>L|#[1-5]))?$/
 const QUARTZ_FIRST_YEAR = 1970
 
-/** Earlier releases accept these expressions even with `strict`, so a difference is never an error. */
 export function describeOtherReadings(rule: ScheduleRule | undefined): string | undefined {
   if (rule === undefined || 'everyMs' in rule) return undefined
 

@@ -40,7 +40,9 @@ export function translateNames(type: Type, value: unknown, to: 'escaped' | 'orig
       const [from, into] = to === 'escaped' ? [restoreName(name), name] : [name, restoreName(name)]
       return [into, translate(inner, value[from])]
     })
-    return Object.fromEntries(entries)
+    // Unknown fields are passed on, so that the writer rejects them.
+    const given = to === 'escaped' ? Object.entries(value).map(([name, field]) => [escapeName(name), field]) : []
+    return Object.fromEntries([...given, ...entries])
   }
   if (typeName === 'map')
     return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, translate(valuesType, inner)]))

@@ -1,9 +1,11 @@
 // Patches avsc types that would silently corrupt a value. avsc's floating-point arithmetic turns a long below -2^52
 // into a positive number, and it writes any object without own properties, such as a Map, as an empty map or a record
-// of defaults.
+// of defaults. It also ignores the properties that a record's schema does not have.
 
+import { closest } from '@odradek/base'
 import { isFields } from '../fields.ts'
 import { avsc } from './avsc.ts'
+import { restoreFullName, restoreName } from './names.ts'
 
 /** avsc's position in a buffer. */
 interface Tap {
@@ -47,7 +49,9 @@ function mendType(type: avsc.Type, allowsBigint: boolean): avsc.Type {
   if (typeName === 'long') return inherit(longMethods(internals, allowsBigint))
   if (typeName === 'float' || typeName === 'double') return inherit(promotionMethods(internals))
   if (typeName === 'map' || typeName === 'record' || typeName === 'error')
-    return inherit(fieldsMethods(internals, type.name ?? typeName))
+    return inherit(
+      fieldsMethods(internals, restoreFullName(type.name ?? typeName), (type as Partial<avsc.types.RecordType>).fields)
+    )
   if (typeName === 'union:unwrapped' && allowsBigint) {
     const index = (type as avsc.types.UnwrappedUnionType).types.findIndex((branch) => branch.typeName === 'long')
     if (index >= 0) internals._bucketIndices.bigint = index
@@ -88,13 +92,36 @@ function promotionMethods(type: Internals): Partial<Internals> {
   }
 }
 
-function fieldsMethods(type: Internals, name: string): Partial<Internals> {
+/** A map has no `fields`. */
+function fieldsMethods(
+  type: Internals,
+  name: string,
+  fields: readonly { name: string }[] | undefined
+): Partial<Internals> {
+  const names = fields?.map((field) => field.name)
+  const known = new Set(names)
   return {
     _write(tap, value) {
       if (!isFields(value)) throw new Error(`invalid ${name}: it must be an object with properties`)
+
+      if (names !== undefined) {
+        let at = 0
+        for (const key in value) {
+          // Most values have the schema's order, and comparing is faster than the lookup.
+          if (key === names[at++] || known.has(key)) continue
+          if (value[key] !== undefined && typeof value[key] !== 'function') throw unknownField(name, key, names)
+        }
+      }
       type._write(tap, value)
     }
   }
+}
+
+function unknownField(record: string, key: string, names: readonly string[]): Error {
+  const field = restoreName(key)
+  const meant = closest(field, names.map(restoreName))
+  const advice = meant === undefined ? 'Remove it from the value, or add it to the schema' : `Did you mean ${meant}?`
+  return new Error(`${record} has no field ${JSON.stringify(field)}. ${advice}`)
 }
 
 /** Returns a number if the value fits exactly, and otherwise a bigint. */

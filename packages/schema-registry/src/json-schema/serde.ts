@@ -1,4 +1,4 @@
-import { type JsonObject, parseExactJson, rawJson } from '@odradek/base'
+import { type JsonObject, parseLossless, stringifyLossless } from '@odradek/base'
 import { configInvalid, parsing } from '../errors.ts'
 import { createSerde, type SchemaFormat, type SchemaSerde, type SerdeOptions } from '../schema-serde.ts'
 import type { ResolvedSchema } from '../types.ts'
@@ -36,7 +36,7 @@ export class JsonSchemaFormat<T, In> implements SchemaFormat<T, In> {
     // Ajv's types for TypeScript demand `nullable` of each optional property.
     const validate = createValidator(schema, { followsNullable: true })
     return (value) => {
-      const text = stringify(value)
+      const text = stringifyLossless(value)
       if (text === undefined) throw new Error(`${typeof value} is not JSON`)
       // The serialized form is checked, in which a Date is already a string.
       validate(JSON.parse(text))
@@ -56,44 +56,12 @@ export class JsonSchemaFormat<T, In> implements SchemaFormat<T, In> {
 export function jsonReader<T>(validate: ((value: unknown) => void) | undefined): (payload: Buffer) => T {
   return (payload) => {
     const text = payload.toString('utf8')
-    const value = JSON.parse(text)
-    validate?.(value)
-    return hasLongDigits(payload) && hasUnsafeNumber(value) ? parseExactJson(text, keepInteger) : value
+    // The validator knows no bigints, so it gets the rounded numbers.
+    const rounded: unknown = JSON.parse(text)
+    validate?.(rounded)
+    return parseLossless(text, rounded) as T
   }
 }
 
 export const createValidator = (schema: ResolvedSchema, options?: { followsNullable: boolean }) =>
   parsing('a JSON Schema', () => compileValidator(new JsonSchemaModel(schema), options))
-
-const keepInteger = (digits: string, value: number): unknown =>
-  digits !== String(value) && /^-?\d{16,}$/.test(digits) ? BigInt(digits) : value
-
-const isDigit = (byte: number): boolean => byte >= 48 && byte <= 57
-
-/** A quick scan for 16 consecutive digits, which any integer beyond 2^53 has. It skips most bytes. */
-function hasLongDigits(bytes: Buffer): boolean {
-  for (let last = 15; last < bytes.length; last += 16) {
-    for (const first = last - 15; isDigit(bytes[last]); last--) {
-      if (last === first) return true
-    }
-  }
-  return false
-}
-
-function hasUnsafeNumber(value: unknown): boolean {
-  if (typeof value !== 'object') return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER
-  if (Array.isArray(value)) return value.some(hasUnsafeNumber)
-  for (const key in value) {
-    if (hasUnsafeNumber((value as JsonObject)[key])) return true
-  }
-  return false
-}
-
-/** A replacer is slow, so only a value with a bigint gets one. */
-function stringify(value: unknown): string | undefined {
-  try {
-    return JSON.stringify(value)
-  } catch {
-    return JSON.stringify(value, (_, part) => (typeof part === 'bigint' ? rawJson(String(part)) : part))
-  }
-}

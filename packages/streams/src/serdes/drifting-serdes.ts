@@ -1,6 +1,7 @@
 // Guards a custom serde in stores and internal topics against drift. A serde that transforms values, for example from
 // euros to cents, would apply the transformation again on each round trip through a store. A value that would drift is
 // written in the exact form of stored-json.ts, or rejected.
+import { stringifyWithBigints } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import { isSameValue } from '@odradek/client/internal'
 import { isExactForm, readExact, writeExact } from './stored-json.ts'
@@ -32,7 +33,7 @@ export function withoutDrift(serde: Serde<unknown>, write: (value: unknown, topi
       if (!drifts(value, bytes, topic)) return bytes
 
       // Any other bytes may be encrypted, and the exact form would store the value in plain text.
-      const isReadable = [value, JSON.stringify(value)].includes(bytes.toString())
+      const isReadable = [value, stringifyWithBigints(value)].includes(bytes.toString())
       if (isReadable) return writeExact(value, topic, { rejectsClasses: true })
       throw new TypeError(
         `The serde for ${topic} changes a value each time that it is written and read: give this store or repartition a serde that does not transform`

@@ -13,13 +13,7 @@ const { serialize, deserialize } = json<unknown>()
 
 /** Sources without a serde return buffers, which must come back from JSON as buffers. */
 const asJson: Serde<unknown> = {
-  serialize(value, topic) {
-    if (value instanceof Map || value instanceof Set)
-      throw new TypeError(
-        `JSON would write a ${value.constructor.name} for ${topic} as {}: use an object or an array, or set a serde`
-      )
-    return serialize(value, topic)
-  },
+  serialize,
   deserialize(bytes, topic) {
     const value = deserialize(bytes, topic)
     return parseBuffer(value) ?? value

@@ -3,6 +3,7 @@
 // A value is written as ordinary JSON if its serde reads all of it back. Otherwise, as with `Infinity` or a schema that
 // transforms, it is written as `{"$odradek.exact":…}`, which is read without the schema. In that form each list begins
 // with the name of its type: `{"min":["Number","Infinity"],"seen":["Set",1,2]}`.
+import { describeHiddenData } from '@odradek/base'
 import { json, type Serde, type Serialized, type StandardSchema } from '@odradek/client'
 import {
   builtInKind,
@@ -53,7 +54,7 @@ export function writeExact(value: unknown, topic: string, { rejectsClasses }: { 
     if (!rejectsClasses) return
     throw new TypeError(`The schema for ${topic} cannot read its own output, which has a ${name}: set a serde`)
   }
-  return plainJson.serialize({ [EXACT]: encode(value, onClass) }, topic)
+  return `{"${EXACT}":${plainJson.serialize(encode(value, onClass), topic)}}`
 }
 
 export function readExact(bytes: Buffer, topic: string): unknown {
@@ -108,16 +109,21 @@ function needsTypes(value: unknown): boolean {
 function encode(value: unknown, onClass: (instance: object) => void): unknown {
   if (typeof value === 'number' && !Number.isFinite(value)) return ['Number', String(value)]
   if (typeof value === 'bigint') return ['BigInt', String(value)]
-  if (value === undefined || typeof value === 'function' || typeof value === 'symbol') return ['Undefined']
+  if (value === undefined || typeof value === 'function') return ['Undefined']
   if (typeof value !== 'object' || value === null) return value
 
   const encodePart = (part: unknown): unknown => encode(part, onClass)
-  if (Array.isArray(value) || value instanceof Set || value instanceof Map) {
-    return [builtInKind(value), ...Array.from<unknown, unknown>(value, encodePart)]
-  }
-  if (value instanceof Date) return ['Date', String(value.getTime())]
-  if (value instanceof Uint8Array) return ['Buffer', Buffer.from(value).toString('base64')]
+  if (Array.isArray(value)) return ['Array', ...Array.from(value, encodePart)]
   if (isFields(value) && typeof value.toJSON !== 'function') return mapFields(value, encodePart)
+
+  // The kind also identifies the objects of another realm, as under Jest.
+  const kind = value instanceof Map ? 'Map' : value instanceof Set ? 'Set' : builtInKind(value)
+  if (kind === 'Map' || kind === 'Set') return [kind, ...Array.from(value as Iterable<unknown>, encodePart)]
+  if (kind === 'Date') return ['Date', String((value as Date).getTime())]
+  if (kind === 'Uint8Array') return ['Buffer', Buffer.from(value as Uint8Array).toString('base64')]
+
+  // What this form cannot keep either, such as an Error, is left for the JSON serde to reject.
+  if (!('toJSON' in value) && describeHiddenData(value) !== undefined) return value
 
   onClass(value)
   return encodePart(contents(value))

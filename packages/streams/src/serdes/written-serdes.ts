@@ -10,7 +10,7 @@ interface Destination {
 }
 
 interface RegistrySerde {
-  prepareWriting(target: Destination & { readonly isKey: boolean }): Promise<void> | undefined
+  prepareWriting(target?: Destination & { readonly isKey: boolean }): Promise<void> | undefined
 }
 
 export class WrittenSerdes {
@@ -21,11 +21,14 @@ export class WrittenSerdes {
     this.#defaults = { key, value }
   }
 
-  /** Returns the default serdes for a sink or a store, with a hook that records which serdes it resolves. */
-  defaultsFor(destination: Destination): DefaultSerdes {
+  /**
+   * Returns the default serdes for a sink or a store, with a hook that records which serdes it resolves. A sink whose
+   * topic a function chooses has no `destination`.
+   */
+  defaultsFor(destination: Destination | undefined): DefaultSerdes {
     const onResolved = (serde: Serde<unknown> & Partial<RegistrySerde>, kind: 'key' | 'value'): void => {
       if (serde.prepareWriting !== undefined)
-        this.#preparations.push(() => serde.prepareWriting?.({ ...destination, isKey: kind === 'key' }))
+        this.#preparations.push(() => serde.prepareWriting?.(destination && { ...destination, isKey: kind === 'key' }))
     }
     return { ...this.#defaults, onResolved }
   }

@@ -1,6 +1,7 @@
 // Values come back from stores and internal topics as they went in.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { runInNewContext } from 'node:vm'
 import { json, type Serde, string, topic } from '@odradek/client'
 import { z } from 'zod'
 import { Serdes, StreamsBuilder, TimeWindows, TopologyTestDriver, Windowed, WindowedSerdes } from '../../src/index.ts'
@@ -183,4 +184,15 @@ test('a string that looks like the exact form comes back as that string', () => 
   const serde = resolveSerde(string(), {}, 'value')
   const text = '{"$odradek.exact":1}'
   assert.equal(serde.deserialize(toBytes(serde, text, 't'), 't'), text)
+})
+
+test('a key or stored value that would lose data is rejected', () => {
+  const write = (kind: 'key' | 'value', value: unknown) => toBytes(resolveSerde(undefined, {}, kind), value, 't')
+  assert.throws(() => write('key', { tags: new Set(['a']) }), /value\.tags is a Set/)
+  assert.throws(() => write('value', { seen: new Set([1]), last: new Error('no') }), /value\.last is an Error/)
+  assert.throws(() => write('value', { pattern: /a/ }), /value\.pattern is an instance of RegExp/)
+
+  const foreign = runInNewContext('({ seen: new Set([1]), at: new Date(5) })')
+  const read = resolveSerde(undefined, {}, 'value').deserialize(write('value', foreign), 't')
+  assert.deepEqual(read, { seen: new Set([1]), at: new Date(5) })
 })

@@ -2,7 +2,7 @@
 //
 // Three loops run on demand: lookups read the topic up to its end, one long poll follows that end for the waiters, and
 // a periodic check finds the jobs that have left without an outcome.
-import { BufferPool, Lru } from '@odradek/base'
+import { BufferPool, Lru, parseLossless } from '@odradek/base'
 import { resultsTopic } from '@odradek/protocol'
 import { onAbort, type TimerHandle } from '@odradek/world'
 import { closedError, timedOut, toKafkaError } from '../../errors.ts'
@@ -218,7 +218,7 @@ export class ResultReader {
     if (facts.outcome !== undefined) this.#end(watch, facts.outcome.ending)
     else if (wait.onProgress != null && progress !== undefined && progress !== wait.progress) {
       wait.progress = progress
-      const call = async () => wait.onProgress?.(JSON.parse(progress))
+      const call = async () => wait.onProgress?.(parseLossless(progress))
       call().catch((error) => this.#fail(watch, error))
     }
   }

@@ -1,4 +1,5 @@
 // A queue that stores the outcomes of its jobs (docs/internals/queue-results.md).
+import { parseLossless } from '@odradek/base'
 import { ErrorCode, resultsTopic } from '@odradek/protocol'
 import { KafkaError } from '../../errors.ts'
 import { json } from '../../serdes/json.ts'
@@ -76,7 +77,7 @@ export class ResultQueue<V = unknown, R = unknown, In = V, Out = R> extends Queu
 
       const { isActive, progress } = found.report ?? {}
       if (!isActive) return { state: 'waiting' }
-      return { state: 'active', ...(progress !== undefined && { progress: JSON.parse(progress) }) }
+      return { state: 'active', ...(progress !== undefined && { progress: parseLossless(progress) }) }
     })
   }
 

@@ -1,12 +1,12 @@
 // Writes the results topic: the records of `submit`, and a worker's progress and outcomes.
-import { errorText } from '@odradek/base'
+import { errorText, stringifyLossless } from '@odradek/base'
 import { resultsTopic } from '@odradek/protocol'
 import { toKafkaError } from '../../errors.ts'
 import { describeFailure, isTooLarge } from '../../failures/copies.ts'
 import { PermanentError } from '../../failures/failures.ts'
 import { findJobSource, SerializedResult } from '../../failures/identity.ts'
 import { withTimeLimit } from '../../failures/time-limit.ts'
-import { sleep } from '../../network/retry.ts'
+import { sleep, unlessAborted } from '../../network/retry.ts'
 import { invalidConfig } from '../../options.ts'
 import { copyBytes } from '../../producer/prepared-record.ts'
 import type { Producer } from '../../producer/producer.ts'
@@ -71,6 +71,10 @@ export class ResultWriter {
       const { ticket } = job
       const source = ticket === undefined ? undefined : findJobSource(job)
       if (source !== undefined) source.serializeResult = (result) => this.#serialize(result)
+
+      // A schema that cannot be registered fails the job before it runs.
+      const preparing = ticket === undefined ? undefined : this.#host.serde.prepareWriting?.()
+      if (preparing !== undefined) await unlessAborted(preparing, context.signal)
 
       const reporter = this.#startReports(ticket)
       let result: unknown
@@ -179,7 +183,7 @@ export class ResultWriter {
 }
 
 function formatProgress(value: unknown): string {
-  const text: string | undefined = JSON.stringify(value)
+  const text = stringifyLossless(value)
   if (text !== undefined && Buffer.byteLength(text) <= PROGRESS_BYTES_MAX) return text
   throw invalidConfig(`progress() takes a JSON value of at most ${PROGRESS_BYTES_MAX} bytes`)
 }

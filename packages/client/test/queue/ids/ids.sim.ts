@@ -198,26 +198,25 @@ scenario('full names of days and months are stored as every leader reads them', 
   assert.equal((await queue.getSchedule('a'))?.cron, '0 9 * Jan,may,JUN Mon-Fri,SunL')
 })
 
-scenario('with strict, an ambiguous schedule is refused with a form that works', async ({ queue }) => {
+scenario('an ambiguous schedule is refused with a form that works', async ({ queue }) => {
   const refuses = (options: object, message: RegExp) =>
-    assert.rejects(queue.schedule('a', 'v', { strict: true, ...options }), { code: 'INVALID_CONFIG', message })
+    assert.rejects(queue.schedule('a', 'v', options), { code: 'INVALID_CONFIG', message })
   await refuses({ cron: '0 10 * * ? *' }, /Write "0 10 \* \* \*"/)
+  await refuses({ cron: '0 0 9 13 * FRI' }, /"0 0 9 13 \* \+FRI" for the meaning in Spring/)
   await refuses({ cron: '0 9 * * *', timeZone: 'BST' }, /Europe\/London/)
-  await refuses({ cron: '0 9 * * *', strict: 'yes' }, /true or false/)
+  await refuses({ cron: '0 9 * * *', strict: false }, /Remove the option/)
   assert.equal(await queue.getSchedule('a'), undefined)
   await queue.schedule('a', 'v', { cron: '0 10 * * *', timeZone: 'Europe/London', strict: true })
 })
 
-test('the weekday numbers of Quartz warn once even with strict, and the advice runs from Monday to Friday', () =>
+test('the weekday numbers of Quartz are refused, and the advice runs from Monday to Friday', () =>
   simulateKafka({ brokers: 1, config }, async (cluster) => {
-    const warnings: string[] = []
-    await using kafka = cluster.kafka({ logger: { warn: (text: string) => warnings.push(text) } })
-    const declare = (cron: string) => kafka.queue('reports').schedule('a', 'v', { cron, strict: true })
-    await declare('0 0 9 ? * 2-6 *')
-    await declare('0 0 9 ? * 2-6 *')
-    assert.match(warnings.join(), /on TUE-SAT here, but on MON-FRI in Quartz/)
+    await using kafka = cluster.kafka()
+    const declare = (cron: string) => kafka.queue('reports').schedule('a', 'v', { cron })
+    const refusal = String(await declare('0 0 9 ? * 2-6 *').catch(String))
+    assert.match(refusal, /on TUE-SAT here, but on MON-FRI in Quartz/)
 
-    await declare(/Write "(.*?)"/.exec(warnings[0])?.[1] ?? '')
+    await declare(/Write "(.*?)"/.exec(refusal)?.[1] ?? '')
     const days: number[] = []
     while (days.length < 5) {
       const nextRunAt = (await kafka.queue('reports').getSchedule('a'))?.nextRunAt ?? 0
@@ -226,18 +225,6 @@ test('the weekday numbers of Quartz warn once even with strict, and the advice r
       await cluster.sleep(1000)
     }
     assert.deepEqual(days.sort(), [1, 2, 3, 4, 5])
-    assert.equal(warnings.length, 1)
-  }))
-
-test('by default, an ambiguous schedule keeps the meaning of 0.8, and gets a warning', () =>
-  simulateKafka({ brokers: 1, config }, async (cluster) => {
-    const warnings: string[] = []
-    await using kafka = cluster.kafka({ logger: { warn: (text: string) => warnings.push(text) } })
-    const queue = kafka.queue('sync')
-    await queue.schedule('zone', 'v', { cron: '0 9 * * *', timeZone: 'BST' })
-    await queue.schedule('aws', 'v', { cron: '0 10 * * ? *' })
-    assert.match(warnings.join(), /Asia\/Dhaka.*Write "0 10 \* \* \*"/)
-    assert.equal(new Date(Number((await queue.getSchedule('zone'))?.nextRunAt)).getUTCHours(), 3)
   }))
 
 scenario('one schedule is looked up, and pages follow the ids while schedules run', async ({ queue, sleep }) => {

@@ -1,0 +1,104 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { runInNewContext } from 'node:vm'
+import { parseLossless, stringifyLossless } from '../src/lossless-json.ts'
+
+class Cart extends Map<string, number> {
+  owner = 'ann'
+  override readonly [Symbol.toStringTag] = 'Cart'
+}
+
+class Declined extends Error {
+  code = 402
+}
+
+class Money {
+  readonly #cents = 5
+  get cents(): number {
+    return this.#cents
+  }
+}
+
+class Point {
+  x = 1
+  onMove = () => {}
+  get length(): number {
+    return this.x
+  }
+}
+
+const nest = (value: unknown, depth: number): unknown =>
+  Array.from({ length: depth }).reduce((inner) => ({ inner }), value)
+
+test('a value that JSON would lose data of is rejected, with its path', () => {
+  const lossy: [unknown, RegExp][] = [
+    [new Map([[1, 2]]), /a Map.*Object\.fromEntries/],
+    [new Cart([['tea', 1]]), /a Map/],
+    [new Proxy(new Declined('no'), {}), /an Error/],
+    [new Set([1]), /a Set.*\[\.\.\.set\]/],
+    [new Declined('no'), /an Error/],
+    [new DOMException('no'), /an Error/],
+    [Promise.resolve(1), /a promise/],
+    [Number.NaN, /NaN/],
+    [-Infinity, /-Infinity/],
+    [Object(Number.NaN), /NaN/],
+    [new Date('never'), /an invalid Date/],
+    [Symbol('paid'), /a symbol/],
+    [/tea/, /instance of RegExp/],
+    [new ArrayBuffer(1), /instance of ArrayBuffer/],
+    [new DataView(new ArrayBuffer(1)), /instance of DataView/],
+    [new Headers({ a: 'b' }), /instance of Headers/],
+    [new URLSearchParams('a=b'), /instance of URLSearchParams/],
+    [[1].values(), /Iterator/],
+    [new Money(), /instance of Money.*toJSON/],
+    [{ toJSON: () => new Set([1]) }, /a Set/],
+    [{ toJSON: () => Number.NaN }, /NaN/],
+    [runInNewContext('new Map([[1, 2]])'), /a Map/],
+    [runInNewContext('Object.assign(new TypeError("no"), { code: 1 })'), /an Error/],
+    [runInNewContext('new Date(NaN)'), /an invalid Date/]
+  ]
+  for (const [part, message] of lossy) {
+    assert.throws(() => stringifyLossless(part), message)
+    const holder = Object.assign(new Point(), { list: [0, { 'a b': part }] })
+    assert.throws(() => stringifyLossless({ holder }), /^TypeError: value\.holder\.list\[1\]\["a b"\] is /)
+  }
+  assert.throws(() => stringifyLossless([1, () => 2]), /value\[1\] is a function/)
+  assert.throws(() => stringifyLossless({ v: Float32Array.of(1, Number.NaN) }), /value\.v\[1\] is NaN/)
+})
+
+test('a value that keeps its data is written as JSON.stringify writes it', () => {
+  const shared = { a: 1 }
+  const kept = [
+    [null, 'NaN', -0, true, undefined, new Array(2)],
+    { missing: undefined, method() {}, constructor: 'a field', toJSON: 1, [Symbol('tag')]: new Set([1]) },
+    [shared, shared],
+    [new Point(), new (class Ping {})(), Object.create(null), Object.create({ inherited: new Set([1]) })],
+    [new Date(0), new URL('http://localhost'), Buffer.from('a'), Uint8Array.of(1), Float64Array.of(0.5)],
+    [new Map(), new Set(), Object('a'), Object(''), Object(1), Object(false)],
+    Object.assign(new Declined('no'), { toJSON: () => 'declined' }),
+    Object.assign(new Cart([['tea', 1]]), { toJSON: () => ({ tea: 1 }) }),
+    { optional: { toJSON: () => null }, tagged: Object.assign(new Point(), { [Symbol.toStringTag]: 'Point' }) },
+    runInNewContext('({ list: [{}, new Date(0), new (class A {})()] })')
+  ]
+  for (const value of kept) assert.equal(stringifyLossless(value), JSON.stringify(value))
+})
+
+test('deep values are checked to the end, and circular ones are rejected', () => {
+  for (const depth of [499, 500, 501, 2000]) {
+    assert.equal(stringifyLossless(nest(1, depth)), JSON.stringify(nest(1, depth)))
+    assert.throws(() => stringifyLossless(nest(new Set([1]), depth)), /value….{0,120} is a Set/)
+  }
+
+  const circular: Record<string, unknown> = {}
+  Object.assign(circular, { left: circular, right: circular })
+  assert.throws(() => stringifyLossless(circular), /circular/)
+})
+
+test('an integer is read as a bigint only if a number would change its digits', () => {
+  const value = { id: 2n ** 53n + 1n, list: [-(2n ** 63n) + 1n, 10n ** 30n], text: '9007199254740993', small: 1.5 }
+  assert.deepEqual(parseLossless(String(stringifyLossless(value))), value)
+
+  const numbers = [2 ** 53, 2 ** 63, -(2 ** 60), 1e20, 1e21, 0.1 + 0.2, Number.MAX_VALUE]
+  assert.deepEqual(parseLossless(JSON.stringify(numbers)), numbers)
+  assert.deepEqual(parseLossless('[9007199254740993.0, 1.50, -0]'), [2 ** 53, 1.5, -0])
+})
