@@ -1,6 +1,6 @@
 // Decodes text files from any editor or shell. Windows PowerShell writes UTF-16, and Notepad adds a byte order mark.
-
-const utf8 = new TextDecoder('utf-8', { fatal: true })
+import { isUtf8 } from 'node:buffer'
+import { OdradekError } from './errors.ts'
 
 export type TextEncoding = 'utf-8' | 'utf-16le' | 'utf-16be'
 
@@ -16,22 +16,24 @@ export function byteOrderMark(
 }
 
 /**
- * The text without its byte order mark; undefined when it is in none of the encodings of Unicode (Windows-1252, for
- * instance).
+ * The text of a file in UTF-8, or in the encoding that its byte order mark declares. Otherwise it throws an error that
+ * starts with `name`. With `fatal: false`, invalid bytes become U+FFFD, which suits formats whose content is ASCII.
  */
-export function fileText(bytes: Uint8Array): string | undefined {
-  const encoding = byteOrderMark(bytes)?.encoding ?? unmarkedEncoding(bytes)
+export function fileText(bytes: Uint8Array, name: string, { fatal = true } = {}): string {
   try {
-    return encoding === 'utf-8' ? utf8.decode(bytes) : new TextDecoder(encoding, { fatal: true }).decode(bytes)
-  } catch {
-    return undefined
+    const text = new TextDecoder(byteOrderMark(bytes)?.encoding, { fatal }).decode(bytes)
+    // UTF-16 without a mark and UTF-32 can pass the decoder, with a NUL beside each letter.
+    if (!text.slice(0, 2).includes('\0')) return text
+  } catch (error) {
+    if ((error as { code?: string }).code === 'ERR_STRING_TOO_LONG') throw error
   }
+  throw new OdradekError('INPUT_INVALID', `${name} is not UTF-8, or UTF-16 with a byte order mark: save it as UTF-8`)
 }
 
-/** Detects UTF-16 without a byte order mark: a NUL in the first two bytes can only be half of a UTF-16 character. */
-function unmarkedEncoding([first, second]: Uint8Array): TextEncoding {
-  if (second === 0 && first !== 0) return 'utf-16le'
-  return first === 0 && second !== 0 && second !== undefined ? 'utf-16be' : 'utf-8'
+/** The text of a properties file, which can also be ISO-8859-1, because Kafka reads it in that encoding. */
+export function propertiesText(bytes: Uint8Array, name: string): string {
+  const isLatin1 = byteOrderMark(bytes) === undefined && !isUtf8(bytes)
+  return fileText(isLatin1 ? Buffer.from(Buffer.from(bytes).toString('latin1')) : bytes, name)
 }
 
 /**

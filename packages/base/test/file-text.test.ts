@@ -1,18 +1,32 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fileText } from '../src/index.ts'
+import { fileText, propertiesText } from '../src/index.ts'
 
 const swapped = (bytes: Buffer): Buffer => Buffer.from(bytes).swap16()
 
-test('a text file reads the same in every encoding of Unicode, with and without a byte order mark', () => {
-  const text = 'broker.rack=Köln\r\n'
-  const utf16 = Buffer.from(text, 'utf16le')
+const text = 'broker.rack=Köln\r\n'
+const NAMES_ENCODINGS = { code: 'INPUT_INVALID', message: /^f is not UTF-8, or UTF-16 with a byte order mark/ }
+
+test('a text file reads the same in UTF-8, and in UTF-16 with a byte order mark', () => {
   const marked = Buffer.from(`\ufeff${text}`, 'utf16le')
-  for (const bytes of [Buffer.from(text), Buffer.from(`\ufeff${text}`), utf16, swapped(utf16), marked, swapped(marked)])
-    assert.equal(fileText(bytes), text)
-  assert.equal(fileText(Buffer.of()), '')
+  for (const read of [fileText, propertiesText]) {
+    for (const bytes of [Buffer.from(text), Buffer.from(`\ufeff${text}`), marked, swapped(marked)])
+      assert.equal(read(bytes, 'f'), text)
+    assert.equal(read(Buffer.of(), 'f'), '')
+    assert.equal(read(Buffer.from('one\0two'), 'f'), 'one\0two')
+  }
 })
 
-test('a text file in a legacy code page is not mistaken for Unicode', () => {
-  assert.equal(fileText(Buffer.from('Köln', 'latin1')), undefined)
+test('only a properties file can be ISO-8859-1', () => {
+  assert.throws(() => fileText(Buffer.from(text, 'latin1'), 'f'), NAMES_ENCODINGS)
+  assert.equal(propertiesText(Buffer.from(`${text}\x80`, 'latin1'), 'f'), `${text}\x80`)
+})
+
+test('other encodings, and bytes that contradict their mark, get an error that names the encodings', () => {
+  const unmarked = [text, 'a=1'].map((each) => Buffer.from(each, 'utf16le'))
+  const utf32 = Buffer.from('fffe000061000000', 'hex')
+  const broken = ['efbbbf61f6', 'fffe610062'].map((hex) => Buffer.from(hex, 'hex'))
+  for (const bytes of [...unmarked, ...unmarked.map(swapped), utf32, ...broken]) {
+    for (const read of [fileText, propertiesText]) assert.throws(() => read(bytes, 'f'), NAMES_ENCODINGS)
+  }
 })

@@ -163,7 +163,7 @@ function readConfig(args: Arguments): Node {
   const path = args.value('--config') as string
   if (!existsSync(path))
     throw failure(`${path} does not exist: specify the properties file of the node with --config${sampleHint(path)}.`)
-  const properties = parseProperties(readFileSync(path))
+  const properties = parseProperties(readFileSync(path), path)
   const given = new Map([...properties, ...settingsFromEnvironment(process.env)])
   const leavesZooKeeper = namesZooKeeper(given)
   if (leavesZooKeeper && !args.has('--standalone') && !isFormattedStandalone(given))
@@ -201,7 +201,7 @@ function info(config: BrokerConfig, io: ToolIo): number {
     else {
       found.push(directory)
       const path = `${directory}/${META_PROPERTIES}`
-      if (existsSync(path)) identities.push(parseProperties(readFileSync(path)))
+      if (existsSync(path)) identities.push(parseProperties(readFileSync(path), path))
       else problems.push(`${directory} is not formatted.`)
     }
   }

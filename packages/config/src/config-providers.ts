@@ -18,8 +18,8 @@ export interface ProviderSources {
   kindOf(path: string): 'file' | 'directory' | 'other' | undefined
   /** Resolves all symbolic links. Throws an error with the reason if that fails. */
   realPath(path: string): string
-  /** Throws an error with the reason if the file cannot be read. */
-  readText(path: string): string
+  /** Throws an error with the reason if the file cannot be read. Only properties can be ISO-8859-1. */
+  readText(path: string, format?: 'properties'): string
 }
 
 export interface ResolvedProviders {
@@ -172,7 +172,9 @@ function fileProvider(texts: Texts, prefix: string, sources: ProviderSources): P
     if (typeof allowed !== 'string') return allowed
     let properties = files.get(allowed)
     if (properties === undefined) {
-      properties = parseProperties(readText(read, allowed, `Could not read properties from file ${path}`))
+      properties = parseProperties(
+        readText(() => read(allowed, 'properties'), `Could not read properties from file ${path}`)
+      )
       files.set(allowed, properties)
     }
     const value = properties.get(key)
@@ -190,7 +192,7 @@ function directoryProvider(texts: Texts, prefix: string, sources: ProviderSource
     const file = posix.join(allowed, key)
     const isNameOfFile = key !== '' && !withSlashes(key).includes('/') && sources.kindOf(file) === 'file'
     if (!isNameOfFile) return { reason: `${path} has no file "${key}"` }
-    return { value: readText(read, file, `Could not read file ${file} for property ${key}`) }
+    return { value: readText(() => read(file), `Could not read file ${file} for property ${key}`) }
   }
 }
 
@@ -198,7 +200,7 @@ interface AllowedPaths {
   /** Returns the path to read, or the reason for rejecting it. It does not access the disk. */
   allow(path: string): string | { reason: string }
   /** If link targets are checked, throws for a symbolic link that leads out of the allowed paths (KAFKA-20700). */
-  read(file: string): string
+  read: ProviderSources['readText']
 }
 
 function pathsAllowed(texts: Texts, prefix: string, sources: ProviderSources): AllowedPaths {
@@ -206,7 +208,8 @@ function pathsAllowed(texts: Texts, prefix: string, sources: ProviderSources): A
   const list = texts.get(parameter)
   // Off by default, because operators link to secrets elsewhere on purpose.
   const checksLinkTargets = new PrefixedSettings(texts, prefix).flag(CHECK_LINK_TARGETS) ?? false
-  if (list === undefined || list === '') return { allow: (path) => path, read: (file) => sources.readText(file) }
+  if (list === undefined || list === '')
+    return { allow: (path) => path, read: (file, format) => sources.readText(file, format) }
   const roots = list.split(',').map(normalized)
   for (const root of roots) {
     if (!isAbsolute(root))
@@ -220,12 +223,12 @@ function pathsAllowed(texts: Texts, prefix: string, sources: ProviderSources): A
       const asked = normalized(path)
       return isInside(asked, roots) ? asked : { reason: `${parameter} does not allow the path ${path}` }
     },
-    read(file) {
-      if (!checksLinkTargets) return sources.readText(file)
+    read(file, format) {
+      if (!checksLinkTargets) return sources.readText(file, format)
 
       // An allowed path may itself be a link, as each file of a mounted Kubernetes Secret is.
       const target = resolveLinks(file)
-      if (isInside(target, roots.map(resolveLinks))) return sources.readText(target)
+      if (isInside(target, roots.map(resolveLinks))) return sources.readText(target, format)
       throw new Error(`a symbolic link leads outside ${parameter}. If that is intended, add the link's target to it`)
     }
   }
@@ -240,9 +243,9 @@ const withSlashes = (path: string): string => path.replaceAll(sep, '/')
 
 const normalized = (path: string): string => withSlashes(normalize(path)).replace(/(.)\/+$/, '$1')
 
-function readText(read: AllowedPaths['read'], path: string, failure: string): string {
+function readText(read: () => string, failure: string): string {
   try {
-    return read(path)
+    return read()
   } catch (error) {
     throw new OdradekError('CONFIG_INVALID', `${failure}: ${(error as Error).message}`, { cause: error })
   }

@@ -1,13 +1,12 @@
-import { fileText } from '@odradek/base'
+import { propertiesText } from '@odradek/base'
 
 /**
  * Parses Java's properties format (`server.properties`): comments, `key=value`, `key: value`, `key value`, continued
  * lines, escapes and \uXXXX. The last value of a repeated key applies. The result is a Map, so that no key can reach an
- * object's prototype. Files are passed as bytes: those that have no Unicode encoding are read as ISO-8859-1, as in
- * Java.
+ * object's prototype. Pass a file as bytes, because it may be ISO-8859-1.
  */
-export function parseProperties(given: string | Uint8Array): Map<string, string> {
-  const text = typeof given === 'string' ? given : (fileText(given) ?? Buffer.from(given).toString('latin1'))
+export function parseProperties(given: string | Uint8Array, name = 'The properties file'): Map<string, string> {
+  const text = typeof given === 'string' ? given : propertiesText(given, name)
   const properties = new Map<string, string>()
   for (const line of logicalLines(text)) {
     const [key, value] = splitLine(line)

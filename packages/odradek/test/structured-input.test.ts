@@ -33,6 +33,8 @@ test('a table that cannot be read whole is refused with the cause', async () => 
   await assert.rejects(rows('id,id\n'), /column 2 has the name id again/)
   await assert.rejects(rows('id,note\n1,"open\n'), /not CSV: Quote Not Closed/)
   await assert.rejects(rows(Buffer.from('id,note\n1,Köln\n', 'latin1')), /Row 2: it is not UTF-8/)
+  await assert.rejects(rows(Buffer.from('id,note\n1,tea', 'utf16le')), /Row 1: it is not UTF-8, or UTF-16 with/)
+  assert.throws(() => objectReader(undefined)(Buffer.from('{}', 'utf16le'), 1), /not UTF-8, or UTF-16 with/)
 })
 
 test('the key of an object keeps its digits, and a missing one is refused', () => {
@@ -65,7 +67,7 @@ test('indented JSON gives a record for each object, with its digits', async () =
   assert.deepEqual(await read(JSON.stringify(values, null, 2).replaceAll('\n', '\r\n')), lines)
   assert.deepEqual(await read(values.map((value) => JSON.stringify(value, null, '\t')).join('\n')), lines)
   assert.deepEqual(await read(`[${lines.join(',\n')}]`), lines)
-  assert.deepEqual(await read('[\n9007199254740993, 1.10, 1\n2]'), ['9007199254740993', '1.10', '1 2'])
+  assert.deepEqual(await read('[\n9007199254740993, 1.10, 1\n2]'), ['9007199254740993', '1.10', '1\n2'])
   assert.deepEqual(await read('[1, 2]\n{"a": \n'), ['[1, 2]', '{"a": '])
   await assert.rejects(read('[\n{"a":1},\n{"a":'), /ends within record 2/)
   assert.deepEqual(await read(`[${lines}]\n\n`), lines)

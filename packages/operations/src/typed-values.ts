@@ -1,4 +1,5 @@
 // Parses numbers, times and sizes in the forms that the pages display and that users type.
+import { parseTypedTime } from '@odradek/base'
 import { Refusal } from './refusal.ts'
 
 /** Removes thousands separators, as in 83,340. Other commas are kept, because 1,5 may be a decimal fraction. */
@@ -22,16 +23,11 @@ export function wholeNumber(
   return value
 }
 
-const ISO_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)?$/
-
 /** Parses epoch milliseconds or ISO 8601. The default zone is UTC, because the browser's and console's may differ. */
 export function parseTime(text: string, name: string): number {
-  const given = text.trim().replace(/^(\d{4}-\d\d-\d\d)( |$)/, (_, day, blank) => `${day}T${blank ? '' : '00:00'}`)
-  if (/^\d{12,13}$/.test(given)) return Number(given)
-  const time = ISO_TIME.test(given) ? Date.parse(/(Z|[+-]\d\d:\d\d)$/.test(given) ? given : `${given}Z`) : Number.NaN
-  // JavaScript reads 30 February as a day in March.
-  const day = given.slice(0, 10)
-  if (Number.isNaN(time) || !new Date(day).toISOString().startsWith(day))
+  const time = parseTypedTime(text.trim(), 'UTC')
+  // The unit of a shorter number is ambiguous, and a page cannot report how it was interpreted.
+  if (Number.isNaN(time) || /^\d{1,11}$/.test(text.trim()))
     throw new Refusal('USAGE', `${name} must be a time like 2026-11-21T10:00:00Z or in ms since 1970, not ${text}`)
   return time
 }

@@ -53,7 +53,7 @@ const SAME: Record<string, string | Buffer> = {
   'a byte order mark and CRLF': `\uFEFF${TOPIC.replaceAll('\n', '\r\n')}`,
   'CR alone': TOPIC.replaceAll('\n', '\r'),
   'UTF-16 of PowerShell': utf16(`\uFEFF${TOPIC}`),
-  'UTF-16 big-endian without a mark': utf16(TOPIC).swap16(),
+  'UTF-16 big-endian': utf16(`\uFEFF${TOPIC}`).swap16(),
   'two files that were joined': `\uFEFF${TOPIC}\uFEFF---\n${TOPIC}`,
   'empty documents and comments': `---\n# Source: {{ chart }}\n---\n${TOPIC}...\n---\n`,
   'tabs after colons and at the ends of lines': TOPIC.replaceAll(': ', ':\t').replaceAll('\n', '\t\n'),

@@ -5,10 +5,19 @@ import { parseSettingValue, parseTime, wholeNumber } from '../src/typed-values.t
 test('a number or a time that could be misread is refused', () => {
   for (const text of ['1.5', '1,5', '0x2', 'two', '0', '10'])
     assert.throws(() => wholeNumber(text, 'n', { least: 1, most: 9 }), { code: 'USAGE' }, text)
-  for (const text of ['2026-02-30', '2026-01-01T25:00', '1790000000', '1/2/2026'])
+  for (const text of ['2026-02-30', '2026-01-01T25:00', '1790000000', '17900000000', '202603051000', '1/2/2026'])
     assert.throws(() => parseTime(text, 't'), { code: 'USAGE' }, text)
   for (const text of ['1,5 days', '1 m', '1 GB', '999999 years'])
     assert.throws(() => parseSettingValue('retention.ms', text), { code: 'USAGE' }, text)
+})
+
+test('a time has the forms of the command line, but is in UTC if it has no zone', (t) => {
+  const { TZ } = process.env
+  process.env.TZ = 'Europe/Berlin'
+  t.after(() => (TZ === undefined ? delete process.env.TZ : Object.assign(process.env, { TZ })))
+  for (const text of ['2024-03-05T10:00', ' 2024-03-05 10:00:00 ', '2024-03-05 11:00:00,000 +0100', '1709632800000'])
+    assert.equal(parseTime(text, 't'), Date.UTC(2024, 2, 5, 10), text)
+  assert.equal(parseTime('2024-03-05', 't'), Date.UTC(2024, 2, 5))
 })
 
 test('no limit is -1 only for the settings that take it, and a list of replicas keeps its commas', () => {

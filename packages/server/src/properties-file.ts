@@ -6,7 +6,7 @@ import { parseProperties } from '@odradek/config'
 
 export function readProperties(file: string): Map<string, string> {
   try {
-    return parseProperties(readFileSync(file))
+    return parseProperties(readFileSync(file), file)
   } catch (error) {
     if (error instanceof OdradekError) throw error
     const reason =

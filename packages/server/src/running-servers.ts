@@ -132,7 +132,7 @@ function identity(args: readonly string[], { folder = '.', env = {} }: Process):
 
 function readFile(path: string): ReadonlyMap<string, string> {
   try {
-    return parseProperties(readFileSync(path))
+    return parseProperties(readFileSync(path), path)
   } catch {
     return new Map() // The file is missing, or its path is relative to another working folder, so only the defaults are known.
   }

@@ -517,7 +517,7 @@ async function rejectStandaloneData({ disk }: World, { dataLogDir, members }: Se
 async function ownMember({ disk }: World, { dataDir, members }: ServiceSettings): Promise<Member | undefined> {
   if (members.length === 0) return undefined
   const path = `${dataDir}/myid`
-  const text = (await disk.exists(path)) ? (fileText(await disk.readFile(path)) ?? '').trim() : undefined
+  const text = (await disk.exists(path)) ? fileText(await disk.readFile(path), path).trim() : undefined
   const own = members.find(({ id }) => String(id) === text?.replace(/^0+(?=\d)/, ''))
   if (own !== undefined) return own
   const problem =

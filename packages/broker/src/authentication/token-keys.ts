@@ -184,7 +184,7 @@ async function read(
   { disk, machineDisk = disk, network }: World,
   { url, tls: settings }: KeySource
 ): Promise<readonly VerificationKey[]> {
-  if (url.startsWith('file:')) return readKeySet(fileText(await machineDisk.readFile(fileURLToPath(url))) ?? '')
+  if (url.startsWith('file:')) return readKeySet(fileText(await machineDisk.readFile(fileURLToPath(url)), url))
   const tls = url.startsWith('https:') ? await loadTls(settings, (path) => machineDisk.readFile(path)) : undefined
   const headers = { accept: 'application/json' }
   const { status, body } = await network.request({

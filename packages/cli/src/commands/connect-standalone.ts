@@ -1,6 +1,6 @@
 // connect-standalone worker.properties [connector.properties…]: one worker of Kafka Connect, with unchanged properties
 // files.
-import { fileText } from '@odradek/base'
+import { fileText, propertiesText } from '@odradek/base'
 import { Kafka } from '@odradek/client'
 import {
   createRestHandler,
@@ -69,14 +69,14 @@ async function runWorker(given: Settings, connectors: readonly ConnectorFile[], 
 
 /** Properties, or the JSON that the REST interface takes: the settings alone, or with name and config. */
 function connectorIn(bytes: Buffer, file: string): ConnectorFile {
-  const text = fileText(bytes) ?? bytes.toString('latin1')
-  if (!file.endsWith('.json') && !text.trimStart().startsWith('{')) return { settings: parseSettingsFile(bytes) }
+  const isJson = file.endsWith('.json') || propertiesText(bytes, file).trimStart().startsWith('{')
+  if (!isJson) return { settings: parseSettingsFile(bytes) }
   const {
     name,
     config,
     initial_state: given,
     ...rest
-  } = JSON.parse(text) as Record<string, unknown> & { config?: object }
+  } = JSON.parse(fileText(bytes, file)) as Record<string, unknown> & { config?: object }
   const settings = config === undefined ? { name, ...rest } : { name, ...config }
   const texts = Object.fromEntries(
     Object.entries(settings).flatMap(([key, value]) =>

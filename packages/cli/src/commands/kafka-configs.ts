@@ -107,7 +107,7 @@ async function configsToAdd(options: Options, io: ToolIo): Promise<ReadonlyMap<s
   const file = options.value('add-config-file')
   if (file !== undefined) {
     const { parseProperties } = await import('@odradek/config')
-    for (const [name, value] of parseProperties(readBytes(file, io))) add.set(name, value)
+    for (const [name, value] of parseProperties(readBytes(file, io), file)) add.set(name, value)
   }
   const text = options.value('add-config')
   if (text !== undefined) {

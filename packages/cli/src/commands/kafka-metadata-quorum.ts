@@ -257,7 +257,7 @@ async function addController(
   io: ToolIo
 ): Promise<void> {
   const { adminConfigDefinitions, parseProperties } = await import('@odradek/config')
-  const settings = await withoutReferences(parseProperties(readBytes(file, io)), io)
+  const settings = await withoutReferences(parseProperties(readBytes(file, io), file), io)
   const id = controllerId(settings)
   const directoryId = directoryIdIn(metadataDirectory(settings), parseProperties, io)
   const endpoints = controllerEndpoints(settings)

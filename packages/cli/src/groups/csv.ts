@@ -1,4 +1,5 @@
 // Offsets as lines of CSV: `topic,partition,offset`, with the group in front when there are several.
+import { CsvError, parse } from 'csv-parse/sync'
 import { ToolError } from '../tool/tool.ts'
 
 export interface OffsetRow {
@@ -20,7 +21,7 @@ export const formatRow = ({ group, topic, partition, offset }: OffsetRow): strin
   `${[...(group === undefined ? [] : [quoted(group)]), quoted(topic), partition, offset].join(',')}\n`
 
 export interface CsvRow {
-  /** Empty when the quotes are wrong. */
+  /** Empty when the quotes are wrong. Such a row is the last one. */
   readonly cells: readonly string[]
   readonly line: number
 }
@@ -30,12 +31,27 @@ export interface CsvRow {
  * separators, whitespace around cells, and trailing empty cells and lines.
  */
 export function csvRows(text: string): readonly CsvRow[] {
-  const lines = text.split(/\r\n|\r|\n/)
-  const first = lines.find((line) => line.trim() !== '') ?? ''
-  const separator = [',', ';', '\t'].find((one) => first.includes(one)) ?? ','
-  return lines
-    .map((line, index) => ({ cells: splitCells(line, separator), line: index + 1 }))
-    .filter(({ cells, line }) => cells.length > 0 || lines[line - 1].includes('"'))
+  const first = /^.*/.exec(text.slice(text.search(/\S|$/)))?.[0] ?? ''
+  const rows: CsvRow[] = []
+  let line = 1
+  try {
+    parse(text, {
+      delimiter: [',', ';', '\t'].find((one) => first.includes(one)) ?? ',',
+      record_delimiter: ['\r\n', '\n', '\r'],
+      relax_column_count: true,
+      trim: true,
+      on_record(cells, { lines }) {
+        const width = cells.findLastIndex((cell) => cell !== '') + 1
+        if (width > 0) rows.push({ cells: cells.slice(0, width), line })
+        line = lines + 1
+        return null
+      }
+    })
+  } catch (error) {
+    if (!(error instanceof CsvError)) throw error
+    rows.push({ cells: [], line })
+  }
+  return rows
 }
 
 /**
@@ -60,16 +76,3 @@ const malformed = (line: number, isWithoutGroup: boolean): ToolError =>
     `Line ${line} of the file is not ${isWithoutGroup ? '' : 'group,'}topic,partition,offset`,
     'java.lang.RuntimeException'
   )
-
-function splitCells(line: string, separator: string): string[] {
-  const cells: string[] = []
-  const cell = new RegExp(` *"((?:[^"]|"")*)" *(${separator}|$)|([^"${separator}]*)(${separator}|$)`, 'y')
-  for (;;) {
-    const match = cell.exec(line)
-    if (match === null) return []
-    const [, quotedText, quotedEnd, plain, end = quotedEnd] = match
-    cells.push(quotedText?.replaceAll('""', '"') ?? plain.trim())
-    if (end === '') break
-  }
-  return cells.slice(0, cells.findLastIndex((text) => text !== '') + 1)
-}

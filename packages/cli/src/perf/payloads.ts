@@ -79,8 +79,7 @@ export function randomKeys(
 function readText(path: string): string {
   let text = ''
   try {
-    const bytes = readFileSync(path)
-    text = fileText(bytes) ?? bytes.toString('utf8')
+    text = fileText(readFileSync(path), path)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
   }

@@ -49,12 +49,12 @@ export class ToolError extends OdradekError {
  * encoding.
  */
 export function readInput(path: string, io: ToolIo): string {
-  const text = fileText(readBytes(path, io))
-  if (text !== undefined) return text
-  throw new ToolError(
-    `${path} is not UTF-8: save it as UTF-8, or convert it with iconv`,
-    'java.nio.charset.MalformedInputException'
-  )
+  const bytes = readBytes(path, io)
+  try {
+    return fileText(bytes, path)
+  } catch (error) {
+    throw new ToolError((error as Error).message, 'java.nio.charset.MalformedInputException')
+  }
 }
 
 export function readBytes(path: string, io: ToolIo): Uint8Array {

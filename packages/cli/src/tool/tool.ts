@@ -101,7 +101,7 @@ function opened(open: () => Admin): Admin {
 /** Files are often shared by different kinds of clients: settings of another kind cause a warning, not an error. */
 async function readCommandConfig(path: string, io: ToolIo): Promise<Record<string, string>> {
   const { adminConfigDefinitions, parseProperties } = await import('@odradek/config')
-  const entries = [...(await clientSettings(parseProperties(readBytes(path, io)), io))]
+  const entries = [...(await clientSettings(parseProperties(readBytes(path, io), path), io))]
   const unused = entries.filter(([name]) => !adminConfigDefinitions.has(name)).map(([name]) => name)
   if (unused.length > 0)
     io.err(`WARN ${path}: these are not settings of an admin client and have no effect: ${unused.join(', ')}\n`)

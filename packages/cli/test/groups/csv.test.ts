@@ -53,6 +53,13 @@ test('files edited in spreadsheets or by hand are read as intended', () => {
   assert.deepEqual(parseRows('a;b,orders,0,5', undefined)[0].group, 'a;b')
 })
 
+test('a quoted name can span lines, and wrong quotes are reported at the line where their row starts', () => {
+  const rows = [{ group: 'two\nlines', topic: 'orders', partition: 0, offset: 5 }]
+  assert.deepEqual(parseRows(rows.map(formatRow).join(''), undefined), rows)
+  for (const wrong of ['"orders,1,5', 'ord"ers,1,5', '"ord"ers,1,5'])
+    assert.throws(() => parseRows(`orders,0,5\r\n\r\n${wrong}\r\norders,2,5\r\n`, 'billing'), /Line 3 /, wrong)
+})
+
 test('the time for a long line grows only with its length', () => {
   assert.throws(() => parseRows('"'.repeat(200_001), 'billing'), /^ToolError: Line 1/)
   assert.throws(() => parseRows(','.repeat(200_000), 'billing'), /^ToolError: Line 1/)

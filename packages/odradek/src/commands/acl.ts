@@ -199,7 +199,7 @@ async function brokerSettings(args: Arguments, io: CommandIo): Promise<Authorize
   const file = args.text('broker-config')
   if (file === undefined) return undefined
   const { parseProperties } = await import('@odradek/config')
-  const properties = new Map(parseProperties(readBytes(file, io)))
+  const properties = new Map(parseProperties(readBytes(file, io), file))
   return authorizerSettings((name) => properties.get(name))
 }
 

@@ -51,8 +51,7 @@ function readSchema(args: Arguments, io: CommandIo): Schema {
     if (subject === undefined) throw usageError(`--reference must be NAME=SUBJECT:VERSION, not ${name}=${target}`)
     return { name, subject, version: Number(version) }
   })
-  const schema = fileText(readBytes(file, io))
-  if (schema === undefined) throw usageError(`${file} is not UTF-8 (it may be Windows-1252): save it as UTF-8`)
+  const schema = fileText(readBytes(file, io), file)
   if (schema.trim() === '') throw usageError(`${file} is empty`)
   return { schema, schemaType, references }
 }

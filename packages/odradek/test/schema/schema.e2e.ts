@@ -50,7 +50,7 @@ test('odradek schema works with the registry of odradek start and with one of it
   const city = '{"type":"string","city":"München"}'
   writeFileSync(join(cwd, 'old.avsc'), city, 'latin1')
   writeFileSync(join(cwd, 'wide.avsc'), `\ufeff${city}`, 'utf16le')
-  assert.match(run(first, 'register', 'c', 'old.avsc'), /^[12] .*Windows-1252/)
+  assert.match(run(first, 'register', 'c', 'old.avsc'), /^[12] .*not UTF-8, or UTF-16/)
   assert.equal(run(first, 'register', 'c', 'wide.avsc'), '0 3')
   assert.equal(run(first, 'show', 'c'), `0 ${city}`)
   const { stderr } = spawnSync(process.execPath, [odradek, 'schema', 'list', '--brokers', brokers])

@@ -32,13 +32,13 @@ function findPasswordFile(kafkaOptions: string | undefined): string {
   const path = jaasFilePath(systemProperties(kafkaOptions))
   if (path === undefined)
     throw new ConfigError(`rest.extension.classes: passwords need KAFKA_OPTS=-D${JAAS_PROPERTY}=FILE`)
-  let text: string | undefined
+  let text: string
   try {
-    text = fileText(readFileSync(path))
+    text = fileText(readFileSync(path), 'it')
   } catch (error) {
     throw new ConfigError(`${path} cannot be read: ${(error as Error).message}`, { cause: error })
   }
-  const [, quoted, bare] = MODULE.exec(jaasSection(text ?? '', 'KafkaConnect') ?? '') ?? []
+  const [, quoted, bare] = MODULE.exec(jaasSection(text, 'KafkaConnect') ?? '') ?? []
   const file = quoted?.replace(/\\(.)/g, '$1') ?? bare
   if (file === undefined)
     throw new ConfigError(

@@ -1,7 +1,7 @@
 // Converts Kafka's ssl.* settings to the options of a TLS connection. Stores are PEM (in the setting or in a file),
 // PKCS #12, JKS or JCEKS. The last three are told apart by their content, as in Java.
 import { createPrivateKey, hash, type KeyObject, X509Certificate } from 'node:crypto'
-import { errorText, fileText } from '@odradek/base'
+import { byteOrderMark, errorText, fileText } from '@odradek/base'
 import type { AdminSettings } from '@odradek/config'
 import { decryptedKey, type KeyStore, readKeyStore, storeInvalid, toPem } from '@odradek/security'
 import type { Network, TlsListenerOptions, TlsOptions } from '@odradek/world'
@@ -120,7 +120,7 @@ async function loadTrusted(settings: TlsSettings, readFile: ReadFile, prefix: st
   if (location === null) return undefined
   const bytes = await read(`${prefix}ssl.truststore.location`, location, readFile)
   const type = requireType(settings, { prefix, store: 'ssl.truststore' })
-  if (type === 'PEM') return readCertificates(decodeText(bytes), location)
+  if (type === 'PEM') return readCertificates(pemText(bytes, location), location)
   const password = settings['ssl.truststore.password'] ?? undefined
   const { trusted } = readStore(bytes, { path: location, prefix }, password, undefined)
   if (trusted.length === 0) throw storeInvalid(`${location} holds no certificate`)
@@ -148,7 +148,7 @@ async function loadOwn(
   if (location === null) return {}
   const bytes = await read(`${prefix}ssl.keystore.location`, location, readFile)
   if (requireType(settings, { prefix, store: 'ssl.keystore' }) === 'PEM') {
-    const text = decodeText(bytes)
+    const text = pemText(bytes, location)
     return pemPair(text, text, keyPassword, { where: location, prefix })
   }
   const password = settings['ssl.keystore.password'] ?? undefined
@@ -186,8 +186,8 @@ function requireType(
   return type
 }
 
-/** Text of a file in any encoding of Unicode. */
-const decodeText = (bytes: Buffer): string => fileText(bytes) ?? bytes.toString('latin1')
+/** PEM blocks are ASCII, and the comments between them can have any encoding. */
+const pemText = (bytes: Buffer, path: string): string => fileText(bytes, path, { fatal: false })
 
 function readCertificates(text: string, where: string): string[] {
   const found = withLines(text).match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g)
@@ -246,7 +246,7 @@ function readStore(
   try {
     return readKeyStore(bytes, password, keyPassword)
   } catch (error) {
-    if (decodeText(bytes).includes('-----BEGIN '))
+    if (new TextDecoder(byteOrderMark(bytes)?.encoding).decode(bytes).includes('-----BEGIN '))
       throw storeInvalid(
         `${path} is PEM: set ${prefix}ssl.truststore.type or ${prefix}ssl.keystore.type, whichever it is for, to PEM`,
         error

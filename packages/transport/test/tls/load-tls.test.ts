@@ -124,6 +124,8 @@ describe('ssl.* settings', () => {
       'ssl.key.password': 'key-secret'
     }
     assert.deepEqual(subjects((await load(settings, { '/utf16.pem': pair })).cert), subjects(leafPem))
+    const commented = Buffer.from(`friendlyName: Köln\n${leafKeyEncryptedPem}${leafPem}`, 'latin1')
+    assert.deepEqual(subjects((await load(settings, { '/utf16.pem': commented })).cert), subjects(leafPem))
     await assert.rejects(
       load({ 'ssl.truststore.location': '/ca.pem' }),
       isInvalid(/^\/ca\.pem is PEM: set ssl\.truststore\.type/)

@@ -2,7 +2,7 @@
 // anything else.
 import { readFileSync, realpathSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { fileText } from '@odradek/base'
+import { fileText, propertiesText } from '@odradek/base'
 import { systemErrorCode } from '../disk-error.ts'
 
 const FILE_BYTES_MAX = 1024 * 1024
@@ -26,7 +26,7 @@ export function createNodeProviderSources(
         throw systemErrorCode(error) === 'ENOENT' ? new Error('there is no such file', { cause: error }) : error
       }
     },
-    readText(path: string): string {
+    readText(path: string, format?: 'properties'): string {
       const file = resolve(cwd, path)
       const stat = statSync(file, { throwIfNoEntry: false })
       if (stat === undefined) throw new Error('there is no such file')
@@ -34,8 +34,7 @@ export function createNodeProviderSources(
       if (!stat.isFile()) throw new Error('it is not a file')
       if (stat.size > FILE_BYTES_MAX) throw new Error('it is larger than 1 MiB')
       try {
-        const bytes = readFileSync(file)
-        return fileText(bytes) ?? bytes.toString('latin1')
+        return (format === 'properties' ? propertiesText : fileText)(readFileSync(file), 'it')
       } catch (error) {
         throw new Error(systemErrorCode(error) === 'EACCES' ? 'this user may not read it' : (error as Error).message, {
           cause: error

@@ -34,8 +34,10 @@ describe('sources of config providers', () => {
       latin1: Buffer.from('geheim ü', 'latin1')
     })) {
       writeFileSync(join(folder, name), bytes)
-      assert.equal(sources.readText(name), 'geheim ü')
+      assert.equal(sources.readText(name, 'properties'), 'geheim ü')
     }
+    assert.equal(sources.readText('utf16'), 'geheim ü')
+    assert.throws(() => sources.readText('latin1'), /it is not UTF-8, or UTF-16/)
   })
 
   test('are never pipes, which would block, and are limited in size', () => {

@@ -35,7 +35,7 @@ export async function connectionSettings(
   const file = args.text('command-config')
   if (file !== undefined) {
     const { parseProperties } = await import('@odradek/config')
-    Object.assign(settings, Object.fromEntries(parseProperties(readBytes(file, io))))
+    Object.assign(settings, Object.fromEntries(parseProperties(readBytes(file, io), file)))
   }
   const given = args.pairs('set')
   if (args.has('set')) await checkNames(Object.keys(given))

@@ -1,4 +1,5 @@
 // Prints rows in human-readable (table, wide) and machine-readable (json, yaml) formats.
+import { createRequire } from 'node:module'
 import { setTimeout } from 'node:timers/promises'
 import { escapeControls } from '@odradek/cli/tool'
 import type { Arguments } from './arguments.ts'
@@ -26,7 +27,7 @@ export function print(listing: Listing, form: Form, io: CommandIo): void {
   if (form === 'json') {
     for (const row of rows) io.out(`${JSON.stringify(row)}\n`)
   } else if (form === 'yaml') {
-    io.out(rows.length === 0 ? '[]\n' : rows.map((row) => yaml([row], '')).join(''))
+    io.out(toYaml(rows))
   } else {
     if (listing.title !== undefined) io.out(`${listing.title}\n`)
     const shown = form === 'wide' ? [...new Set(rows.flatMap((row) => Object.keys(row)))] : columns
@@ -72,34 +73,15 @@ function cell(value: unknown): string {
   return typeof value === 'object' ? JSON.stringify(value) : String(value)
 }
 
-/**
- * A minimal YAML writer for rows. Strings that YAML would read as another type are quoted with JSON syntax, which is
- * also valid YAML.
- */
-function yaml(value: unknown, indent: string): string {
-  if (Array.isArray(value)) {
-    if (value.length === 0) return `${indent}[]\n`
-    return value.map((item) => `${indent}- ${yaml(item, `${indent}  `).trimStart()}`).join('')
-  }
-  if (typeof value === 'object' && value !== null) {
-    const entries = Object.entries(value).filter(([, field]) => field !== undefined)
-    if (entries.length === 0) return `${indent}{}\n`
-    return entries
-      .map(([name, field]) => {
-        const isNested = typeof field === 'object' && field !== null && Object.keys(field).length > 0
-        return isNested
-          ? `${indent}${scalar(name)}:\n${yaml(field, `${indent}  `)}`
-          : `${indent}${scalar(name)}: ${yaml(field, '')}`
-      })
-      .join('')
-  }
-  return `${indent}${scalar(value)}\n`
-}
-
-const PLAIN = /^[A-Za-z_][A-Za-z0-9_.\-/]*$/
-const RESERVED = /^(true|false|null|yes|no|on|off|y|n|~)$/i
-
-function scalar(value: unknown): string {
-  if (typeof value === 'string') return PLAIN.test(value) && !RESERVED.test(value) ? value : JSON.stringify(value)
-  return value === undefined || value === null ? 'null' : String(value)
+/** The library is loaded on first use, because it would slow down the startup of every command. */
+function toYaml(rows: readonly Row[]): string {
+  const { Document, visit } = createRequire(import.meta.url)('yaml') as typeof import('yaml')
+  // Many programs read YAML 1.1, in which `no` needs quotes. Some also reject an unquoted `=` or tab.
+  const document = new Document(rows, { compat: 'yaml-1.1', aliasDuplicateObjects: false })
+  visit(document, {
+    Scalar(_, scalar) {
+      if (typeof scalar.value === 'string' && !/^[a-z_][\w./-]*$/i.test(scalar.value)) scalar.type = 'QUOTE_DOUBLE'
+    }
+  })
+  return document.toString({ doubleQuotedAsJSON: true, lineWidth: 0 })
 }

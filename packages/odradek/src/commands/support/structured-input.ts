@@ -1,14 +1,18 @@
 // Structured input for `odradek produce`: JSON values, and CSV as spreadsheets save it.
 import { isUtf8 } from 'node:buffer'
 import { Readable } from 'node:stream'
-import { closest, counted, OdradekError, parseExactJson } from '@odradek/base'
+import { closest, counted, JsonSplitter, OdradekError, parseExactJson } from '@odradek/base'
 import type { InputRecord } from '@odradek/operations/record-json'
 
 const ROW_BYTES_MAX = 16 << 20
+const LINE_END = Buffer.from('\n')
 const DELIMITERS = [',', ';', '\t', '|']
-const NOT_UTF8 = 'it is not UTF-8 (it may be Windows-1252): save the file as UTF-8, or pipe it through iconv'
+const NOT_UTF8 = 'it is not UTF-8, or UTF-16 with a byte order mark: save the file as UTF-8, or pipe it through iconv'
 
 const invalid = (message: string, cause?: unknown) => new OdradekError('INPUT_INVALID', message, { cause })
+
+/** UTF-16 without a byte order mark can be valid UTF-8, with a NUL beside each letter. */
+const isWide = (bytes: Buffer): boolean => bytes[0] === 0 || bytes[1] === 0
 
 /** Validates each line, and sends it unchanged. */
 export function objectReader(
@@ -16,7 +20,7 @@ export function objectReader(
   report: (message: string) => void = () => {}
 ): (line: Buffer, lineNumber: number) => InputRecord {
   return (line, lineNumber) => {
-    if (!isUtf8(line)) throw invalid(`Line ${lineNumber}: ${NOT_UTF8}`)
+    if (!isUtf8(line) || isWide(line)) throw invalid(`Line ${lineNumber}: ${NOT_UTF8}`)
     let fields: Record<string, unknown> | null
     try {
       // Preserve the exact digits of a numeric key.
@@ -48,7 +52,19 @@ export function objectReader(
  * each top-level value or array element becomes a line. An array of objects on a single line is split in the same way.
  */
 export async function* objectLines(input: AsyncIterable<readonly Buffer[]>): AsyncGenerator<readonly Buffer[]> {
-  let splitter: JsonSplitter | undefined
+  let count = 0
+  const splitter = new JsonSplitter({
+    splitsArrays: true,
+    check(_, heldBytes) {
+      if (heldBytes > ROW_BYTES_MAX) throw invalid(`Record ${count + 1} has more than ${ROW_BYTES_MAX} bytes`)
+    }
+  })
+  const split = (line: Buffer): Buffer[] => {
+    const values = Array.from(splitter.read(Buffer.concat([line, LINE_END])), withoutWhitespace)
+    count += values.length
+    return values
+  }
+  let isPretty = false
   let hasBegun = false
   let held: readonly Buffer[] = []
   for await (const next of input) {
@@ -58,60 +74,23 @@ export async function* objectLines(input: AsyncIterable<readonly Buffer[]>): Asy
     if (held.length > 0) continue
     if (first !== undefined) {
       hasBegun = true
-      if (/^\s*(\[|\{|\[\s*\{|\[\s*\{.*\}\s*,)\s*$/s.test(first.toString())) splitter = new JsonSplitter()
+      isPretty = /^\s*(\[|\{|\[\s*\{|\[\s*\{.*\}\s*,)\s*$/s.test(first.toString())
     }
-    if (splitter === undefined) {
-      yield lines
+    if (isPretty) {
+      for (const line of lines) yield split(line)
     } else {
-      for (const line of lines) yield splitter.read(line)
+      yield lines
     }
   }
-  for (const line of held) {
-    splitter = new JsonSplitter()
-    yield splitter.read(line)
-  }
-  splitter?.end()
+  for (const line of held) yield split(line)
+  if (!splitter.isComplete) throw invalid(`The JSON ends within record ${count + 1}`)
 }
 
-/** Finds the boundaries of JSON values without altering numbers. `objectReader` does the validation. */
-class JsonSplitter {
-  #value = ''
-  #last = ''
-  #depth = 0
-  #isInArray = false
-  #count = 0
+/** Matches a string, the whitespace that keeps two numbers or words apart, or other whitespace. */
+const STRING_OR_WHITESPACE = /("[^"\\]*(?:\\.[^"\\]*)*"?)|(?<=[\w.+-])([ \t\r\n]+)(?=[\w.+-])|[ \t\r\n]+/gs
 
-  read(line: Buffer): Buffer[] {
-    const values: Buffer[] = []
-    const finish = (): void => {
-      if (this.#value !== '') values.push(Buffer.from(this.#value, 'latin1'))
-      this.#value = ''
-    }
-    for (const [token] of line.toString('latin1').matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"?|[\w.+-]+|[^ \t\r]/g)) {
-      if (this.#depth === 0 && (this.#isInArray ? ',]' : '[').includes(token)) {
-        this.#isInArray = token !== ']'
-        this.#last = token
-        finish()
-        continue
-      }
-      // Two numbers without a comma between them must not be merged into one.
-      const isJoined = /^[\w.+-]/.test(token) && /[\w.+-]/.test(this.#last)
-      this.#value += isJoined ? ` ${token}` : token
-      this.#last = token.slice(-1)
-      if (token === '{' || token === '[') this.#depth++
-      else if (token === '}' || token === ']') this.#depth--
-      if (this.#depth <= 0 && !this.#isInArray) finish()
-    }
-    this.#count += values.length
-    if (this.#value.length > ROW_BYTES_MAX)
-      throw invalid(`Record ${this.#count + 1} has more than ${ROW_BYTES_MAX} bytes`)
-    return values
-  }
-
-  end(): void {
-    if (this.#isInArray || this.#depth !== 0) throw invalid(`The JSON ends within record ${this.#count + 1}`)
-  }
-}
+const withoutWhitespace = (json: Buffer): Buffer =>
+  Buffer.from(json.toString('latin1').replace(STRING_OR_WHITESPACE, '$1$2'), 'latin1')
 
 /**
  * Yields a JSON object for each row, with keys from the header row. Cells stay strings, so that 007 and 1.10 are
@@ -125,6 +104,7 @@ export async function* csvLines(
   const { parse } = await import('csv-parse')
   const chunks = input[Symbol.asyncIterator]()
   const { head, delimiter, isNamed } = await readHead(chunks)
+  if (isWide(head)) throw invalid(`Row 1: ${NOT_UTF8}`)
   const parser = parse({
     delimiter,
     encoding: null,

@@ -70,8 +70,8 @@ function openSources(context: ReadContext): ProviderSources {
   const sources = createNodeProviderSources(context)
   return {
     ...sources,
-    readText(path) {
-      const text = sources.readText(path)
+    readText(path, format) {
+      const text = sources.readText(path, format)
       context.seen?.add(resolve(context.cwd, path), text)
       return text
     }
@@ -127,11 +127,15 @@ class Files {
   }
 
   #addBytes(file: string, bytes: Buffer, isInFolder: boolean): void {
-    const text = fileText(bytes)
-    if (text !== undefined) return void this.texts.push({ file, text, isInFolder })
-
-    const line = bytes.toString().split('\uFFFD')[0].split('\n').length
-    this.problems.push({ place: { file, line }, text: 'this is not UTF-8: save the file as UTF-8' })
+    try {
+      this.texts.push({ file, text: fileText(bytes, 'this'), isInFolder })
+    } catch (error) {
+      const line = bytes
+        .toString()
+        .split(/[\0\uFFFD]/, 1)[0]
+        .split('\n').length
+      this.problems.push({ place: { file, line }, text: (error as Error).message })
+    }
   }
 }
 

@@ -1,6 +1,6 @@
 // Tracks the files that a run has read. After waiting for confirmation or reassignments, the run must not undo the
 // changes of a newer run.
-import { fileText } from '@odradek/base'
+import { propertiesText } from '@odradek/base'
 import { createNodeProviderSources, nodeDisk } from '@odradek/world/node'
 
 export class SeenFiles {
@@ -15,8 +15,9 @@ export class SeenFiles {
   /** A deleted file counts as changed. */
   async findChanged(): Promise<string | undefined> {
     for (const [path, before] of this.#texts) {
-      const bytes = await nodeDisk.readFile(path).catch(() => undefined)
-      if (bytes === undefined || (fileText(bytes) ?? bytes.toString('latin1')) !== before) return path
+      // Every file that `fileText` accepts has the same text here.
+      const reading = nodeDisk.readFile(path).then((bytes) => propertiesText(bytes, path))
+      if ((await reading.catch(() => undefined)) !== before) return path
     }
     return undefined
   }
