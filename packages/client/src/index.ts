@@ -239,11 +239,10 @@ export type {
 } from './share/options.ts'
 export type { ShareConsumer, ShareSubscribeTo } from './share/share-consumer.ts'
 export { type Raw, type Topic, type TopicCreation, type TopicOptions, topic } from './topic.ts'
-export {
-  type CallOptions,
-  type Named,
-  type NamedTopic,
-  partitionKey,
-  type TopicName,
-  type TopicPartition
+export type {
+  CallOptions,
+  Named,
+  NamedTopic,
+  TopicName,
+  TopicPartition
 } from './types.ts'

@@ -143,43 +143,47 @@ export class Kafka implements AsyncDisposable {
 
   /** Creates an admin client, which connects with its first call. */
   admin(options: AdminOptions = {}): Admin {
-    const { settings, given } = this.resolve<AdminSettings>('admin client', adminConfigDefinitions, options)
-    const cluster = this.#cluster(settings, { given, kind: 'admin-client', clientId: this.nextClientId('adminclient') })
-    return this.adopt(new Admin(cluster))
+    const { settings, given } = this.#resolve<AdminSettings>('admin client', adminConfigDefinitions, options)
+    const cluster = this.#cluster(settings, {
+      given,
+      kind: 'admin-client',
+      clientId: this.#nextClientId('adminclient')
+    })
+    return this.#adopt(new Admin(cluster))
   }
 
   /** Creates a producer. Throws INVALID_CONFIG for unknown, invalid or conflicting settings. */
   producer(options: ProducerOptions = {}): Producer {
-    const resolved = this.resolve<ProducerSettings>('producer', producerConfigDefinitions, options)
+    const resolved = this.#resolve<ProducerSettings>('producer', producerConfigDefinitions, options)
     const { settings, given } = resolved
-    const clientId = settings['client.id'] || this.nextClientId('producer')
+    const clientId = settings['client.id'] || this.#nextClientId('producer')
     const cluster = this.#cluster(
       { ...settings, 'default.api.timeout.ms': settings['max.block.ms'] },
       { given, kind: 'producer', clientId }
     )
-    return this.adopt(new Producer(cluster, resolved, clientId))
+    return this.#adopt(new Producer(cluster, resolved, clientId))
   }
 
   /** Creates a consumer. Throws INVALID_CONFIG for unknown, invalid or conflicting settings. */
   consumer<K = Buffer, V = Buffer>(options: ConsumerOptions<K, V> = {}): Consumer<K, V> {
-    const resolved = this.resolve<ConsumerSettings>('consumer', consumerConfigDefinitions, options, ownConsumerOptions)
+    const resolved = this.#resolve<ConsumerSettings>('consumer', consumerConfigDefinitions, options, ownConsumerOptions)
     const { settings, given } = resolved
-    const cluster = this.#cluster(settings, { given, kind: 'consumer', clientId: this.nextClientId('consumer') })
+    const cluster = this.#cluster(settings, { given, kind: 'consumer', clientId: this.#nextClientId('consumer') })
     const { prefetchBytes, decompressedBytesMax, onOffsetReset, streamsApplication } = options
     const own = { prefetchBytes, decompressedBytesMax, onOffsetReset, streamsApplication }
-    return this.adopt(new Consumer<K, V>({ cluster, settings, given, ...own, deadLetters: () => this.#deadLetters() }))
+    return this.#adopt(new Consumer<K, V>({ cluster, settings, given, ...own, deadLetters: () => this.#deadLetters() }))
   }
 
   /** Creates a share consumer. Throws INVALID_CONFIG for unknown, invalid or conflicting settings. */
   shareConsumer<K = Buffer, V = Buffer>(options: ShareConsumerOptions<K, V> = {}): ShareConsumer<K, V> {
-    const { settings, given } = this.resolve<ShareConsumerSettings>(
+    const { settings, given } = this.#resolve<ShareConsumerSettings>(
       'share consumer',
       shareConsumerConfigDefinitions,
       options,
       ownShareConsumerOptions
     )
-    const cluster = this.#cluster(settings, { given, kind: 'consumer', clientId: this.nextClientId('share-consumer') })
-    return this.adopt(
+    const cluster = this.#cluster(settings, { given, kind: 'consumer', clientId: this.#nextClientId('share-consumer') })
+    return this.#adopt(
       new ShareConsumer<K, V>({
         cluster,
         settings,
@@ -202,8 +206,8 @@ export class Kafka implements AsyncDisposable {
     options: QueueOptions<V, In> & Partial<ResultQueueOptions<V, unknown, In>> = {}
   ): Queue<V, In> {
     const openCluster = (): Cluster => {
-      const { settings, given } = this.resolve<AdminSettings>('queue', adminConfigDefinitions, {})
-      return this.#cluster(settings, { given, kind: 'admin-client', clientId: this.nextClientId('queue') })
+      const { settings, given } = this.#resolve<AdminSettings>('queue', adminConfigDefinitions, {})
+      return this.#cluster(settings, { given, kind: 'admin-client', clientId: this.#nextClientId('queue') })
     }
     if (this.#queues === undefined || this.#queues.isClosed) {
       this.#queues = new QueuePool({ world: this.#world, clients: this, openCluster })
@@ -225,7 +229,7 @@ export class Kafka implements AsyncDisposable {
       throw invalidConfig(`stalledAfterMs must be a positive number of milliseconds, but is ${stalledAfterMs}`)
 
     const probe = (signal: AbortSignal): Promise<void> => {
-      const { settings, given } = this.resolve<AdminSettings>('health check', adminConfigDefinitions, {})
+      const { settings, given } = this.#resolve<AdminSettings>('health check', adminConfigDefinitions, {})
       return probeCluster(this.#clusterOptions(settings, { given, kind: 'admin-client', clientId: 'health' }), signal)
     }
     return this.#health.health(options, this.#isClosed ? undefined : probe)
@@ -363,8 +367,8 @@ export class Kafka implements AsyncDisposable {
     return this.close()
   }
 
-  /** Resolves a new client's settings, which override this object's settings. For use within this package. */
-  protected resolve<S>(
+  /** Resolves a new client's settings, which override this object's settings. */
+  #resolve<S>(
     what: string,
     definitions: Definitions,
     options: object,
@@ -374,7 +378,7 @@ export class Kafka implements AsyncDisposable {
     return resolveOptions<S>(what, definitions, merged, own)
   }
 
-  protected adopt<C extends Closeable>(client: C): C {
+  #adopt<C extends Closeable>(client: C): C {
     this.#clients.add(client)
     // Removes the client from this object when the user closes it.
     const close = client.close.bind(client)
@@ -392,12 +396,8 @@ export class Kafka implements AsyncDisposable {
   }
 
   /** Generates the default client.id as Java does, for example `producer-1`. */
-  protected nextClientId(kind: string): string {
+  #nextClientId(kind: string): string {
     this.#made += 1
     return `${kind}-${this.#made}`
-  }
-
-  protected get world(): World {
-    return this.#world
   }
 }

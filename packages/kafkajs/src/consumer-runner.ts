@@ -9,11 +9,10 @@ import {
   type ConsumerRecord,
   KafkaError,
   type Consumer as NativeConsumer,
-  partitionKey,
   type SkippedOffsets,
   type TopicPartition
 } from '@odradek/client'
-import { findSupervision, type Work, worldOf } from '@odradek/client/internal'
+import { findSupervision, partitionKey, type Work, worldOf } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import { type Clock, type TurnBudget, TurnGate } from '@odradek/world'
 import type { GroupRole } from './assigners.ts'

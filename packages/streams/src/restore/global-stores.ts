@@ -11,11 +11,10 @@ import {
   type ConsumerRecords,
   type Kafka,
   KafkaError,
-  partitionKey,
   type TopicPartition
 } from '@odradek/client'
 import type { ClientMetric } from '@odradek/client/internal'
-import { type GuardedReader, listEpochEnds, RebuildHistory, workTracker } from '@odradek/client/internal'
+import { type GuardedReader, listEpochEnds, partitionKey, RebuildHistory, workTracker } from '@odradek/client/internal'
 import { sleep, type World } from '@odradek/world'
 import { topologyInvalid } from '../errors.ts'
 import { TaskMetrics } from '../metrics/task-metrics.ts'

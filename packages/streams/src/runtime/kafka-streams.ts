@@ -10,10 +10,9 @@ import {
   type HealthOptions,
   Kafka,
   KafkaError,
-  partitionKey,
   type Serializer
 } from '@odradek/client'
-import { DELETE_RECORDS_BY_ID, MetricsSnapshot, worldOf } from '@odradek/client/internal'
+import { DELETE_RECORDS_BY_ID, MetricsSnapshot, partitionKey, worldOf } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import { rejectUnknownNames, type World } from '@odradek/world'
 import { SHUTDOWN_REQUESTED } from '../assignment/group-member.ts'
