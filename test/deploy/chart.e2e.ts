@@ -124,8 +124,24 @@ describe('the chart', { skip: spawnSync('helm', ['version']).status !== 0 && 'no
   test('draws no conclusion from the tag of a pinned image', () => {
     const renderWithoutTag = (tag: string) => render(`${TOPIC},image.tag=${tag}`).replace(/(image|checksum): .*/g, '')
     const expected = renderWithoutTag('e343369e')
-    assert.match(expected, /GET \/live.* = 404 ]; then odradek cluster info/)
-    for (const tag of ['0.4.0', '0.5.0']) assert.equal(renderWithoutTag(tag), expected)
+    for (const tag of ['0.10.0', '0.11.0']) assert.equal(renderWithoutTag(tag), expected)
+  })
+
+  test('stops its Jobs if the image is older than 0.11', () => {
+    const jobs = renderObjects(TOPIC).filter(({ kind }) => kind === 'Job')
+    assert.equal(jobs.length, 2)
+    for (const job of jobs) {
+      const [check] = job.spec.template.spec.containers[0].args[0].split(/(?<=esac)/)
+      const run = (version: string) =>
+        spawnSync('bash', ['-c', `odradek() { echo 'odradek ${version} (Kafka 4.3)'; }\n${check}`], {
+          encoding: 'utf8'
+        })
+      assert.deepEqual(
+        ['0.1.0', '0.10.0', '0.11.0', '0.100.0', '1.0.0'].map((version) => run(version).status),
+        [1, 1, 0, 0, 0]
+      )
+      assert.match(run('0.9.0').stdout, /needs 0.11 or later/)
+    }
   })
 
   test('reverts manual changes only on request', () => {

@@ -5,16 +5,16 @@ import { test } from 'node:test'
 import { HostProcess, missingForHosts } from '@odradek/testkit/hosts'
 import { hasLineClients } from '../interop/support/line-clients.ts'
 import { pythonWithClients } from '../interop/support/toolchains.ts'
-import { enforcementFrom06, manualChangesFrom05, subchartUnderWait } from './kubernetes/declared-resources.ts'
+import { enforcement, manualChanges, subchartUnderWait } from './kubernetes/declared-resources.ts'
 import { growthAndRepair } from './kubernetes/growth-and-repair.ts'
 import { runScenario } from './kubernetes/release.ts'
 import { securedUpgrade } from './kubernetes/secured-upgrade.ts'
 
 const SCENARIOS = new Map([
-  ["a declared user from 0.5's chart keeps its manual changes", manualChangesFrom05],
-  ["a declared user from 0.6's chart stays enforced", enforcementFrom06],
+  ["a declared user from 0.11's chart keeps its manual changes", manualChanges],
+  ["a declared user from 0.11's chart stays enforced", enforcement],
   ['a declared user of a subchart works before the hooks run', subchartUnderWait],
-  ["a secured cluster from 0.5's chart is upgraded, rotated and scaled without losing a write", securedUpgrade],
+  ["a secured cluster from 0.11's chart is upgraded, rotated and scaled without losing a write", securedUpgrade],
   ['a single pod grows to three zones, is repaired by an upgrade, and survives a cold start', growthAndRepair]
 ])
 const chosen = SCENARIOS.get(process.env.KUBERNETES_SCENARIO ?? '')

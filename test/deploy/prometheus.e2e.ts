@@ -47,7 +47,7 @@ const FAULTS: readonly (readonly [alerts: string, series: Readonly<Record<string
     'KafkaDiskHanging',
     { odradek_log_directory_stalled: fault(0, 1), [ACTIVE]: steady(1), [BROKER_STATE]: fault(3, 2) }
   ],
-  ['KafkaDiskHanging KafkaProcessDown', { odradek_log_directory_space_age_seconds: fault(29, 31) }],
+  ['KafkaDiskHanging', { odradek_log_directory_space_age_seconds: fault(29, 31) }],
   ['KafkaDiskNearlyFull', { [FREE]: fault(11, 9), odradek_log_directory_size_bytes: steady(100) }],
   ['KafkaDiskNearlyFull', { [FREE]: fault(22e9, 21e9), odradek_log_directory_size_bytes: steady(1e12) }],
   ['KafkaRecordsWithoutCopy', { 'odradek_offsets_without_copy topic="a"': '_x20 1x40 stale' }],

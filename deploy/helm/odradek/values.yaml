@@ -1,7 +1,7 @@
 # docs/guides/kubernetes.md explains upgrades, scaling and credential rotation.
 image:
   repository: odradek
-  # Default: the appVersion of the chart. The chart also runs the images of releases 0.5 and 0.6.
+  # Default: the appVersion of the chart. The chart needs an image of 0.11 or later.
   tag: ""
   pullPolicy: IfNotPresent
 
@@ -55,8 +55,8 @@ apply:
   #    spec: { partitions: 6, config: { retention.ms: 604800000 } }
   # A Secret with the passwords of the declared users. Its keys become files in /etc/kafka/passwords.
   secretName: ""
-  # Also reverts manual changes to the declared resources. "auto" is true for a release that Helm upgraded from chart 0.6.
-  enforce: auto
+  # Also reverts manual changes to the declared resources.
+  enforce: false
   # The flags --complete (which implies enforce), --allow-loss and --allow-delete.
   complete: false
   allowLoss: false

@@ -1,4 +1,4 @@
-// What installs, upgrades and rollbacks do to a declared user, depending on the chart that installed the release.
+// What installs, upgrades and rollbacks do to a declared user.
 import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -55,35 +55,34 @@ async function assertAccess(release: Release, password: string, operations: stri
   console.log(`${Math.round(process.uptime())} s: ${password}, ${operations}`)
 }
 
-export async function manualChangesFrom05(release: Release): Promise<void> {
+export async function manualChanges(release: Release): Promise<void> {
   const values = { ...createValues('Alter'), global: { storageClass: 'fast' } }
   await createSecrets(release)
-  await deploy(release, release.packChart('0.5'), values)
-  await release.kubelet.container('shop-odradek-0').main.printed(/All declared resources exist/)
+  await deploy(release, release.packChart('0.11'), values)
   await applyByHand(release, 'Write')
 
   await deploy(release, CHART, values)
   await release.upgrade()
   await assertAccess(release, 'manual', ['Write'])
-  assert.match(await release.api.helm('get', 'hooks', 'shop'), /cannot reach any broker.*\s+exit 0/)
 
   await release.setSecret('users', { shop: 'second' })
   await deploy(release, CHART, createValues('Alter', 'Read'))
   await assertAccess(release, 'second', ['Read', 'Write'])
-  assert.match(await release.api.helm('get', 'hooks', 'shop'), /cannot reach any broker.*\s+exit 1/)
 
   await release.api.helm('rollback', 'shop', ...WAIT)
   await assertAccess(release, 'second', ['Write'])
 }
 
-export async function enforcementFrom06(release: Release): Promise<void> {
+export async function enforcement(release: Release): Promise<void> {
+  const values = createValues('Write')
+  const enforced = { ...values, apply: { ...values.apply, enforce: true } }
   await createSecrets(release)
-  await deploy(release, release.packChart('0.6'), createValues('Write'))
+  await deploy(release, release.packChart('0.11'), enforced)
   await release.setSecret('users', { shop: 'second' })
 
   const steps = [
     () => release.upgrade(),
-    () => deploy(release, CHART, createValues('Write')),
+    () => deploy(release, CHART, enforced),
     () => release.api.helm('rollback', 'shop', '1', ...WAIT)
   ]
   for (const step of steps) {

@@ -13,7 +13,7 @@ export const CHART: string = join(import.meta.dirname, '../../../deploy/helm/odr
 export const STATEFUL_SET = '/apis/apps/v1/namespaces/data/statefulsets/shop-odradek'
 export const WAIT: readonly string[] = ['--wait', '--timeout=3m']
 
-const RELEASED = { '0.5': 'e343369e', '0.6': '2d069cf0' }
+const RELEASED = { '0.11': '35c2bcc13' }
 
 export class Release {
   readonly api: ControlPlane

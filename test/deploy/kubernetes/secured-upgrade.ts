@@ -1,4 +1,4 @@
-// A secured cluster from the chart of release 0.5 is upgraded, rotates its credentials, and scales, under load.
+// A secured cluster from the chart of release 0.11 is upgraded, rotates its credentials, and scales, under load.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -51,11 +51,10 @@ export async function securedUpgrade(release: Release): Promise<void> {
   await release.setSecret('admin', { password: 'first' })
   await release.setSecret('users', { alice: 'hers' })
 
-  const chart = release.packChart('0.5')
+  const chart = release.packChart('0.11')
   const values =
     'tls.secretName=tls,sasl.secretName=admin,apply.secretName=users,config.offsets\\.topic\\.num\\.partitions=3'
   await api.helm('install', 'shop', chart, ...WAIT, `--set=${values}`, declare('orders', 'payments'))
-  await kubelet.container('shop-odradek-0').main.printed(/All declared resources exist/)
 
   writeFileSync(join(folder, 'bundle.pem'), bundle)
   const load = new LibrdkafkaLoad(api.host, 'orders', {
@@ -73,7 +72,8 @@ export async function securedUpgrade(release: Release): Promise<void> {
     await load.progress()
   }
   await load.progress()
-  await roll()
+  // The chart of 0.11 can have the same pod template.
+  await roll('--set=podAnnotations.rotation=0')
 
   await release.setSecret('admin', { password: NEW_PASSWORD })
   assert.match(await release.refusedUpgrade('--set=podAnnotations.rotation=early'), /alternatePassword/)

@@ -246,16 +246,12 @@ groups:
 
   - name: odradek-processes
     rules:
-      # The last operand keeps the alert for a disk that blocks even a query of its free space. On nodes up to 0.8, such
-      # a disk blocks the scrape too, so an Alertmanager route may expect this name.
       - alert: KafkaProcessDown
-        expr: |-
-          up{kafka_cluster!=""} == 0 or odradek_broker_up{kafka_cluster!=""} == 0
-          or max without (broker_id, logDirectory) (odradek_log_directory_space_age_seconds{kafka_cluster!=""}) > 30
+        expr: up{kafka_cluster!=""} == 0 or odradek_broker_up{kafka_cluster!=""} == 0
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }}, or one of its brokers or disks, does not respond."
+          summary: "{{ $labels.instance }}, or one of its brokers, does not respond."
           runbook: docs/runbook.md#brokers-away
           runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#brokers-away
 

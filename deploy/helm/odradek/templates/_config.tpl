@@ -6,8 +6,6 @@
   {{- range .spec.template.spec.containers }}{{ range .env }}{{ $_ := set $env .name .value }}{{ end }}{{ end -}}
   {{- $quorum := $env.KAFKA_CONTROLLER_QUORUM_VOTERS | default $env.KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS | toString -}}
   {{- $facts = dict "replicas" .spec.replicas "voters" (len (splitList "," $quorum)) -}}
-  {{- $_ := set $facts "isReady" (eq (int (dig "status" "readyReplicas" 0 .)) (int .spec.replicas)) -}}
-  {{- $_ := set $facts "declaration" (dig "metadata" "annotations" "odradek/apply" "" .spec.template) -}}
   {{- $_ := set $facts "minIsr" $env.KAFKA_MIN_INSYNC_REPLICAS -}}
   {{- $_ := set $facts "size" (first .spec.volumeClaimTemplates).spec.resources.requests.storage -}}
   {{- $_ := set $facts "checksum" (dig "metadata" "annotations" "odradek/pod-checksum" "" .) -}}
@@ -15,19 +13,10 @@
 {{- toJson $facts -}}
 {{- end -}}
 
-{{/*
-The chart whose defaults the release keeps: "0.5" (or earlier), "0.6" or "none". The headless Service records it. Of the charts that did
-not record it, only 0.6 has a pod checksum and a ConfigMap.
-*/}}
+{{/* Chart 0.11 takes defaults from this annotation of the headless Service, so it is kept for a downgrade. */}}
 {{- define "odradek.upgradedFrom" -}}
-{{- $name := include "odradek.name" . -}}
-{{- $service := lookup "v1" "Service" .Release.Namespace (print $name "-nodes") -}}
-{{- $recorded := dig "metadata" "annotations" "odradek/upgraded-from" "" $service -}}
-{{- $installed := include "odradek.installed" . | fromJson -}}
-{{- if or $recorded (not $service) }}{{ $recorded | default "none" }}
-{{- else if $installed }}{{ ternary "0.5" "0.6" (empty $installed.checksum) }}
-{{- else }}{{ ternary "0.5" "0.6" (empty (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-apply"))) }}
-{{- end -}}
+{{- $service := lookup "v1" "Service" .Release.Namespace (print (include "odradek.name" .) "-nodes") -}}
+{{- dig "metadata" "annotations" "odradek/upgraded-from" "none" $service -}}
 {{- end -}}
 
 {{/* The number of controllers. A cluster that is stopped with replicas=0 keeps its quorum. */}}

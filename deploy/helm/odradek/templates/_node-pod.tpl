@@ -61,10 +61,9 @@ spec:
         - { name: metrics, containerPort: {{ $metricsPort }} }
         {{- end }}
       {{- /* Startup may take a day, because a restart would begin log recovery again. */}}
-      {{- $askBroker := printf "odradek cluster info -b $HOSTNAME.%s:9092 --command-config /tmp/client.properties" (include "odradek.domain" .) }}
-      startupProbe: { {{ include "odradek.probe" (list . $metrics "/live" $askBroker) }}, periodSeconds: 2, timeoutSeconds: {{ if .Values.image.tag }}20{{ else }}10{{ end }}, failureThreshold: 43200 }
-      livenessProbe: { {{ include "odradek.probe" (list . $metrics "/live" "true") }}, periodSeconds: 20, timeoutSeconds: 20, failureThreshold: 9 }
-      readinessProbe: { {{ include "odradek.probe" (list . $metrics "/ready" "exec 4<>/dev/tcp/127.0.0.1/9092") }}, periodSeconds: 3, timeoutSeconds: 10 }
+      startupProbe: { {{ include "odradek.probe" (list $metrics "/live") }}, periodSeconds: 2, timeoutSeconds: 10, failureThreshold: 43200 }
+      livenessProbe: { {{ include "odradek.probe" (list $metrics "/live") }}, periodSeconds: 20, timeoutSeconds: 20, failureThreshold: 9 }
+      readinessProbe: { {{ include "odradek.probe" (list $metrics "/ready") }}, periodSeconds: 3, timeoutSeconds: 10 }
       {{- /* Covers a pod that fails during a rollout. Kubernetes continues whatever the result is. */}}
       lifecycle:
         preStop:
@@ -103,19 +102,14 @@ exec /etc/kafka/docker/run KAFKA_NODE_ID=$node KAFKA_PROCESS_ROLES=$roles KAFKA_
   KAFKA_ADVERTISED_LISTENERS=$(echo $listeners | sed "s,://,&$HOSTNAME.{{ include "odradek.domain" . }},g")
 {{- end -}}
 
-{{/*
-Takes the root context, the address of the metrics listener, a path, and the command for an image that lacks the path, as a pinned one
-may. The kubelet's own probe can neither fall back nor reach a pod's loopback interface.
-*/}}
+{{/* Takes the address of the metrics listener, and a path. The kubelet's own probe cannot reach a pod's loopback interface. */}}
 {{- define "odradek.probe" -}}
-{{- $isPinned := (first .).Values.image.tag -}}
-{{- $address := splitList ":" (index . 1) -}}
-{{- if or $isPinned (has (first $address) (list "127.0.0.1" "localhost")) -}}
+{{- $address := splitList ":" (first .) -}}
+{{- if has (first $address) (list "127.0.0.1" "localhost") -}}
 {{- $host := ternary "localhost" "127.0.0.1" (eq (first $address) "localhost") -}}
-{{- $verdict := ternary "[ $status = 200 ]" (printf "if [ $status = 404 ]; then %s; else [ $status = 200 ]; fi" (last .)) (not $isPinned) -}}
-exec: { command: [bash, -c, 'exec 3<>/dev/tcp/{{ $host }}/{{ last $address }} && printf "GET {{ index . 2 }} HTTP/1.0\r\n\r\n" >&3 && read -r _ status _ <&3 && {{ $verdict }}'] }
+exec: { command: [bash, -c, 'exec 3<>/dev/tcp/{{ $host }}/{{ last $address }} && printf "GET {{ last . }} HTTP/1.0\r\n\r\n" >&3 && read -r _ status _ <&3 && [ $status = 200 ]'] }
 {{- else -}}
-httpGet: { path: {{ index . 2 }}, port: {{ last $address }} }
+httpGet: { path: {{ last . }}, port: {{ last $address }} }
 {{- end -}}
 {{- end -}}
 

@@ -79,8 +79,17 @@ printf 'sasl.mechanism=PLAIN\nsasl.jaas.config=%s;\n' "$login" | sed 's/\\/&&/g'
 connects() { for broker in ${ODRADEK_BROKERS//,/ }; do timeout 5 bash -c "exec 3<>/dev/tcp/${broker/://}" && return; done; }
 if ! connects; then
   echo 'This Job did nothing, because it cannot reach any broker. A NetworkPolicy must admit the pods whose app.kubernetes.io/name is odradek-check or odradek-apply.'
-  exit {{ . }}
+  exit 1
 fi
+{{- end -}}
+
+{{/* Asks the image for its version, because a tag can be any name. */}}
+{{- define "odradek.checkImage" -}}
+version=$(odradek --version) || exit
+case $version in 'odradek 0.'[0-9].* | 'odradek 0.10.'*)
+  echo "The image has $version, but this chart needs 0.11 or later. Raise image.tag, or remove it."
+  exit 1
+esac
 {{- end -}}
 
 {{/* The fields that the containers of all Jobs share. The caller may append volume mounts. */}}
@@ -112,9 +121,7 @@ volumeMounts: {{- include "odradek.mounts" . | nindent 2 }}
     {{- $_ := set $limits $name (ternary $request $auto (gt (include "odradek.quantity" $request | float64) $amount)) -}}
   {{- end -}}
   {{- if eq (toString $request) "auto" -}}
-    {{- /* A higher request could leave the pods of an existing release unschedulable. */ -}}
-    {{- $shares := ternary 1 $cores (eq (include "odradek.upgradedFrom" $) "0.5") -}}
-    {{- $auto = ternary (printf "%dMi" (mul 256 $shares)) (printf "%dm" (mul 250 $shares)) (eq $name "memory") -}}
+    {{- $auto = ternary (printf "%dMi" (mul 256 $cores)) (printf "%dm" (mul 250 $cores)) (eq $name "memory") -}}
     {{- $amount = include "odradek.quantity" $auto | float64 -}}
     {{- $limit := get $limits $name | default $auto -}}
     {{- $_ := set $requests $name (ternary $limit $auto (lt (include "odradek.quantity" $limit | float64) $amount)) -}}

@@ -8,7 +8,7 @@ tls: { secretName: "" }
 sasl: { secretName: "" }
 schemaRegistry: { enabled: false }
 cores: 1
-apply: { resources: [], secretName: "", enforce: auto, complete: false, allowLoss: false, allowDelete: false }
+apply: { resources: [], secretName: "", enforce: false, complete: false, allowLoss: false, allowDelete: false }
 upgradeCheck: { enabled: true, waitSeconds: 60, skipRevision: 0 }
 nodeSelector: {}
 tolerations: []

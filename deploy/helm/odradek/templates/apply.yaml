@@ -13,26 +13,17 @@
   {{- if not (include "odradek.lacksService" (list $ .)) }}{{ $resources = append $resources . }}{{ end -}}
 {{- end -}}
 {{- if and $resources $replicas }}
-{{- /* The nodes of chart 0.5 created their own declaration. Until it changes, the Jobs need not reach them. */ -}}
-{{- $created := dig "metadata" "annotations" "odradek/created-by-nodes" "" (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-apply")) -}}
-{{- with (include "odradek.installed" . | fromJson).declaration }}{{ $created = nospace . | sha256sum }}{{ end -}}
-{{- $documents := list -}}
-{{- range $apply.resources }}{{ $documents = append $documents (print "---" (toYaml .)) }}{{ end -}}
-{{- $job := dict "root" . "isOptional" (eq $created (join "" $documents | nospace | sha256sum)) }}
+{{- $job := dict "root" . }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-apply
   labels: {{- include "odradek.labels" . | nindent 4 }}
     odradek/apply: "true"
-  {{- if $job.isOptional }}
-  annotations: { odradek/created-by-nodes: {{ quote $created }} }
-  {{- end }}
 data:
   resources.yaml: |
     {{- range $resources }}
     ---
-    # {{ include "odradek.planLine" . }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
 {{- /*

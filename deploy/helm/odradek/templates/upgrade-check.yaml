@@ -32,13 +32,8 @@ spec:
           {{- include "odradek.jobContainer" . | nindent 10 }}
           args:
             - |
+              {{- include "odradek.checkImage" . | nindent 14 }}
               {{- include "odradek.adminFile" . | nindent 14 }}
-              help=$(odradek cluster --help) || exit
-              [[ $help = *may-upgrade* ]] || { echo 'The upgrade is not checked, because the image is older than 0.6.'; exit; }
-              {{- /* Chart 0.5 had no Jobs, so a NetworkPolicy that was written for it does not admit them. */}}
-              {{- if and (eq (include "odradek.upgradedFrom" .) "0.5") (include "odradek.installed" . | fromJson).isReady }}
-              {{- include "odradek.exitIfUnreachable" 0 | nindent 14 }}
-              {{- end }}
               odradek cluster may-upgrade --nodes {{ $replicas }}{{ if $addsVoters }} --voters 3{{ end }} --wait {{ int $check.waitSeconds }} --command-config /tmp/client.properties |
                 sed -e 's,^  \(odradek .*\),  {{ include "odradek.exec" . }} \1 -b {{ include "odradek.access" . }},' \
                   -e 's,^  \(kafka-features\),  {{ include "odradek.exec" . }} \1 --bootstrap-server {{ include "odradek.access" . }},'
