@@ -24,7 +24,7 @@ test("a broker joins Apache Kafka's controller, which refuses a pause", { timeou
   const queue = kafka.queue('sms')
 
   await eventually(() => kafka.admin().createTopics([{ name: 'sms.jobs' }]), 60_000)
-  await assert.rejects(queue.pause(), /needs Odradek after 0.9/)
+  await assert.rejects(queue.pause(), /needs? Odradek 0.11 or later/)
 
   const tool = ['-cp', classPath, 'org.apache.kafka.tools.FeatureCommand']
   const { stdout } = await runProcess('java', [...tool, '--bootstrap-server', broker.bootstrapServers, 'describe'])

@@ -133,8 +133,8 @@ async function postponeJob(brokers: string): Promise<void> {
   await using kafka = new Kafka({ brokers, logger: { warn: (text: string) => void warnings.push(text) } })
   const queue = kafka.queue<string>('sms')
   await queue.add('limited')
-  await assert.rejects(queue.pause(), /needs Odradek after 0.9/)
-  await assert.rejects(queue.setLimits({ concurrency: 1 }), /needs Odradek after 0.9/)
+  await assert.rejects(queue.pause(), /needs? Odradek 0.11 or later/)
+  await assert.rejects(queue.setLimits({ concurrency: 1 }), /needs? Odradek 0.11 or later/)
 
   const runs: string[] = []
   const times: number[] = []

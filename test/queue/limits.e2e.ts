@@ -90,5 +90,5 @@ test('on Apache Kafka, the calls for pauses and limits fail with the reason', { 
     () => queue.limits(),
     () => queue.setLimits({ concurrency: 1 })
   ]
-  for (const call of calls) await assert.rejects(call(), /Odradek after 0\.9/)
+  for (const call of calls) await assert.rejects(call(), /Odradek 0\.11 or later/)
 })

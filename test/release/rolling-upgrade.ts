@@ -1,5 +1,5 @@
-// Builds a cluster of three with a release, and upgrades it node by node to this checkout and back, under a client's
-// load.
+// Builds a cluster of three with release 0.11 or later, and upgrades it node by node to this checkout and back, under a
+// client's load.
 //
 //   node test/release/rolling-upgrade.ts CHECKOUT_OF_THE_RELEASE [FIRST_PORT]
 
@@ -11,6 +11,7 @@ import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { VERSION } from '@odradek/base'
 import { Kafka } from '@odradek/client'
+import { isTooOldToMix, OLDEST_MIXED_RELEASE } from '@odradek/protocol'
 import { eventually } from '@odradek/testkit'
 import { assertOnlyListedFiles } from '../cluster/unlisted-files.ts'
 import { temporaryDir } from '../interop/support/brokers.ts'
@@ -23,11 +24,8 @@ const HOUR_MS = 3_600_000
 
 assert.ok(process.argv[2], 'name the checkout of a release, after npm ci')
 const release = resolve(process.argv[2])
-assert.notEqual(
-  JSON.parse(readFileSync(join(release, 'package.json'), 'utf8')).version,
-  VERSION,
-  'This test identifies upgraded nodes by their version. Set the next one first: see docs/internals/publishing.md.'
-)
+const releaseVersion: string = JSON.parse(readFileSync(join(release, 'package.json'), 'utf8')).version
+assert.ok(!isTooOldToMix(releaseVersion), `the release must be ${OLDEST_MIXED_RELEASE} or later`)
 const firstPort = Number(process.argv[3] ?? 19_092)
 const root = temporaryDir('rolling-upgrade')
 const running = new Map<number, ChildProcess>()
@@ -40,7 +38,7 @@ async function odradek(checkout: string, ...args: string[]): Promise<string> {
   return (await promisify(execFile)(process.execPath, [program(checkout), ...args, '-b', address(1)])).stdout
 }
 
-/** Only the first node has settings. The release copies the retention at a join, and not the compaction lag. */
+/** Only the first node has settings. The others inherit them. */
 async function start(checkout: string, id: number, retentionHours = 720): Promise<void> {
   const settings = [
     'odradek.schema.registry.listener=off',
@@ -85,19 +83,12 @@ async function expectSetting(kafka: Kafka, name: string, value: number): Promise
   }
 }
 
-/** Asks with this checkout's command, which must also recognize nodes that do not know the question. */
 async function expectVersions(upgraded: readonly number[]): Promise<void> {
   await eventually(async () => {
     const lines = (await odradek(repositoryRoot, 'node', 'ls', '-o', 'json')).trim().split('\n')
-    const isUpgraded = lines
-      .map((line) => JSON.parse(line).version)
-      .map((version) => {
-        assert.match(version, /^(before )?\d/)
-        return version === VERSION
-      })
     assert.deepEqual(
-      isUpgraded,
-      IDS.map((id) => upgraded.includes(id))
+      lines.map((line) => JSON.parse(line).version),
+      IDS.map((id) => (upgraded.includes(id) ? VERSION : releaseVersion))
     )
   }, WAIT_MS)
 }
@@ -164,6 +155,7 @@ const kafka = new Kafka({ brokers: IDS.map(address) })
 const endLoad = startLoad(kafka)
 
 await expectVersions([])
+await odradek(repositoryRoot, 'cluster', 'may-upgrade', '--wait', '120')
 await backUp()
 await backUp()
 
@@ -177,10 +169,6 @@ for (const id of [2, 1, 3]) {
 }
 await expectSetting(kafka, 'log.retention.hours', 720)
 await expectSetting(kafka, 'log.cleaner.min.compaction.lag.ms', HOUR_MS)
-for (const id of [2, 3]) {
-  const { founders, hadVote } = JSON.parse(readFileSync(join(root, `data-${id}/joined.json`), 'utf8'))
-  assert.deepEqual({ founders, hadVote }, { founders: [1], hadVote: true })
-}
 
 await restart(repositoryRoot, 1, 1440)
 await expectSetting(kafka, 'log.retention.hours', 1440)
@@ -188,7 +176,7 @@ await eventually(() => odradek(repositoryRoot, 'doctor'), WAIT_MS)
 for (const id of IDS)
   assertOnlyListedFiles(readdirSync(join(root, `data-${id}`), { recursive: true, encoding: 'utf8' }))
 
-// The release reads only joined.json, which must have the longer retention too.
+// The release must find the longer retention, which was set after the upgrade.
 for (const id of [3, 1, 2]) await restart(release, id, 1440)
 await expectSetting(kafka, 'log.retention.hours', 1440)
 await eventually(() => odradek(release, 'doctor'), WAIT_MS)

@@ -43,13 +43,12 @@ export {
   toSettingsReport
 } from './cluster/inherit.ts'
 export {
-  applyPins,
   INHERITED_SETTING,
   type Inheritance,
   parseInheritance,
   type SettingTexts
 } from './cluster/inheritance.ts'
-export { createPins, describePins, reviewPins } from './cluster/pins.ts'
+export { createPins, dropNeedlessPins } from './cluster/pins.ts'
 export { safetySettings } from './cluster/safety.ts'
 export { clusterSettingNames, settingScope } from './cluster/scope.ts'
 export type { ProviderSources, ResolvedProviders } from './config-providers.ts'

@@ -15,6 +15,7 @@ function cluster({ replicas = [1, 2, 3], isr = replicas, down = [] }: Partial<Re
 const THREE = { nodeCount: 3 }
 const CASES: [string, UpgradeFacts, UpgradeTarget, string][] = [
   ['a healthy cluster', cluster({}), {}, 'safe'],
+  ['a node of 0.10', { ...cluster({}), oldNode: { id: 2, version: '0.10.0' } }, {}, 'old-release'],
   ['an unreplicated topic', cluster({ replicas: [4] }), {}, 'safe'],
   ['a reassignment', cluster({ replicas: [1, 2, 4], isr: [1, 2, 3] }), {}, 'safe'],
   ['a stopped, drained broker', cluster({ down: [4] }), {}, 'safe'],

@@ -17,7 +17,7 @@ export interface BacklogQuery {
   jobId?: string
   /** Asks only for the schedules, as `delayedRecords`. `runningJobs` is 0. */
   listsSchedules?: boolean
-  /** With `listsSchedules`, asks only for this one. A leader of 0.8 ignores this field and the next two. */
+  /** With `listsSchedules`, asks only for this one. */
   scheduleId?: string
   /** With `listsSchedules`, asks for those after `afterId`, in the order of their ids. */
   sortsById?: boolean

@@ -46,13 +46,6 @@ export const ExtensionTag = {
    */
   DISK_DECISIONS: 20_303,
   /**
-   * BrokerHeartbeat request: a flag that is ignored (int8), and the brokers that the sender cannot connect to (int32
-   * each).
-   * Writer: a broker of 0.8. Reader: the controller.
-   * Without it: that broker confirms no broken link.
-   */
-  BROKEN_LINKS: 20_304,
-  /**
    * BrokerHeartbeat request: how long a link has been broken (int32, ms), whether the sender has acknowledged records
    * that are not committed (int8), the number of brokers that it cannot connect to (uint16), their ids, and then the ids
    * of the brokers with an unsteady link (int32 each).
@@ -68,8 +61,7 @@ export const ExtensionTag = {
   PROBE_LINKS: 20_306,
   /**
    * ShareGroupHeartbeat and ShareFetch requests: the member is a [worker](queues.md); empty, or the time at which it
-   * began (int64, ms). A ShareFetch response repeats it. On a batch of renewals: their delivery is stored, so that it
-   * counts under the next leader too.
+   * began (int64, ms). A ShareFetch response repeats it.
    * Writer: a share consumer. Reader: the coordinator and the leader.
    * Without it: the member is treated as in Apache Kafka.
    */
@@ -129,8 +121,8 @@ export const ExtensionTag = {
   /**
    * DescribeConfigs response, empty, together with JOB_IDS: the broker rejects the commands of jobs with ids if the
    * queue's topic has no delayed delivery.
-   * Writer: a broker. Reader: a queue.
-   * Without it: the queue reads the topic's settings before each command.
+   * Writer: a broker. Reader: a queue of release 0.11.
+   * Without it: that queue reads the topic's settings before each command.
    */
   JOB_GUARD: 20_325,
   /**
@@ -144,7 +136,7 @@ export const ExtensionTag = {
   QUEUE_LIMITS: 20_328,
   /**
    * DescribeConfigs response, empty, together with JOB_IDS: the broker stores the retries of workers with `keepRetries`.
-   * Writer: a broker. Reader: a worker, which asks the queue's leader.
+   * Writer: a broker. Reader: a worker of release 0.11, which asks the queue's leader.
    * Without it: those retries wait in the worker's memory.
    */
   KEPT_RETRIES: 20_329,
@@ -349,7 +341,7 @@ export const ClusterMetric = {
   /**
    * The broker's version, and the entries of these lists that it knows.
    * Writer: each broker. Reader: `readExtensions`.
-   * Without it: the broker is an Odradek before 0.5.0 if it has `damage`, and otherwise Apache Kafka.
+   * Without it: the broker is Apache Kafka.
    */
   EXTENSIONS: 'extensions',
   /**

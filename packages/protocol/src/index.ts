@@ -16,6 +16,7 @@ export * from './generated/tables/enums.ts'
 // types inside messages, which other packages need to name inferred types
 export type * as messages from './generated/types.ts'
 export * from './json.ts'
+export * from './mixed-releases.ts'
 export { OUTBOX_TOPIC } from './outbox-names.ts'
 export * from './queues/cron-dialects.ts'
 export { describeOtherReadings } from './queues/cron-readings.ts'

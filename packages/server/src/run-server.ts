@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { resolve } from 'node:path'
 import { assert, OdradekError } from '@odradek/base'
-import { BrokerServer, type BrokerServerOptions } from '@odradek/broker'
+import { BrokerServer, type BrokerServerOptions, checkPeerReleases } from '@odradek/broker'
 import {
   type BrokerConfig,
   configuredCores,
@@ -22,7 +22,6 @@ import {
   atNextSignal,
   createNodeLogger,
   createNodeProviderSources,
-  createNodeWorld,
   createRuntimeMetrics,
   makeFolder,
   nextSignal,
@@ -41,7 +40,7 @@ import { markedCores } from './cores/markers.ts'
 import { watchSaturation } from './cores/saturation.ts'
 import { type Declared, readDeclared } from './declared/read-declared.ts'
 import type { StartTopics } from './declared/topic-creator.ts'
-import { copyInheritedUntil, readJoined } from './join/joined-files.ts'
+import { describePins, readJoined } from './join/joined-files.ts'
 import { type BrokerLink, type NodeServices, serveNodeServices, stopAfterServices } from './node-services.ts'
 import { type Audit, writeAudit } from './registry/audit.ts'
 import { createBatchChecker } from './registry/batch-checker.ts'
@@ -125,7 +124,8 @@ export async function runServer(options: RunServerOptions): Promise<number> {
 
   // On a node with several cores, the supervisor logs these once for all of its brokers.
   if (options.supervision === undefined) {
-    for (const warning of [...logged.warnings, ...warnings]) logger.log('WARN', LOGGER, warning)
+    for (const warning of [...logged.warnings, ...warnings, ...describePins(config)])
+      logger.log('WARN', LOGGER, warning)
     const variables = variablesInForce(process.env, options.overrides)
     if (variables.length > 0)
       logger.log('INFO', LOGGER, `Using settings from environment variables: ${variables.join(', ')}`)
@@ -163,6 +163,7 @@ export async function runServer(options: RunServerOptions): Promise<number> {
   let services: NodeServices | undefined
   const stopSaturationWatch = options.onServing !== undefined && config.isBroker ? watchSaturation(logger) : undefined
   try {
+    await checkPeerReleases(server)
     if (options.console !== false) services = await openServices([planConsole(server)], options, logger, linkTo(server))
     options.onStarted?.(server, services?.console, services?.registry)
     const address = server.listeners.find(({ isController }) => !isController) ?? server.listeners[0]
@@ -193,14 +194,7 @@ async function runWithJoinedSettings(options: RunServerOptions, config: BrokerCo
   const properties = new Map([...takenOver, ...own])
   const overrides = new Map(options.overrides).set(INHERITED_SETTING, JSON.stringify(joined.inheritance))
 
-  const stopped = new AbortController()
-  const copying = copyInheritedUntil(createNodeWorld({ logLevel: 'OFF' }), config.metadataLogDir, stopped.signal)
-  try {
-    return await runServer({ ...options, properties, overrides })
-  } finally {
-    stopped.abort()
-    await copying
-  }
+  return await runServer({ ...options, properties, overrides })
 }
 
 function linkTo(server: BrokerServer): BrokerLink & { audit: Audit } {

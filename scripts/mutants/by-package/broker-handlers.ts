@@ -155,13 +155,6 @@ export const brokerHandlersMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/broker/test/access/access.test.ts', title: ': super users are allowed, other users by' }
   },
   {
-    name: 'a kept retry waits in memory although the leader stores it',
-    breaks: 'a retry survives deployments',
-    file: 'packages/broker/src/handlers/32-describe-configs.ts',
-    edits: [[', ExtensionTag.KEPT_RETRIES', '']],
-    killedBy: { file: 'packages/client/test/queue/ids/retries.sim.ts', title: 'a kept retry keeps its attempts' }
-  },
-  {
     name: "access: anyone creates another user's token",
     breaks: 'a client does only what its ACLs allow',
     file: 'packages/broker/src/handlers/38-create-delegation-token.ts',

@@ -58,16 +58,6 @@ export const clientQueueMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/client/test/queue/adding.sim.ts', title: 'a call that fails before its write' }
   },
   {
-    name: 'adding: a call relies on a broker of 0.8 to reject it',
-    breaks: 'a command is never stored as an ordinary job',
-    file: 'packages/client/src/queue/id-support.ts',
-    edits: [['hasExtension(response, ExtensionTag.JOB_GUARD)', 'true']],
-    killedBy: {
-      file: 'packages/client/test/queue/adding.sim.ts',
-      title: 'each call checks the topic if a broker would store'
-    }
-  },
-  {
     name: 'retryFailed gives an occurrence the current time',
     breaks: 'a failure is never silent',
     file: 'packages/client/src/queue/jobs.ts',
@@ -272,7 +262,7 @@ export const clientQueueMutants: readonly Mutant[] = [
     name: 'adding: each call with an id checks the topic',
     breaks: 'a sequential add makes one request',
     file: 'packages/client/src/queue/setup.ts',
-    edits: [['if (isGuarded) this', 'if (false) this']],
+    edits: [["if (kind === 'identified') this", 'if (false) this']],
     killedBy: {
       file: 'packages/client/test/queue/adding.sim.ts',
       title: 'a sequential call with an id makes one request'

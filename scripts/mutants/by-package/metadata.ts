@@ -101,14 +101,6 @@ export const metadataMutants: readonly Mutant[] = [
     simulation: 'test/cluster/shapes/shapes.sim.ts'
   },
   {
-    name: 'failover: a broker of 0.8 is fenced for a link',
-    breaks: 'X4',
-    file: 'packages/metadata/src/controller/failover/link-reports.ts',
-    edits: [['brokenMs: 0', 'brokenMs: Infinity']],
-    killedBy: { file: 'packages/metadata/test/controller/broken-links.test.ts', title: 'a broker of 0.8' },
-    simulation: 'test/cluster/shapes/shapes.sim.ts'
-  },
-  {
     name: 'log: a quorum of one or two fences an unreachable leader early',
     breaks: 'a replaced leader stops acknowledging writes',
     file: 'packages/metadata/src/controller/failover/unreachable-hosts.ts',

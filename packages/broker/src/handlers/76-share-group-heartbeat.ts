@@ -3,7 +3,9 @@
 import {
   ErrorCode,
   ExtensionTag,
+  findTooOldRelease,
   hasExtension,
+  OLDEST_MIXED_RELEASE,
   ShareGroupHeartbeatRequest,
   ShareGroupHeartbeatResponse
 } from '@odradek/protocol'
@@ -39,6 +41,12 @@ async function heartbeat(
   request: ShareGroupHeartbeatRequest,
   context: RequestContext
 ): Promise<ShareGroupHeartbeatResponse> {
+  const oldRelease = hasExtension(request, ExtensionTag.SHARE_WORKER) && findTooOldRelease(context.software)
+  if (oldRelease) {
+    const errorMessage = `This worker runs Odradek ${oldRelease}, but the brokers need ${OLDEST_MIXED_RELEASE} or later. Upgrade the worker: its jobs are kept.`
+    return ShareGroupHeartbeatResponse.create({ errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage })
+  }
+
   const client = groupContext(context)
   const response = await broker.groups.share.heartbeat(client, request)
 

@@ -8,13 +8,11 @@ import { errorText } from '@odradek/base'
 import {
   ConfigSource,
   clusterSettingNames,
-  describePins,
   findInheritanceProblem,
   INHERITED_SETTING,
   type Inheritance,
   inherit,
   isInheritanceCurrent,
-  reviewPins,
   type SettingsReport,
   toSettingsReport
 } from '@odradek/config'
@@ -53,10 +51,9 @@ export class InheritedSettings {
   #storedText: string | undefined
   #timer: TimerHandle | undefined
   #retryCount = 0
-  #pinWarnings: readonly string[] = []
   /**
    * A node without founders must review its settings at startup, because other nodes may have inherited a value from
-   * its previous run. So must a node with pinned settings, because its own settings may have changed.
+   * its previous run.
    */
   #needsFirstReview: boolean
   #isReviewing = false
@@ -72,7 +69,7 @@ export class InheritedSettings {
     this.#cluster = cluster
     this.#connections = new BrokerPeers(cluster, nodeClientId(cluster.nodeId, 'settings'))
     this.#inheritance = inheritance
-    this.#needsFirstReview = inheritance.founders.length === 0 || inheritance.pins !== undefined
+    this.#needsFirstReview = inheritance.founders.length === 0
     this.#onChange = onChange
   }
 
@@ -131,8 +128,7 @@ export class InheritedSettings {
     const peers = await Promise.all(this.#peers.map(async (peer) => ({ ...peer, report: await this.#ask(peer.id) })))
     if (this.#isClosed) return undefined
 
-    const { inheritance: read, unknown } = inherit(this.#inheritance, peers)
-    const inheritance = unknown.length === 0 ? reviewPins(config, read) : read
+    const { inheritance, unknown } = inherit(this.#inheritance, peers)
     const problem = findInheritanceProblem(config, inheritance)
     if (problem !== undefined) return `the settings of the cluster do not fit its own: ${problem}`
 
@@ -144,7 +140,6 @@ export class InheritedSettings {
     this.#inheritance = inheritance
     this.#needsFirstReview = false
     this.#apply()
-    this.#warnOfPins()
     await this.#store()
 
     if (unknown.length === 0) return undefined
@@ -181,14 +176,6 @@ export class InheritedSettings {
     } catch (error) {
       world.logger.log('WARN', LOGGER, `${INHERITED_FILE} cannot be written: ${errorText(error)}`)
     }
-  }
-
-  #warnOfPins(): void {
-    const warnings = describePins(this.#cluster.config)
-    for (const warning of warnings) {
-      if (!this.#pinWarnings.includes(warning)) this.#cluster.world.logger.log('WARN', LOGGER, warning)
-    }
-    this.#pinWarnings = warnings
   }
 
   #report(obstacle: string): void {

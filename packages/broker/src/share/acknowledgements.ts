@@ -60,8 +60,7 @@ export async function acknowledge(
             firstOffset: batch.firstOffset,
             lastOffset: batch.lastOffset,
             types: batch.acknowledgeTypes,
-            isUnseen: hasExtension(batch, ExtensionTag.SHARE_UNSEEN),
-            isStored: hasExtension(batch, ExtensionTag.SHARE_WORKER)
+            isUnseen: hasExtension(batch, ExtensionTag.SHARE_UNSEEN)
           })
         )
         const errorCode = await acknowledgeOne(broker, member, { topicId, partition }, batches)

@@ -180,7 +180,7 @@ function readReport(
 
   const data = readExtension(response, ExtensionTag.BACKLOG)
   if (data === undefined) {
-    const message = 'describeBacklog needs a current Odradek broker: the leader is Apache Kafka, or an older Odradek'
+    const message = 'describeBacklog needs Odradek 0.11 or later, which the leader does not run'
     return new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message })
   }
   return { ...BacklogReport.decode(Buffer.from(data), 0), partition: response.partitionIndex }

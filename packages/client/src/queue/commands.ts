@@ -169,11 +169,11 @@ function explainRefusal(cause: unknown, details: { queue: string; id: string }, 
     const message = `The queue ${details.queue} cannot take the id ${JSON.stringify(details.id)}: it has reached its limit of 250,000 pending ids, schedules and delivery times. Cancel some jobs, wait until they have run, or use several queues`
     return withOutcome(new KafkaError(cause.errorCode, { message, cause, reason: 'JOB_IDS_FULL', details }), outcome)
   }
-  // Foreign text: a leader of an earlier release quotes the guard, as does a leader whose topic has no delays.
+  // Foreign text: a leader whose topic has no delays quotes the guard.
   return cause.message.includes(JOB_GUARD) ? withOutcome(noJobIds('the leader of the queue'), outcome) : cause
 }
 
 export function noJobIds(broker: string): KafkaError {
-  const message = `Job ids and schedules need Odradek 0.8 or later on every broker, but ${broker} is Apache Kafka or an older Odradek`
+  const message = `Job ids and schedules need Odradek 0.11 or later on every broker, which ${broker} does not run`
   return new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message })
 }

@@ -62,10 +62,7 @@ export function toShareHandler<V>(handler: JobHandler<V>, hooks: Hooks): ShareHa
     if (!hasCrashed) return
 
     // An earlier worker may have written a dead letter just before it crashed, which must not be retried now.
-    // A worker of release 0.5 identifies a retry by its own record instead of the job's first one.
-    const { partition, offset, timestamp } = record
-    const ids = new Set([jobId(record), jobId({ partition, offset, timestamp })])
-    await Promise.all(Array.from(ids, (id) => hooks.markResolved(id)))
+    await hooks.markResolved(jobId(record))
   }
 }
 

@@ -1,12 +1,11 @@
-// Checks that every broker supports job ids, because any of them may become the leader of the queue. It may skip a
-// broker that does not respond, because a leader without support rejects each command anyway (JOB_GUARD).
+// Checks that every broker supports job ids, because any of them may become the leader of the queue. It skips a
+// broker that does not respond, so that a broker's outage does not stop the queue.
 import {
   DescribeConfigsRequest,
   DescribeConfigsResponse,
   ExtensionTag,
   extensionField,
-  hasExtension,
-  JOB_ID_PARTITION
+  hasExtension
 } from '@odradek/protocol'
 import type { Cluster } from '../network/cluster.ts'
 import { noJobIds } from './commands.ts'
@@ -15,43 +14,23 @@ const TIMEOUT_MS = 2000
 /** A broker that does not respond is asked again after this time, so that it does not delay every call. */
 const SILENT_MS = 60_000
 
-interface Support {
-  /** The broker need not be asked before this time. */
-  readonly untilMs: number
-  readonly isGuarded: boolean
-}
+/** For each broker, the time before which it need not be asked. */
+const checksByClient = new WeakMap<Cluster, Map<number, number>>()
 
-const supportByClient = new WeakMap<Cluster, Map<number, Support>>()
-
-/** `isGuarded` is true if every broker also rejects a command for a topic without delayed delivery. */
-export async function requireJobIds(cluster: Cluster): Promise<{ readonly isGuarded: boolean }> {
+export async function requireJobIds(cluster: Cluster): Promise<void> {
   const { clock } = cluster.world
-  const checked = supportByClient.get(cluster) ?? new Map<number, Support>()
-  supportByClient.set(cluster, checked)
+  const checked = checksByClient.get(cluster) ?? new Map<number, number>()
+  checksByClient.set(cluster, checked)
 
   const { nodes } = cluster.current.nodes.size > 0 ? cluster.current : await cluster.metadata([])
-  const unchecked = [...nodes.keys()].filter((node) => (checked.get(node)?.untilMs ?? -Infinity) <= clock.monotonicMs())
+  const unchecked = [...nodes.keys()].filter((node) => (checked.get(node) ?? -Infinity) <= clock.monotonicMs())
 
   const checks = unchecked.map(async (node) => {
     const response = await askForSupport(cluster, node)
     if (response !== undefined && !hasExtension(response, ExtensionTag.JOB_IDS)) throw noJobIds(`broker ${node}`)
-    checked.set(node, {
-      untilMs: response === undefined ? clock.monotonicMs() + SILENT_MS : Infinity,
-      isGuarded: response !== undefined && hasExtension(response, ExtensionTag.JOB_GUARD)
-    })
+    checked.set(node, response === undefined ? clock.monotonicMs() + SILENT_MS : Infinity)
   })
   await Promise.all(checks)
-  return { isGuarded: [...nodes.keys()].every((node) => checked.get(node)?.isGuarded) }
-}
-
-/** True if the leader is unknown or silent, because a leader without support rejects a kept retry anyway. */
-export async function mayStoreKeptRetries(cluster: Cluster, topic: string): Promise<boolean> {
-  await cluster
-    .within('work()', { timeoutMs: TIMEOUT_MS }, (signal) => cluster.metadata([topic], { signal }))
-    .catch(() => {})
-  const leader = cluster.findLeader(topic, JOB_ID_PARTITION)
-  const response = leader && (await askForSupport(cluster, leader.nodeId))
-  return response === undefined || hasExtension(response, ExtensionTag.KEPT_RETRIES)
 }
 
 /** Resolves to undefined if the broker does not respond. */

@@ -9,10 +9,9 @@ import {
 } from '@odradek/protocol'
 import { askLeaders } from '../admin/backlog.ts'
 import { describeTopics } from '../admin/topics.ts'
-import { KafkaError } from '../errors.ts'
 import type { Deserializer } from '../serdes/serde.ts'
 import { noJobIds } from './commands.ts'
-import { explainDenial, hasErrorCode, type QueueContext, warn } from './context.ts'
+import { explainDenial, hasErrorCode, type QueueContext } from './context.ts'
 import { type JobStatus, type Schedule, toListedJob } from './jobs.ts'
 
 interface Lookup<V> {
@@ -37,11 +36,8 @@ export async function readJobStatus<V>(lookup: Lookup<V>, jobId: string): Promis
 }
 
 export async function readSchedule<V>(lookup: Lookup<V>, scheduleId: string): Promise<Schedule<V> | undefined> {
-  const { schedules, hasMore } = await readSchedules(lookup, { scheduleId, limit: BACKLOG_LIMIT_MAX })
-  // A leader of 0.8 responds with the start of its whole list.
-  const schedule = schedules.find(({ id }) => id === scheduleId)
-  if (schedule === undefined && hasMore) throw noSchedulePages()
-  return schedule
+  const { schedules } = await readSchedules(lookup, { scheduleId, limit: BACKLOG_LIMIT_MAX })
+  return schedules.find(({ id }) => id === scheduleId)
 }
 
 /** Lists the schedules by their next run, or by id with `after`. Without a limit, it lists all of them. */
@@ -56,17 +52,11 @@ export async function listSchedules<V>(
     })
 
   const first = await readPage(after)
-  if (after !== undefined && !first.isSortedById) throw noSchedulePages()
   if (limit !== undefined || !first.hasMore) return first
 
   let schedules = after === undefined ? [] : first.schedules
   for (let hasMore = true; hasMore; ) {
     const page = await readPage(schedules.at(-1)?.id ?? after ?? '')
-    if (!page.isSortedById) {
-      if (after !== undefined) throw noSchedulePages()
-      warn(lookup.context, `The list of schedules is incomplete. ${noSchedulePages().message}`)
-      return first
-    }
     schedules = schedules.concat(page.schedules)
     hasMore = page.hasMore && page.schedules.length > 0
   }
@@ -92,13 +82,7 @@ async function readSchedules<V>(
     schedules.push({ id: command.id, value, ...parseScheduleRule(command.rule), nextRunAt: record.deliverAt })
   }
 
-  const isSortedById = report === undefined || report.schedules >= 0
-  return { schedules, limitMet: delayedLimit, hasMore: delayed > delayedRecords.length, isSortedById }
-}
-
-function noSchedulePages(): KafkaError {
-  const message = 'The leader of the queue runs Odradek 0.8, which lists only its first schedules: upgrade the brokers'
-  return new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message })
+  return { schedules, limitMet: delayedLimit, hasMore: delayed > delayedRecords.length }
 }
 
 /** Undefined if the queue does not exist yet, so that a program can look before it adds. */
@@ -117,7 +101,8 @@ async function ask(
 
   try {
     const report = await explainDenial(context, permission, read())
-    if (report.runningJobs >= 0) return report
+    // A leader that ignores `sortsById` would return the same page forever.
+    if (report.runningJobs >= 0 && (!query.sortsById || report.schedules >= 0)) return report
   } catch (error) {
     if (hasErrorCode(error, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) return undefined
     if (!hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION)) throw error

@@ -38,7 +38,7 @@ export async function readProgress(
   } catch (error) {
     if (!hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION)) throw error
 
-    // Older Odradek brokers delay jobs, but neither count them nor preserve them in a trim.
+    // In a mixed cluster, Apache Kafka can lead a topic with delayed jobs. It neither counts nor preserves them.
     const { topic } = context.layout
     const checking = findDelayObstacle(context.cluster, topic, options)
     const mayHaveDelayedJobs =

@@ -2,7 +2,6 @@
 // If a retry cannot be stored, for whatever reason, the worker keeps the job locked and waits in memory.
 //
 // With `keepRetries`, the retry of a job with an id is a command, which the leader holds ahead of the id's pending job.
-// A leader of release 0.9 has no such command. Its job waits in memory, which also keeps the id running.
 import { errorText } from '@odradek/base'
 import { ErrorCode, JOB_ID_PARTITION, readJobId, toCommandHeaders, toReleasedHeaders } from '@odradek/protocol'
 import { askLeaders } from '../admin/backlog.ts'
@@ -14,7 +13,6 @@ import type { PauseOutcome, QueueStore, Retry, StoredRetry } from '../share/work
 import { type QueueContext, warn } from './context.ts'
 import { errorDetailHeaders } from './error-details.ts'
 import { KEEP_HEADER } from './failed-log.ts'
-import { mayStoreKeptRetries } from './id-support.ts'
 import { jobId } from './jobs.ts'
 import { pauseForWorker } from './limits/calls.ts'
 import { LINEAGE_REPORT_HEADER, readLineage, toLineageHeaders } from './lineage.ts'
@@ -41,8 +39,6 @@ export class RetryStore implements QueueStore {
   #suspendedUntilMs = -Infinity
   readonly #reportedPauseCodes = new Set(['CLIENT_CLOSED'])
   #pausing: { readonly forMs: number; readonly done: Promise<PauseOutcome> } | undefined
-  /** Concurrent retries share a request, so that they are written in one batch. */
-  #askingLeader: Promise<boolean> | undefined
 
   constructor(
     context: QueueContext,
@@ -75,7 +71,7 @@ export class RetryStore implements QueueStore {
     try {
       const checked = await this.#setup.prepareAdding('delayed')
       // The leader counts a parked job as finished, and would drop its retry as late.
-      if (isKept && (isParked || !(await this.#mayStoreKeptRetries()))) return undefined
+      if (isKept && isParked) return undefined
 
       // A partition holds a limited number of delivery times. Rounding up by at most 1% lets a batch share one.
       const unitMs = Math.max(1, Math.min(ROUNDING_MS_MAX, Math.floor(delayMs / 100)))
@@ -93,14 +89,6 @@ export class RetryStore implements QueueStore {
       return undefined
     }
     return id === undefined || isKept ? {} : await this.#findFate(record, id)
-  }
-
-  #mayStoreKeptRetries(): Promise<boolean> {
-    const { cluster, layout } = this.#context
-    this.#askingLeader ??= mayStoreKeptRetries(cluster, layout.topic).finally(() => {
-      this.#askingLeader = undefined
-    })
-    return this.#askingLeader
   }
 
   /** The handlers that a service refuses at the same time share a request, unless one asks for a longer pause. */

@@ -162,13 +162,13 @@ export class Setup {
     if (kind !== 'identified' && kind !== 'delayed') return
 
     const { cluster } = this.#context
-    const isGuarded = kind === 'identified' && (await requireJobIds(cluster)).isGuarded
+    if (kind === 'identified') await requireJobIds(cluster)
     if (!entries.has(DELAY_SETTING)) {
       const message = 'delayMs and at need brokers of Odradek: Apache Kafka would run the job at once'
       throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message })
     }
     await this.#correct(this.#jobs, entries, { required: DELAYS, preferred: {} })
-    if (isGuarded) this.#guardedUntilMs = cluster.world.clock.monotonicMs() + CHECK_VALID_MS.immediate
+    if (kind === 'identified') this.#guardedUntilMs = cluster.world.clock.monotonicMs() + CHECK_VALID_MS.immediate
   }
 
   /**
@@ -273,7 +273,7 @@ export class Setup {
     let jobsEntries = jobsBefore ?? (await this.#createJobsTopic(ofJobs, nextLimits))
     if (!isEmpty(findDifferences(ofJobs.required, jobsEntries))) {
       await this.#correct(this.#jobs, jobsEntries, ofJobs)
-      // Brokers up to 0.8 describe the delay setting only once it is set.
+      // The correction may also have enabled delays, which the caller would otherwise set and report again.
       jobsEntries = (await this.#read(this.#jobs)) ?? jobsEntries
     }
 

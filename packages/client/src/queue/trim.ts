@@ -8,16 +8,12 @@ import { explainDenial, type QueueContext } from './context.ts'
 
 type DeleteRecords = (deletions: readonly RecordsToDelete[]) => Promise<unknown>
 
-/** Brokers of release 0.5 report no sizes. There, a copied job is assumed to cost as much as this many offsets. */
-const OFFSETS_PER_DELAYED_JOB = 3
-
 /**
  * A trim makes the broker copy the delayed jobs in the deleted range to the end of the log. It is worthwhile if it frees
  * at least as many bytes as it copies. The copies alone never satisfy that, so an idle queue is not rewritten repeatedly.
  */
 export function shouldTrim(backlog: PartitionBacklog): boolean {
-  const { logStartOffset, startOffset, delayed, bytesToMove, bytesBeforeStart = 0 } = backlog
-  if (bytesToMove === undefined) return startOffset - logStartOffset > OFFSETS_PER_DELAYED_JOB * delayed
+  const { logStartOffset, startOffset, bytesToMove = 0, bytesBeforeStart = 0 } = backlog
   return startOffset > logStartOffset && bytesBeforeStart - bytesToMove >= bytesToMove
 }
 

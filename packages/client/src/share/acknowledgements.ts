@@ -22,8 +22,6 @@ export interface AcknowledgementRun {
   readonly type: number
   /** Acquired, but never delivered. */
   readonly isUnseen: boolean
-  /** For a renewal: asks a broker of release 0.5 to persist the delivery count, so that it survives a leader change. */
-  readonly isStored?: boolean
 }
 
 export function acknowledgementRun(
@@ -45,7 +43,7 @@ export function mergeRuns(runs: readonly AcknowledgementRun[]): AcknowledgementR
   const merged: (Omit<AcknowledgementRun, 'lastOffset'> & { lastOffset: number })[] = []
   for (const run of runs.toSorted((a, b) => a.firstOffset - b.firstOffset)) {
     const last = merged.at(-1)
-    const isAlike = last?.type === run.type && last.isUnseen === run.isUnseen && last.isStored === run.isStored
+    const isAlike = last?.type === run.type && last.isUnseen === run.isUnseen
     const continues = isAlike && last.lastOffset + 1 === run.firstOffset
     if (last !== undefined && continues) last.lastOffset = run.lastOffset
     else merged.push({ ...run })

@@ -6,7 +6,6 @@ import type { AcknowledgementBatch } from './outbox.ts'
 import type { SharePartitionId } from './share-session.ts'
 
 export const UNSEEN_FIELDS = [extensionField(ExtensionTag.SHARE_UNSEEN)]
-const STORED_FIELDS = [extensionField(ExtensionTag.SHARE_WORKER)]
 
 export function toRequestTopics(
   added: readonly { topicId: string; partition: number }[],
@@ -24,12 +23,11 @@ export function toRequestTopics(
     topicId,
     partitions: list.map(({ partition, runs }) => ({
       partitionIndex: partition,
-      acknowledgementBatches: runs.map(({ firstOffset, lastOffset, type, isUnseen, isStored }) => ({
+      acknowledgementBatches: runs.map(({ firstOffset, lastOffset, type, isUnseen }) => ({
         firstOffset,
         lastOffset,
         acknowledgeTypes: [type],
-        ...(asksRefunds && isUnseen && type === AcknowledgeType.RELEASE && { unknownTaggedFields: UNSEEN_FIELDS }),
-        ...(isStored && { unknownTaggedFields: STORED_FIELDS })
+        ...(asksRefunds && isUnseen && type === AcknowledgeType.RELEASE && { unknownTaggedFields: UNSEEN_FIELDS })
       }))
     }))
   }))

@@ -102,12 +102,12 @@ export class SharePartition {
   }
 
   /** Renews the lock of a worker's job, unless a renewal is under way. */
-  renew(offset: number, { isStored = false } = {}): void {
+  renew(offset: number): void {
     const record = this.#held.get(offset)
     if (record === undefined) return
 
     this.#held.delete(offset)
-    this.#pending.push({ ...acknowledgementRun(offset, offset, 'renew'), isStored })
+    this.#pending.push(acknowledgementRun(offset, offset, 'renew'))
     this.#renewing.set(offset, { record, isReturned: false, next: undefined })
   }
 

@@ -127,15 +127,6 @@ scenario('concurrent calls with ids share one write', async (application) => {
   assert.equal(requests.filter((apiKey) => apiKey === PRODUCE).length, 1)
 })
 
-scenario('each call checks the topic if a broker would store a command as a job', async (application) => {
-  application.wire.rewrite(DescribeConfigsResponse, (response) => ({
-    ...response,
-    unknownTaggedFields: response.unknownTaggedFields?.filter(({ tag }) => tag !== ExtensionTag.JOB_GUARD)
-  }))
-  const queue = await openQueue(application)
-  assert.ok((await listRequests(application, () => queue.cancel('a'))).includes(DESCRIBE_CONFIGS))
-})
-
 scenario('a call with an id corrects the retention within 5 s', async (application) => {
   const { cluster } = application
   const queue = await openQueue(application)

@@ -11,8 +11,7 @@ test('a trim must free at least as many bytes as it copies', () => {
     [{ bytesToMove: 0, startOffset: 10 }, false],
     [{ bytesToMove: 100, bytesBeforeStart: 200 }, true],
     [{ bytesToMove: 100, bytesBeforeStart: 199, delayed: 1 }, false],
-    [{ delayed: 3 }, true],
-    [{ delayed: 4 }, false]
+    [{ delayed: 0 }, true]
   ] as const) {
     assert.equal(shouldTrim({ ...backlog, ...change }), expected, JSON.stringify(change))
   }

@@ -4,7 +4,7 @@
 // the node follows their settings, and uses the safest value where they disagree. Otherwise a value can only become
 // safer, so that no node can shorten retention by leaving. A less safe value then needs a dynamic setting, which
 // overrides the inherited one.
-import { applyPins, INHERITED_SETTING, type Inheritance, parseInheritance, type SettingTexts } from './inheritance.ts'
+import { INHERITED_SETTING, type Inheritance, parseInheritance, type SettingTexts } from './inheritance.ts'
 import { safestSettings } from './safety.ts'
 import { clusterSettingNames } from './scope.ts'
 
@@ -94,8 +94,6 @@ export function inherit(
   // The first candidate gives the settings that have no safer direction.
   const haveFoundersSpoken = founders.length > 0 && unknown.length === 0
   const kept = copies.map(({ settings }) => settings)
-  // Without founders, the safest value of any node spreads, and a less safe value must not replace a pinned one.
-  if (previous?.pins && founders.length === 0) kept.unshift(applyPins(previous))
   const everyValue = previous === undefined ? [...reported, ...kept] : [...kept, ...reported]
 
   // Neither deletion nor compaction is safer. A new node adopts the cleanup policy of the others if they agree.

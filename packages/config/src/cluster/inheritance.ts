@@ -11,8 +11,6 @@ export type SettingTexts = Readonly<Record<string, string>>
 export interface Pin {
   /** What the node had inherited, under any synonym of the setting. Empty for the default. */
   readonly texts: SettingTexts
-  /** The less safe value that would apply without the pin. Undefined until the cluster's settings have been read. */
-  readonly insteadOf?: string
 }
 
 export interface Inheritance {
@@ -43,7 +41,7 @@ export function parseInheritance(text: string): Inheritance {
 }
 
 /** The cluster's settings, with the pinned ones replaced. */
-export function applyPins({ settings, pins = {} }: Inheritance): SettingTexts {
+function applyPins({ settings, pins = {} }: Inheritance): SettingTexts {
   const pinnedNames = Object.keys(pins).flatMap(brokerConfigSynonyms)
   const unpinned = Object.entries(settings).filter(([name]) => !pinnedNames.includes(name))
   return Object.fromEntries([...unpinned, ...Object.values(pins).flatMap(({ texts }) => Object.entries(texts))])

@@ -3,10 +3,9 @@ import { test } from 'node:test'
 import {
   BrokerConfig,
   createPins,
-  describePins,
+  dropNeedlessPins,
   type Inheritance,
   inherit,
-  reviewPins,
   type SettingTexts,
   safetySettings
 } from '../../src/index.ts'
@@ -16,12 +15,12 @@ const RETENTION = 'log.retention.ms'
 const days = (count: number) => ({ [RETENTION]: String(count * DAY_MS) })
 const toConfig = (texts: SettingTexts) => new BrokerConfig(new Map(Object.entries(texts)))
 
-/** The configuration of a node that had `stored` in release 0.4, after it has read each state of the cluster. */
+/** The configuration of a node that had `stored` in release 0.4, after a startup in each state of the cluster. */
 function upgrade(stored: SettingTexts, ...steps: { cluster: SettingTexts; own?: SettingTexts }[]): BrokerConfig {
   let inheritance: Inheritance = { settings: stored, founders: [1], epochs: {}, pins: createPins([stored]) }
   for (const { cluster, own = {} } of steps) {
     const founder = { id: 1, epoch: 1, report: { settings: cluster, inheritance: undefined } }
-    inheritance = reviewPins(toConfig(own), inherit(inheritance, [founder]).inheritance)
+    inheritance = dropNeedlessPins(toConfig(own), inherit(inheritance, [founder]).inheritance)
   }
   return toConfig(steps.at(-1)?.own ?? {}).withInheritance(inheritance)
 }
@@ -40,26 +39,23 @@ test('an upgrade keeps the safer value of every safety setting', () => {
   for (const name of safetySettings) {
     const [safe, unsafe] = pairs[name] ?? ['3', '2']
     const pinned = upgrade({ [name]: safe }, { cluster: { [name]: unsafe } })
-    assert.deepEqual([String(pinned.get(name)), describePins(pinned).length], [safe, 1], name)
+    assert.deepEqual([String(pinned.get(name)), Object.keys(pinned.inheritance?.pins ?? {})], [safe, [name]], name)
 
     // Neither type of timestamp is safer than the other.
     if (name === 'log.message.timestamp.type') continue
     const raised = upgrade({ [name]: unsafe }, { cluster: { [name]: safe } })
-    assert.deepEqual([String(raised.get(name)), describePins(raised)], [safe, []], name)
+    assert.deepEqual([String(raised.get(name)), raised.inheritance?.pins], [safe, undefined], name)
   }
 })
 
-test('a pin lasts until the configured value changes or is accepted', () => {
+test('a pin lasts until the configured value is as safe, or is accepted', () => {
   const week = { 'log.retention.hours': '168' }
   const rows: [what: string, config: BrokerConfig, days: number][] = [
     ['the default is pinned too', upgrade({}, { cluster: days(1) }), 7],
-    ['another unit', upgrade(days(30), { cluster: days(7) }, { cluster: week }), 30],
-    ['another setting changes', upgrade(days(30), { cluster: {} }, { cluster: { 'log.retention.bytes': '5' } }), 30],
-    ['a change', upgrade(days(30), { cluster: {} }, { cluster: days(3) }), 3],
+    ['a shorter value', upgrade(days(30), { cluster: {} }, { cluster: days(3) }), 30],
     ['a change and back', upgrade(days(30), { cluster: {} }, { cluster: days(30) }, { cluster: {} }), 7],
     ['accepted once', upgrade(days(30), { cluster: {} }, { cluster: {}, own: days(7) }, { cluster: {} }), 7],
-    ['own hours that had no effect', upgrade(days(30), { cluster: days(30), own: week }), 30],
-    ['new own hours', upgrade(days(30), { cluster: days(1) }, { cluster: days(1), own: week }), 7]
+    ['own hours that had no effect', upgrade(days(30), { cluster: days(30), own: week }), 30]
   ]
   for (const [what, config, expected] of rows) assert.equal(config.get(RETENTION), expected * DAY_MS, what)
 })
@@ -68,5 +64,5 @@ test('a pinned value survives the removal of the first node', () => {
   const config = upgrade(days(30), { cluster: {} })
   const report = { settings: days(14), inheritance: upgrade(days(14), { cluster: {} }).inheritance }
   const { inheritance } = inherit(config.inheritance, [{ id: 3, epoch: 1, report }])
-  assert.equal(config.withInheritance(reviewPins(config, inheritance)).get(RETENTION), 30 * DAY_MS)
+  assert.equal(config.withInheritance(dropNeedlessPins(config, inheritance)).get(RETENTION), 30 * DAY_MS)
 })

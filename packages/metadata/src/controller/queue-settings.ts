@@ -81,7 +81,7 @@ export function queueSupportProblem(image: MetadataImage, changed: Changes): Api
   const old = name && [...image.brokers.values()].find((broker) => !broker.supportedFeatures.has(QUEUE_LIMITS_FEATURE))
   if (!old) return undefined
 
-  const problem = `Broker ${old.id} would ignore ${name}, because it runs Apache Kafka or Odradek 0.9 or earlier`
+  const problem = `Broker ${old.id} would ignore ${name}, because it does not run Odradek 0.11 or later`
   return apiError('INVALID_CONFIG', `${problem}. Upgrade it, or unregister it if it no longer exists.`)
 }
 

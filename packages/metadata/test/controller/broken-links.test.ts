@@ -150,14 +150,5 @@ test('a report survives its heartbeat, even after months, and one without a brok
   const report = { unreachable: [0, 2 ** 31 - 1], unsteady: [0, 5, 6], brokenMs: 9000, hasUnreplicatedAcks: true }
   for (const each of [undefined, report]) assert.deepEqual(decode(encodeLinkReport(each)), each)
   assert.equal(decode(encodeLinkReport({ ...report, brokenMs: 1e10 }))?.brokenMs, 2 ** 31 - 1)
-  for (const tag of [ExtensionTag.BROKEN_LINKS, ExtensionTag.LINK_REPORT]) {
-    assert.equal(decode([{ tag, data: Buffer.from([1, 0, 0]) }]), undefined)
-  }
-})
-
-test('a broker of 0.8 confirms a link, but its offer to leave does not fence it', () => {
-  const old = decode([{ tag: ExtensionTag.BROKEN_LINKS, data: Buffer.from([1, 0, 0, 0, 1]) }]) ?? assert.fail()
-  const facts = toFacts({ 1: [2] })
-  const mixed = { ...facts, reports: new Map(facts.reports).set(2, old) }
-  assert.deepEqual([isFencedForLinks(1, mixed), isFencedForLinks(2, mixed)], [true, false])
+  assert.equal(decode([{ tag: ExtensionTag.LINK_REPORT, data: Buffer.from([1, 0, 0]) }]), undefined)
 })

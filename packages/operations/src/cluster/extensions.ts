@@ -1,59 +1,16 @@
 // Asks a broker for its version and for the protocol extensions that it supports (protocol/src/extensions.ts). Only a
 // response is evidence: a timeout or a rejection is an error, and is never mistaken for Apache Kafka.
 import type { Admin, ResourceConfig } from '@odradek/client'
-import {
-  ClusterMetric,
-  CommandSetting,
-  type Extension,
-  type ExtensionsReport,
-  METRIC_ENTRY_PREFIX
-} from '@odradek/protocol'
+import { ClusterMetric, type Extension, type ExtensionsReport, METRIC_ENTRY_PREFIX } from '@odradek/protocol'
 
 export interface BrokerExtensions {
-  /** Odradek's version, such as `0.5.0`; or `before 0.5.0`, or `Apache Kafka`. */
+  /** Odradek's version, such as `0.11.0`, or `Apache Kafka`. */
   readonly version: string
   has(extension: Extension): boolean
 }
 
-const REPORT_ENTRY = METRIC_ENTRY_PREFIX + ClusterMetric.EXTENSIONS
-/** Identifies releases before 0.5.0, which return this entry but not REPORT_ENTRY. Apache Kafka returns neither. */
-const LEGACY_PROBE_ENTRY = METRIC_ENTRY_PREFIX + ClusterMetric.DAMAGE
-
-/** The entry names that `parseExtensions` needs in a broker's DescribeConfigs response. */
-export const EXTENSION_ENTRIES = [REPORT_ENTRY, LEGACY_PROBE_ENTRY]
-
-/** The extensions of releases before 0.5.0. This list never changes. */
-const LEGACY_EXTENSIONS: readonly Extension[] = [
-  'tag:LOG_ENDS',
-  'tag:USED_DIRECTORIES',
-  'tag:CONTROLLER_NOTE',
-  'tag:BROKER_PROCESS',
-  'tag:LOAD_REPORT',
-  'tag:DISK_DECISIONS',
-  'value:RESTORE_ACKS',
-  'value:RESTORE_PROBE_PARTITION',
-  'value:RESTORE_PRODUCER_ID',
-  'value:RESTORE_MARK',
-  'value:UNCOMMITTED_TOO',
-  'value:HELD_RECORDS',
-  'value:DELIVERED_RECORDS',
-  'value:WAITING_LIST',
-  CommandSetting.SCRUB,
-  CommandSetting.GIVE_UP,
-  CommandSetting.EARLIER_RATES,
-  CommandSetting.DEFAULT_FACTOR,
-  'metric:overview',
-  'metric:topics',
-  'metric:tiered',
-  'metric:store',
-  'metric:damage',
-  'metric:busiest',
-  'metric:records',
-  'metric:lag',
-  'metric:latency',
-  'metric:bytesIn',
-  'metric:bytesOut'
-]
+/** The entry that `parseExtensions` needs in a broker's DescribeConfigs response. */
+export const EXTENSIONS_ENTRY = METRIC_ENTRY_PREFIX + ClusterMetric.EXTENSIONS
 
 /** Needs DescribeConfigs on the cluster. */
 export async function readExtensions(
@@ -62,7 +19,7 @@ export async function readExtensions(
   options: { readonly timeoutMs?: number } = {}
 ): Promise<BrokerExtensions> {
   const resources = [{ type: 'BROKER' as const, name: String(brokerId) }]
-  const [described] = (await admin.describeConfigs(resources, { ...options, names: EXTENSION_ENTRIES })).values()
+  const [described] = (await admin.describeConfigs(resources, { ...options, names: [EXTENSIONS_ENTRY] })).values()
   return parseExtensions(described)
 }
 
@@ -72,8 +29,7 @@ export function parseExtensions({ entries }: Pick<ResourceConfig, 'entries'>): B
 }
 
 function findReport(entries: ResourceConfig['entries']): ExtensionsReport {
-  const text = entries.get(REPORT_ENTRY)?.value
+  const text = entries.get(EXTENSIONS_ENTRY)?.value
   if (typeof text === 'string') return JSON.parse(text)
-  if (entries.has(LEGACY_PROBE_ENTRY)) return { version: 'before 0.5.0', extensions: LEGACY_EXTENSIONS }
   return { version: 'Apache Kafka', extensions: [] }
 }

@@ -23,7 +23,7 @@ export interface BackupSettingChange {
 const ASK_TIMEOUT_MS = 2000
 
 /**
- * Returns false and changes nothing if any broker does not know the setting. Apache Kafka and earlier releases would
+ * Returns false and changes nothing if any broker does not know the setting. Apache Kafka would
  * hide its value, so the next backup would report a secret or a lost backup timestamp. Rejects if no broker responds.
  */
 export async function recordBackup(

@@ -7,7 +7,7 @@ import { topicPartitionKey } from '@odradek/base'
 import type { Admin } from '@odradek/client'
 import { CommandSetting } from '@odradek/protocol'
 import { BRIEFLY } from '../cluster/clients.ts'
-import { EXTENSION_ENTRIES, parseExtensions } from '../cluster/extensions.ts'
+import { EXTENSIONS_ENTRY, parseExtensions } from '../cluster/extensions.ts'
 import { brokerOverrideValue, setOrDelete, withoutDeleted, withoutTimedOut } from './layout.ts'
 import type { Move } from './task.ts'
 
@@ -101,7 +101,7 @@ export class Throttle {
   async #readBrokers() {
     const { nodes } = await this.#admin.describeCluster()
     const resources = nodes.map(({ id }) => ({ type: 'BROKER' as const, name: String(id) }))
-    const options = { names: [...RATES, EARLIER_RATES, ...EXTENSION_ENTRIES], ...BRIEFLY }
+    const options = { names: [...RATES, EARLIER_RATES, EXTENSIONS_ENTRY], ...BRIEFLY }
     return withoutTimedOut(await this.#admin.describeConfigs(resources, options).outcomes())
   }
 

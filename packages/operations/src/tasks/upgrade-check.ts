@@ -1,10 +1,11 @@
 // Checks whether a cluster can be restarted node by node, and resized to the nodes 1 to N, as a StatefulSet does it.
 import { counted } from '@odradek/base'
 import { machineId } from '@odradek/placement'
+import { describeTooOldNode, isTooOldToMix } from '@odradek/protocol'
 import { sleep } from '@odradek/world'
 import { unreachableBrokers } from '../checkup/brokers.ts'
 import { type PartitionState, readStates } from './layout.ts'
-import { readMembership } from './nodes.ts'
+import { readMembership, readNodeVersion } from './nodes.ts'
 import { namePartitions, type TaskClients } from './task.ts'
 
 export interface UpgradeTarget {
@@ -17,18 +18,23 @@ export interface UpgradeFacts {
   readonly nodes: readonly { readonly id: number; readonly isVoter: boolean; readonly isHealthy: boolean }[]
   readonly partitions: readonly Pick<PartitionState, 'topic' | 'partition' | 'holders' | 'replicas' | 'isr'>[]
   readonly isQuorumStatic: boolean
+  /** A running node whose release cannot be mixed with this one. */
+  readonly oldNode?: { readonly id: number; readonly version: string } | undefined
 }
 
 export type UpgradeObstacle =
   | { readonly kind: 'removes-voters' | 'removes-replicas' | 'nodes-down'; readonly ids: readonly number[] }
   | { readonly kind: 'too-many-replicas' | 'under-replicated'; readonly partitions: UpgradeFacts['partitions'] }
   | { readonly kind: 'static-quorum' }
+  | { readonly kind: 'old-release'; readonly id: number; readonly version: string }
 
 const POLL_MS = 1000
 
 /** Returns the obstacle to resolve first, or undefined if the upgrade is safe. */
 export function decideUpgrade(facts: UpgradeFacts, target: UpgradeTarget): UpgradeObstacle | undefined {
-  const { nodes, partitions } = facts
+  const { nodes, partitions, oldNode } = facts
+  if (oldNode !== undefined) return { kind: 'old-release', ...oldNode }
+
   const voters = nodes.filter(({ isVoter }) => isVoter).map(({ id }) => id)
   const { nodeCount = Number.POSITIVE_INFINITY, voterCount = voters.length } = target
   const isLeaving = (id: number): boolean => id > nodeCount
@@ -74,6 +80,9 @@ async function readFacts(clients: TaskClients): Promise<UpgradeFacts> {
   const areServing = (brokers: readonly number[]): boolean =>
     unfenced.some(({ id }) => brokers.includes(id)) && !brokers.some((id) => unreachable.includes(id))
   const { nodes, isStatic } = await readMembership(clients)
+  const versions = await Promise.all(
+    nodes.map(async (node) => ({ id: node.id, version: await readNodeVersion(clients, node) }))
+  )
   return {
     nodes: nodes.map(({ id, vote, brokers, isRunning }) => ({
       id,
@@ -81,7 +90,8 @@ async function readFacts(clients: TaskClients): Promise<UpgradeFacts> {
       isHealthy: isRunning && vote?.isPresent !== false && (brokers.length === 0 || areServing(brokers))
     })),
     partitions: await readStates(clients.admin),
-    isQuorumStatic: isStatic
+    isQuorumStatic: isStatic,
+    oldNode: versions.find(({ version }) => isTooOldToMix(version))
   }
 }
 
@@ -89,6 +99,8 @@ async function readFacts(clients: TaskClients): Promise<UpgradeFacts> {
 export function describeUpgradeObstacle(obstacle: UpgradeObstacle): string[] {
   const nodes = 'ids' in obstacle ? `node ${obstacle.ids.join(', node ')}` : ''
   switch (obstacle.kind) {
+    case 'old-release':
+      return [describeTooOldNode(obstacle)]
     case 'removes-voters':
       return [
         `Scaling down would remove ${counted(obstacle.ids.length, 'voter')} of the metadata quorum: ${nodes}.`,

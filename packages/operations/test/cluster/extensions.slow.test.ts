@@ -1,4 +1,4 @@
-// What a tool learns about a broker. test/release/rolling-upgrade.ts asks the brokers of a real earlier release.
+// What a tool learns about a broker.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { VERSION } from '@odradek/base'
@@ -8,7 +8,6 @@ import { BACKUP_MARKS_SETTING, LAST_BACKUP_SETTING, recordBackup } from '@odrade
 import { startKafka } from 'odradek'
 import { readExtensions } from '../../src/cluster/extensions.ts'
 
-const UNKNOWN_TO_RELEASE = /^odradek\.figures\.(extensions|quorum|inherited)$/
 const UNKNOWN_TO_APACHE = /^odradek\./
 const BRIEFLY = { timeoutMs: 10_000 }
 
@@ -27,7 +26,7 @@ function withBroker(admin: Admin, id: number, unknown: RegExp): BackupAdmin {
   }
 }
 
-test('a broker is distinguished from an earlier release and from Apache Kafka, and one that fails from all of them', async () => {
+test('a broker is distinguished from Apache Kafka, and one that fails from both', async () => {
   await using broker = await startKafka()
   await using kafka = new Kafka({ brokers: broker.bootstrapServers })
   const admin = kafka.admin()
@@ -36,11 +35,6 @@ test('a broker is distinguished from an earlier release and from Apache Kafka, a
   const current = await readExtensions(admin, id)
   assert.equal(current.version, VERSION)
   assert.ok(current.has('tag:BACKLOG') && current.has('odradek.backup.marks') && current.has('metric:quorum'))
-
-  const release = await readExtensions(withBroker(admin, id, UNKNOWN_TO_RELEASE), id)
-  assert.equal(release.version, 'before 0.5.0')
-  assert.ok(release.has('odradek.default.replication.factor'))
-  assert.ok(!release.has('odradek.backup.marks'))
 
   const apache = await readExtensions(withBroker(admin, id, UNKNOWN_TO_APACHE), id)
   assert.equal(apache.version, 'Apache Kafka')
@@ -56,7 +50,7 @@ test('a broker is distinguished from an earlier release and from Apache Kafka, a
 test('a backup writes its backup timestamp only when all brokers would show it again', async () => {
   await using cluster = await startKafka({ brokers: 2 })
   await using kafka = new Kafka({ brokers: cluster.bootstrapServers })
-  const mixed = withBroker(kafka.admin(), cluster.brokers[1].id, UNKNOWN_TO_RELEASE)
+  const mixed = withBroker(kafka.admin(), cluster.brokers[1].id, UNKNOWN_TO_APACHE)
   const mark = { name: BACKUP_MARKS_SETTING, op: 'APPEND', value: '1' } as const
 
   assert.equal(await recordBackup(mixed, mark, BRIEFLY), false)

@@ -6,9 +6,9 @@ import { Kafka } from '@odradek/client'
 import {
   adminConfigDefinitions,
   type BrokerConfig,
+  dropNeedlessPins,
   findInheritanceProblem,
-  parseBootstrapServers,
-  reviewPins
+  parseBootstrapServers
 } from '@odradek/config'
 import { formatStorage } from '@odradek/metadata'
 import { firstCause } from '@odradek/operations/groups'
@@ -178,7 +178,7 @@ async function refreshJoined(command: JoinCommand, stored: Joined, clusterId: st
     if (unknown.length > 0) return joined
 
     const config = configFor(command, joined)
-    const inheritance = reviewPins(config, read)
+    const inheritance = dropNeedlessPins(config, read)
     return findInheritanceProblem(config, inheritance) === undefined ? { ...joined, inheritance } : joined
   })
 }

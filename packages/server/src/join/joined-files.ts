@@ -3,7 +3,7 @@
 
 import { errorText, METADATA_TOPIC, OdradekError } from '@odradek/base'
 import {
-  applyPins,
+  type BrokerConfig,
   createPins,
   type Inheritance,
   parseInheritance,
@@ -11,7 +11,7 @@ import {
   settingScope
 } from '@odradek/config'
 import { INHERITED_FILE, JOINED_FILE } from '@odradek/storage'
-import { type Disk, sleep, type World } from '@odradek/world'
+import type { Disk } from '@odradek/world'
 
 export interface Joined {
   readonly id: number
@@ -26,7 +26,6 @@ export interface Joined {
 
 /** The id that `odradek start` gives the first node of a cluster. */
 const FIRST_NODE_ID = 1
-const COPY_INTERVAL_MS = 1000
 
 /** Undefined for a node that has not joined. */
 export async function readJoined(
@@ -55,7 +54,10 @@ async function hasMetadataLog(disk: Disk, directory: string): Promise<boolean> {
   return (await disk.exists(folder)) && (await disk.readdir(folder)).some((name) => name.endsWith('.log'))
 }
 
-/** Release 0.4 wrote only `id`, `isVoter` and `properties`, and ignored the file when started without --join. */
+/**
+ * Release 0.4 wrote only `id`, `isVoter` and `properties`, and ignored the file when started without --join. The next
+ * `writeJoined` stores the migrated form.
+ */
 function parseJoined(path: string, text: string, hasJoinOption: boolean): Joined {
   try {
     const { id, isVoter, properties, hadVote = isVoter, founders, pins } = JSON.parse(text)
@@ -82,31 +84,17 @@ function parseJoined(path: string, text: string, hasJoinOption: boolean): Joined
 
 export async function writeJoined(disk: Disk, directory: string, { inheritance, ...joined }: Joined): Promise<void> {
   const { founders, pins } = inheritance
-  const properties = { ...applyPins(inheritance), ...joined.properties }
+  const properties = { ...inheritance.settings, ...joined.properties }
   const text = JSON.stringify({ ...joined, founders, pins, properties }, undefined, 2)
   await disk.writeFileAtomic(`${directory}/${JOINED_FILE}`, Buffer.from(`${text}\n`))
 }
 
-/**
- * Copies each change of inherited.json into joined.json, and copies once more when `stopped` aborts. Earlier releases
- * read only joined.json, and after a crash they would otherwise delete records using outdated retention settings.
- * Nothing else may write joined.json while this runs.
- */
-export async function copyInheritedUntil(world: World, directory: string, stopped: AbortSignal): Promise<void> {
-  const { disk } = world
-  let copiedText: string | undefined
-
-  const copy = async (): Promise<void> => {
-    const text = String(await disk.readFile(`${directory}/${INHERITED_FILE}`))
-    const joined = text === copiedText ? undefined : await readJoined(disk, directory)
-    if (joined !== undefined) await writeJoined(disk, directory, joined)
-    copiedText = text
-  }
-
-  // Ignore errors: the broker may not have written inherited.json yet, and it reports disk failures itself.
-  while (!stopped.aborted) {
-    await copy().catch(() => {})
-    await sleep(world, COPY_INTERVAL_MS, stopped).catch(() => {})
-  }
-  await copy().catch(() => {})
+/** The warning for a node that keeps settings from release 0.4. */
+export function describePins({ inheritance }: BrokerConfig): string[] {
+  if (inheritance?.pins === undefined) return []
+  return [
+    `This node does not inherit ${Object.keys(inheritance.pins).join(', ')}, but keeps what it had in release 0.4. ` +
+      'Restart it with --join while the cluster runs, and it inherits each setting that is as safe in the cluster. ' +
+      'To accept a less safe value, add --override NAME=VALUE to that one startup.'
+  ]
 }

@@ -3,7 +3,6 @@ import { createNodeWorld } from '@odradek/world/node'
 import { type RunServerOptions, runServer } from '../run-server.ts'
 import type { JoinOptions, StartOptions } from '../start-options.ts'
 import { finishJoin, prepareJoin } from './join.ts'
-import { copyInheritedUntil } from './joined-files.ts'
 
 /** Startup is reported once the node has become a voter. */
 export async function runJoined(
@@ -16,10 +15,8 @@ export async function runJoined(
   if (settings === undefined) return 0
 
   const ended = new AbortController()
-  let copying: Promise<void> | undefined
   const onServing: RunServerOptions['onServing'] = async (node) => {
     await finishJoin(command, node.config, ended.signal)
-    copying = copyInheritedUntil(command.world, node.config.metadataLogDir, ended.signal)
     if (!ended.signal.aborted) server.onServing?.(node)
   }
 
@@ -27,6 +24,5 @@ export async function runJoined(
     return await runServer({ ...server, ...settings, prepare: undefined, onServing })
   } finally {
     ended.abort()
-    await copying
   }
 }

@@ -117,45 +117,6 @@ scenario('a node finds voters that have all changed while it was down', async (o
   assert.equal(second.brokers[1].config.get('log.retention.ms'), 720 * HOUR_MS)
 })
 
-scenario('a node with the first form of joined.json removes nothing before it has the settings', async (operator) => {
-  const [first, second] = operator.machines
-  await first.start({ settings: { ...LONG, 'log.cleaner.min.compaction.lag.ms': String(24 * HOUR_MS) } })
-  await second.start({ join: first })
-  await operator.write('orders', { brokerId: 2, ageMs: 2 * HOUR_MS })
-  await operator.write('balances', { brokerId: 2, ageMs: 2 * HOUR_MS, policy: 'compact' })
-  await second.stop()
-
-  const { disk } = second.node.world
-  const properties = { ...SHORT, 'controller.quorum.bootstrap.servers': 'kafka-1:9093' }
-  await disk.writeFileAtomic('/data/joined.json', Buffer.from(JSON.stringify({ id: 2, isVoter: false, properties })))
-  await disk.unlink('/data/inherited.json')
-
-  // The broker in --join is gone, and this node looks at its logs before any response can arrive.
-  const eager = { 'log.initial.task.delay.ms': '0', 'log.cleaner.backoff.ms': '1' }
-  await second.start({ join: operator.machines[4], settings: eager })
-  await operator.pass(2000)
-  assert.ok(await operator.hasFirstRecord('orders'))
-  assert.ok(await operator.hasFirstRecord('balances'))
-
-  await first.restart({ settings: SHORT })
-  await operator.pass(3000)
-  assert.equal(second.config.get('log.retention.ms'), HOUR_MS)
-  assert.equal(await operator.hasFirstRecord('balances'), false)
-})
-
-scenario('an earlier release finds the present retention in joined.json after a crash', async (operator) => {
-  const [first, second] = operator.machines
-  await first.start({ settings: SHORT })
-  await second.start({ join: first })
-  await first.restart({ settings: LONG })
-  await operator.pass(5000)
-  second.crash()
-
-  const { properties } = JSON.parse(String(await second.node.world.disk.readFile('/data/joined.json')))
-  assert.equal(properties['log.retention.hours'], '720')
-  assert.equal(properties['log.retention.ms'], undefined)
-})
-
 scenario('a replacement reports the partitions that only the dead node had', async (operator) => {
   const [first, second, third] = operator.machines
   await first.start()

@@ -10,7 +10,6 @@ import type { SimNode, Simulation } from '@odradek/world/sim'
 import { listenAt, openController } from '../../src/client-listener.ts'
 import { coreSettings } from '../../src/cores/settings.ts'
 import { finishJoin, prepareJoin } from '../../src/join/join.ts'
-import { copyInheritedUntil } from '../../src/join/joined-files.ts'
 import type { JoinCommand, NodeSettings } from '../../src/join/node-settings.ts'
 import { loadConfig } from '../../src/run-server.ts'
 
@@ -89,7 +88,6 @@ export class Machine {
     if (settings === undefined) return
     await this.#serve(settings)
     await finishJoin(command, this.config, start.signal ?? new AbortController().signal)
-    void copyInheritedUntil(world, this.config.metadataLogDir, new AbortController().signal)
   }
 
   /** The brokers of further cores share the process, which a real node's do not. */

@@ -18,7 +18,7 @@ async function stopAsOldRelease(machine: Machine): Promise<void> {
 
 for (const order of ['before', 'after']) {
   scenario(
-    `a node that is upgraded ${order} the first node keeps its records until retention changes`,
+    `a node that is upgraded ${order} the first node keeps its records until the operator accepts the retention`,
     async (operator) => {
       const [first, second] = operator.machines
       const command = { join: first, settings: EAGER }
@@ -41,12 +41,35 @@ for (const order of ['before', 'after']) {
       await second.start(command)
       await operator.pass(3000)
       assert.ok(await operator.hasFirstRecord('orders'), 'after restarts')
-      const { properties } = JSON.parse(String(await second.node.world.disk.readFile('/data/joined.json')))
-      assert.equal(properties['log.retention.hours'], '720', 'for a downgrade')
+      assert.deepEqual(Object.keys(second.config.inheritance?.pins ?? {}), ['log.retention.ms'])
 
-      await first.restart({ settings: { 'log.retention.hours': '24' } })
+      await second.restart({ join: first, settings: { ...EAGER, 'log.retention.ms': String(30 * DAY_MS) } })
+      await operator.pass(3000)
+      assert.ok(await operator.hasFirstRecord('orders'), 'with a setting of its own')
+      await second.restart(command)
       await operator.pass(5000)
       assert.equal(await operator.hasFirstRecord('orders'), false)
     }
   )
 }
+
+scenario('the migration rewrites joined.json, and the node adopts the values that are safer', async (operator) => {
+  const [first, second] = operator.machines
+  await first.start({ settings: { 'log.cleaner.min.compaction.lag.ms': String(DAY_MS) } })
+  await second.start({ join: first })
+  await operator.write('balances', { brokerId: 2, ageMs: DAY_MS / 2, policy: 'compact' })
+  await stopAsOldRelease(second)
+
+  await second.start({ join: first })
+  await operator.pass(3000)
+  assert.ok(await operator.hasFirstRecord('balances'))
+  const { founders, pins } = JSON.parse(String(await second.node.world.disk.readFile('/data/joined.json')))
+  assert.deepEqual({ founders, pins }, { founders: [1], pins: { 'log.retention.ms': { texts: LONG } } })
+
+  // A crash can come before the broker writes inherited.json, and the cluster can be down at the next startup.
+  await second.stop()
+  await second.node.world.disk.unlink('/data/inherited.json')
+  await second.start({ join: operator.machines[4] })
+  assert.equal(second.config.get('log.retention.ms'), 30 * DAY_MS)
+  assert.equal(second.config.get('log.cleaner.min.compaction.lag.ms'), DAY_MS)
+})

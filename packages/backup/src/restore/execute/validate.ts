@@ -107,7 +107,7 @@ async function probeWrites({ cluster }: Job, names: readonly string[]) {
       if (errorCode === ErrorCode.NONE && errorMessage) users.add(errorMessage)
       if (errorCode === ErrorCode.NONE || denial.length > 0) return denial
 
-      const reason = 'it is Apache Kafka or an older Odradek, which cannot write records at given offsets'
+      const reason = 'only Odradek 0.11 or later can write records at given offsets'
       throw new OdradekError('USAGE', `Broker ${node} does not support restores: ${reason}.`)
     })
   )

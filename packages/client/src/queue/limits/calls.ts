@@ -99,7 +99,7 @@ async function alter({ cluster, layout }: QueueContext, changes: SettingChanges,
     .catch((cause) => {
       // The values are valid, so a controller rejects them only if it, a broker or the topic cannot support them.
       if (!hasErrorCode(cause, ErrorCode.INVALID_CONFIG)) throw cause
-      const message = `The queue ${layout.name} cannot have this pause or limit, which needs Odradek after 0.9 on every node, and for a limit one partition. ${cause.message}`
+      const message = `The queue ${layout.name} cannot have this pause or limit, which needs Odradek 0.11 or later on every node, and for a limit one partition. ${cause.message}`
       throw new KafkaError(cause.errorCode, { message: setsLimit(changes) ? `${message} ${REMEDY}` : message, cause })
     })
 
@@ -164,6 +164,6 @@ async function ask(
 }
 
 function unsupported(node: string): KafkaError {
-  const message = `Pauses and limits of a queue need Odradek after 0.9, but ${node} runs Apache Kafka or an older Odradek`
+  const message = `Pauses and limits of a queue need Odradek 0.11 or later, which ${node} does not run`
   return new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message })
 }

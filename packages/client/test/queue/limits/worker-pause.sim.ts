@@ -173,7 +173,7 @@ scenario('a stored pause that is not confirmed does not return after resume()', 
   assert.deepEqual([(await queue.limits()).pause, runs], [null, ['first', 'second']])
 })
 
-scenario('a pause that has ended leaves no setting, which 0.9 would not know', async ({ cluster, queue, alter }) => {
+scenario('a pause that has ended leaves no setting', async ({ cluster, queue, alter }) => {
   await using kafka = cluster.kafka()
   const listStored = async () => {
     const [{ entries }] = (await kafka.admin().describeConfigs([{ type: 'TOPIC', name: 'sms.jobs' }])).values()

@@ -34,20 +34,13 @@ export function encodeLinkReport(report: LinkReport | undefined): UnknownTaggedF
 
 export function decodeLinkReport(request: BrokerHeartbeatRequest): LinkReport | undefined {
   const data = readExtension(request, ExtensionTag.LINK_REPORT)
-  if (data !== undefined && data.length >= HEADER_BYTES + 4) {
-    const ids = readIds(data.subarray(HEADER_BYTES))
-    const unsteady = ids.splice(data.readUInt16BE(5))
-    return { unreachable: ids, unsteady, brokenMs: data.readInt32BE(0), hasUnreplicatedAcks: data[4] !== 0 }
-  }
+  if (data === undefined || data.length < HEADER_BYTES + 4) return undefined
 
-  // A broker of 0.8 that is fenced for a link asks to stay fenced, so the controller could not end its own decision.
-  // With a duration of 0, its report counts only as evidence about other brokers.
-  const unreachable = readIds(readExtension(request, ExtensionTag.BROKEN_LINKS)?.subarray(1))
-  return unreachable.length === 0
-    ? undefined
-    : { unreachable, unsteady: unreachable, brokenMs: 0, hasUnreplicatedAcks: false }
+  const ids = readIds(data.subarray(HEADER_BYTES))
+  const unsteady = ids.splice(data.readUInt16BE(5))
+  return { unreachable: ids, unsteady, brokenMs: data.readInt32BE(0), hasUnreplicatedAcks: data[4] !== 0 }
 }
 
-function readIds(data: Buffer = Buffer.alloc(0)): number[] {
+function readIds(data: Buffer): number[] {
   return Array.from({ length: Math.min(BROKERS_MAX, data.length >> 2) }, (_, index) => data.readInt32BE(4 * index))
 }

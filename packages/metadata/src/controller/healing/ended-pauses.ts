@@ -1,5 +1,5 @@
-// Removes the queue pauses that have ended. After a downgrade, a controller of 0.9 would refuse other changes to their
-// topics, even if only a worker has ever paused the queue.
+// Removes the queue pauses that have ended. A leader treats a topic with any queue setting as limited, and a controller
+// of Apache Kafka would refuse other changes to that topic, even if only a worker has ever paused the queue.
 import { PAUSE_SETTINGS, parsePause } from '@odradek/protocol'
 import { CONFIG_RESOURCE_TOPIC } from '../../image/metadata-image.ts'
 import type { MetadataRecord } from '../../records.ts'

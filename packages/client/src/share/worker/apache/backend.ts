@@ -83,7 +83,7 @@ export class ApacheBackend implements JobBackend {
   }
 
   async renew(delivery: Delivery): Promise<void> {
-    if (this.#options.rules().canRenew) await this.#sendRenewal(delivery, { isStored: false })
+    if (this.#options.rules().canRenew) await this.#sendRenewal(delivery)
     else if (!isParked(delivery)) delivery.lock.drop()
   }
 
@@ -101,7 +101,12 @@ export class ApacheBackend implements JobBackend {
   }
 
   async confirmFailure(delivery: Delivery): Promise<void> {
-    if (this.#options.rules().canRenew) await this.#sendRenewal(delivery, { isStored: true })
+    const { lock, record } = delivery
+    if (!this.#options.rules().canRenew || !(lock instanceof BrokerLock)) return
+
+    // A renewal that is already under way says nothing about the lock after the failure.
+    await lock.partition.untilRenewed(record.offset)
+    await this.#sendRenewal(delivery)
   }
 
   settle(delivery: Delivery, disposition: Disposition): void {
@@ -157,11 +162,10 @@ export class ApacheBackend implements JobBackend {
     await this.#options.parking?.close(signal)
   }
 
-  async #sendRenewal({ lock, record }: Delivery, options: { readonly isStored: boolean }): Promise<void> {
+  async #sendRenewal({ lock, record }: Delivery): Promise<void> {
     if (!(lock instanceof BrokerLock)) return
 
-    if (options.isStored) await lock.partition.untilRenewed(record.offset)
-    lock.partition.renew(record.offset, options)
+    lock.partition.renew(record.offset)
     this.#options.wake()
     await lock.partition.untilRenewed(record.offset)
   }
