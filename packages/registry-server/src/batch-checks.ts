@@ -4,12 +4,11 @@
 import { Lru } from '@odradek/base'
 import type { SchemaRule } from '@odradek/config'
 import { forEachRecord, RecordBatch, type RecordError } from '@odradek/protocol'
+import { RegistryError, type SchemaRegistry } from '@odradek/schema-registry'
 import {
   type CompiledSchema,
   compileSchema,
-  RegistryError,
   type SchemaId,
-  type SchemaRegistry,
   unframe,
   withSchemaIdHeader
 } from '@odradek/schema-registry/internal'

@@ -2,14 +2,8 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { Kafka, topic as typedTopic } from '@odradek/client'
-import {
-  avro,
-  compileSchema,
-  jsonSchema,
-  loadSchemas,
-  protobuf,
-  SchemaRegistry
-} from '@odradek/schema-registry/internal'
+import { avro, jsonSchema, loadSchemas, protobuf, SchemaRegistry } from '@odradek/schema-registry'
+import { compileSchema } from '@odradek/schema-registry/internal'
 import { jsonDecoder } from '@odradek/schema-registry/json'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'

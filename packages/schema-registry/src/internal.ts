@@ -1,6 +1,6 @@
-// `@odradek/schema-registry/internal`: the public interface, and what the other packages of this repository need beyond
-// it. Only the main entry point is published.
+// `@odradek/schema-registry/internal`: what the other packages of this repository need beyond the public interface.
+// It is not published.
 export { type CompiledSchema, compileSchema } from './compiled-schema.ts'
-export * from './index.ts'
 export { type ProtobufFile, parseProtobufFile } from './protobuf/serde.ts'
+export { SchemaRegistry } from './schema-registry.ts'
 export { type SchemaId, unframe, withSchemaIdHeader } from './wire-format.ts'

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { partial } from '@odradek/testkit/partial'
-import { type ResolvedSchema, unframe } from '../src/internal.ts'
+import type { ResolvedSchema } from '../src/index.ts'
+import { unframe } from '../src/internal.ts'
 import { exampleRecord, jsonEncoder, TypeScriptFile } from '../src/json.ts'
 import { jsonDecoder, jsonMapping } from '../src/json-records.ts'
 

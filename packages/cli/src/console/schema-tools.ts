@@ -1,13 +1,8 @@
 // The line readers and formatters of Confluent's console tools for Avro, Protobuf and JSON Schema.
 import { errorText } from '@odradek/base'
 import type { ProducerRecord } from '@odradek/client'
-import {
-  compileSchema,
-  type Schema,
-  type SchemaRegistry,
-  type SchemaType,
-  unframe
-} from '@odradek/schema-registry/internal'
+import type { Schema, SchemaRegistry, SchemaType } from '@odradek/schema-registry'
+import { compileSchema, unframe } from '@odradek/schema-registry/internal'
 import { jsonDecoder, jsonEncoder, withSchemaIdHeader } from '@odradek/schema-registry/json'
 import { checkSameCluster, connectRegistry, DEFAULT_REGISTRY } from '../registry-access.ts'
 import type { Settings } from '../tool/clients.ts'

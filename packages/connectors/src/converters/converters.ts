@@ -14,7 +14,8 @@ import {
   ServiceError,
   type Settings
 } from '@odradek/connect'
-import type { SchemaId, SchemaRegistry } from '@odradek/schema-registry/internal'
+import type { SchemaRegistry } from '@odradek/schema-registry'
+import type { SchemaId } from '@odradek/schema-registry/internal'
 import { createNodeWorld } from '@odradek/world/node'
 import { loadHttpsOptions } from '../http-client.ts'
 import { ApicurioRegistry, type Registry } from './apicurio-registry.ts'

@@ -25,7 +25,8 @@ import {
   toTicks,
   withoutMark
 } from '@odradek/connect'
-import type { ProtobufFile, ResolvedSchema } from '@odradek/schema-registry/internal'
+import type { ResolvedSchema } from '@odradek/schema-registry'
+import type { ProtobufFile } from '@odradek/schema-registry/internal'
 import {
   DAY_MS,
   type Format,

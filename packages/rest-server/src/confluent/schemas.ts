@@ -5,13 +5,13 @@ import { errorText, Lru, OdradekError, SerialQueue } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import { requireTopicPermission } from '@odradek/client/internal'
 import {
-  compileSchema,
   type RegisteredSchema,
   RegistryError,
   type ResolvedSchema,
   SchemaRegistry,
   type SchemaRegistryOptions
-} from '@odradek/schema-registry/internal'
+} from '@odradek/schema-registry'
+import { compileSchema } from '@odradek/schema-registry/internal'
 import { jsonDecoder, jsonEncoder, withSchemaIdHeader } from '@odradek/schema-registry/json'
 import type { Clock } from '@odradek/world'
 import type { ClientOptions, EncodingJob, Principal } from '../principals.ts'

@@ -576,7 +576,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     this.#listener?.onTruncate?.()
   }
 
-  /** @internal for LogDirectory: the directory has room again. */
+  /** For LogDirectory: the directory has room again. */
   onDirectoryWritable(): void {
     const task = this.#unfinishedTruncation
     if (this.status === 'truncating' && task !== undefined) this.#inBackground(() => this.#finishTruncation(task))
@@ -689,7 +689,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     })
   }
 
-  /** @internal for SyncGroup */
+  /** For SyncGroup */
   async syncWritten(): Promise<void> {
     const offset = this.state.writtenOffset
     await this.runTask(() => flushLog(this, offset)).catch(() => undefined)

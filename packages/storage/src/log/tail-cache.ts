@@ -74,7 +74,7 @@ export class TailCache {
     this.#free.length = 0
   }
 
-  /** @internal for LogTail: copies `records` to the end of the used bytes of a slab. */
+  /** For LogTail: copies `records` to the end of the used bytes of a slab. */
   adopt(records: Buffer): Slab {
     const slab = this.#slabFor(records.length)
     slab.buffer.set(records, slab.used)
@@ -82,7 +82,7 @@ export class TailCache {
     return slab
   }
 
-  /** @internal for LogTail */
+  /** For LogTail */
   giveBack(slabs: readonly Slab[]): void {
     for (const slab of slabs) {
       slab.borrowers--
@@ -195,7 +195,7 @@ export class LogTail {
     return slab.buffer.subarray(start, end)
   }
 
-  /** @internal for TailCache: `entry` is the oldest one. */
+  /** For TailCache: `entry` is the oldest one. */
   evictOldest(entry: Entry): void {
     this.#letGo(entry)
     if (this.#entries[this.#head] !== entry) return

@@ -6,7 +6,8 @@
 import { SCHEMAS_TOPIC } from '@odradek/base'
 import { decodeRecords, type RecordBatch } from '@odradek/protocol'
 import { State, splitSubject, type Version } from '@odradek/registry-server/log'
-import type { CompiledSchema, compileSchema, SchemaType } from '@odradek/schema-registry/internal'
+import type { SchemaType } from '@odradek/schema-registry'
+import type { CompiledSchema, compileSchema } from '@odradek/schema-registry/internal'
 import {
   hasSchemaId,
   readSchemaId,
