@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parse } from 'yaml'
-import type { CommandIo } from '../src/commands/support/io.ts'
-import { type Listing, print } from '../src/commands/support/output.ts'
+import type { CommandIo } from '../../src/commands/support/io.ts'
+import { type Listing, print } from '../../src/commands/support/output.ts'
 
 function toYaml(rows: Listing['rows']): string {
   const texts: string[] = []

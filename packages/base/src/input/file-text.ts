@@ -1,6 +1,6 @@
 // Decodes text files from any editor or shell. Windows PowerShell writes UTF-16, and Notepad adds a byte order mark.
 import { isUtf8 } from 'node:buffer'
-import { OdradekError } from './errors.ts'
+import { OdradekError } from '../errors.ts'
 
 export type TextEncoding = 'utf-8' | 'utf-16le' | 'utf-16be'
 
