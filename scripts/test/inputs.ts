@@ -23,7 +23,7 @@ const READS_EVERYTHING = /^test\/(house|release)\//
 /** The copies of the version are parts of other files, so no file has that kind. */
 export function classifyFile(file: string): Input {
   if (isTestFile(file) || /^scripts\/test\/measured\/.*\.tsv$/.test(file)) return 'tests'
-  if (/^test\/release\/(fixtures\/|(previous|twins)\/differences\.ts$)/.test(file)) return 'releases'
+  if (/^test\/release\/(fixtures\/|twins\/differences\.ts$)/.test(file)) return 'releases'
   return file.endsWith('.md') || file === 'llms.txt' ? 'documents' : 'code'
 }
 

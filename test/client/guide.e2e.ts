@@ -6,6 +6,7 @@ import { join, relative } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { type FakeRegistry, startFakeRegistry } from '../../packages/schema-registry/test/fake-registry.ts'
+import { parseSnippets, runSnippet, saveSnippet } from '../house/snippets.ts'
 import { type BrokerProcess, defaultKind, startBroker } from '../interop/support/brokers.ts'
 import { kafkaClassPath, repositoryRoot, toolchain } from '../interop/support/toolchains.ts'
 
@@ -19,39 +20,11 @@ const pages = [
   'guides/streams'
 ].map((name) => `docs/${name}.md`)
 
-/**
- * A snippet that ends itself after some seconds gets its signal from the test instead, when it has printed its first
- * line.
- */
-const OWN_SIGNAL = /(process\.kill\(process\.pid, 'SIGTERM'\)), \d+\)/
-
-interface Snippet {
-  heading: string
-  code: string
-  /** The output that `console.log(…) // text` promises, in order. */
-  prints: string[]
-}
-
-function snippetsOf(markdown: string): Snippet[] {
-  const snippets: Snippet[] = []
-  let heading = ''
-  for (const [, title, code] of markdown.matchAll(/^#+ (.*)$|^```ts\n([\s\S]*?)^```$/gm)) {
-    if (title !== undefined) heading = title
-    else
-      snippets.push({
-        heading,
-        code,
-        prints: [...code.matchAll(/console\.log\(.*\) \/\/ (.*)$/gm)].map((match) => match[1])
-      })
-  }
-  return snippets
-}
-
 describe(`the snippets of ${pages.join(' and ')}`, { timeout: 480_000 }, () => {
-  const snippets = pages.flatMap((page) => snippetsOf(readFileSync(join(repositoryRoot, page), 'utf8')))
+  const snippets = pages.flatMap((page) => parseSnippets(readFileSync(join(repositoryRoot, page), 'utf8')))
   // The guide to Streams links this program.
   const example = readFileSync(join(repositoryRoot, 'examples/sqlite-store.ts'), 'utf8')
-  snippets.push(...snippetsOf(`# A store of your own\n\`\`\`ts\n${example}\`\`\``))
+  snippets.push(...parseSnippets(`# A store of your own\n\`\`\`ts\n${example}\`\`\``))
   let broker: BrokerProcess | undefined
   let registry: FakeRegistry | undefined
   let folder = ''
@@ -64,13 +37,9 @@ describe(`the snippets of ${pages.join(' and ')}`, { timeout: 480_000 }, () => {
       return
     broker = await startBroker()
     registry = await startFakeRegistry()
-    for (const [index, { code }] of snippets.entries()) {
-      const here = code
-        .replaceAll('localhost:9092', broker.bootstrapServers)
-        .replaceAll('http://localhost:8081', registry.url)
-        .replace(OWN_SIGNAL, '$1, 100_000).unref()')
-      writeFileSync(join(folder, `snippet-${index}.ts`), `${here}\nexport {}\n`)
-    }
+    const addresses = { brokers: broker.bootstrapServers, registryUrl: registry.url }
+    for (const [index, snippet] of snippets.entries())
+      saveSnippet(snippet, join(folder, `snippet-${index}.ts`), addresses)
   })
   after(async () => {
     rmSync(folder, { recursive: true, force: true })
@@ -88,22 +57,10 @@ describe(`the snippets of ${pages.join(' and ')}`, { timeout: 480_000 }, () => {
     )
   })
 
-  snippets.forEach(({ heading, code, prints }, index) => {
-    test(`${index + 1}, under "${heading}", runs`, async (t) => {
+  snippets.forEach((snippet, index) => {
+    test(`${index + 1}, under "${snippet.heading}", runs`, async (t) => {
       if (broker === undefined) return t.skip('Java with Maven is not present')
-      const running = run(process.execPath, [join(folder, `snippet-${index}.ts`)], {
-        cwd: repositoryRoot,
-        timeout: 120_000
-      })
-      if (OWN_SIGNAL.test(code))
-        running.child.stdout?.on('data', (text) => String(text).includes(prints[0]) && running.child.kill('SIGTERM'))
-      const { stdout } = await running
-      let from = 0
-      for (const line of prints) {
-        const at = stdout.indexOf(`${line}\n`, from)
-        assert.ok(at >= 0, `"${line}" is not in the output:\n${stdout}`)
-        from = at + line.length
-      }
+      await runSnippet(snippet, join(folder, `snippet-${index}.ts`), 120_000)
     })
   })
 })

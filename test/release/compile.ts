@@ -1,7 +1,7 @@
 // Compiles programs as a user does: in a project made by `tsc --init`, with the built packages installed.
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { cpSync, globSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, globSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { readJson } from './formats/format.ts'
 import { ROOT } from './releases.ts'
@@ -30,20 +30,15 @@ declare module 'reflect-metadata'
 declare module '*.mjs'
 `
 
-/** Returns each TypeScript fragment of the manual as a program whose line numbers are those of its page. */
-export function readFragments(root: string): Programs {
-  const fragments = new Map<string, string>()
-  const pages = globSync(['README.md', 'docs/*.md', 'docs/{guides,reference}/*.md', 'packages/*/README.md'], {
-    cwd: root
+export const isPageWithFragments = (path: string): boolean =>
+  /^(README|docs\/((guides|reference)\/)?[^/]+|packages\/[^/]+\/README)\.md$/.test(path)
+
+/** Returns each TypeScript fragment of a page as a program whose line numbers are those of the page. */
+export function parseFragments(path: string, text: string): [string, string][] {
+  return Array.from(text.matchAll(/^ *```(?:ts|typescript)\n(.*?)^ *```/gms), ({ 1: code, index }) => {
+    const line = text.slice(0, index).split('\n').length
+    return [`${path}.${line}.ts`, '\n'.repeat(line) + code]
   })
-  for (const page of pages) {
-    const text = readFileSync(join(root, page), 'utf8')
-    for (const { 1: code, index } of text.matchAll(/^ *```(?:ts|typescript)\n(.*?)^ *```/gms)) {
-      const line = text.slice(0, index).split('\n').length
-      fragments.set(`${page}.${line}.ts`, '\n'.repeat(line) + code)
-    }
-  }
-  return fragments
 }
 
 /** Links the checkout's third-party packages into `folder`. */

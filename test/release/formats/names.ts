@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import { keepDocumented } from '../documented-names.ts'
+import { REMOVED_NAMES } from '../documented/breaks.ts'
+import { keepDocumented } from '../documented/names.ts'
 import { publicNames } from '../names.ts'
 import { ROOT } from '../releases.ts'
 import { readJson, type StoredFormat, writeJson } from './format.ts'
@@ -19,6 +20,6 @@ export const names: StoredFormat = {
     const missing = Object.entries(readJson<Record<string, string>>(join(folder, 'names.json'))).flatMap(
       ([owner, list]) => list.split(', ').flatMap((name) => (current[owner]?.includes(name) ? [] : `${owner}: ${name}`))
     )
-    assert.deepEqual(missing, [])
+    assert.deepEqual(missing.sort(), Object.values(REMOVED_NAMES).flat().sort())
   }
 }

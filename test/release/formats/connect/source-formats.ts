@@ -126,9 +126,9 @@ async function verify(mode: Mode): Promise<void> {
   const options = { mode, connectors: CONNECTORS, postgresPort: database.port, mock: lake.handle.bind(lake) }
   await withWorker(node, options, async () => {
     for (const topic of KEYED_TOPICS) {
-      const [stored, added] = await awaitRecords(node, topic, 2)
-      assert.deepEqual(added.address, stored.address, `the key or partition in ${topic} has changed`)
-      assert.deepEqual(listTypes(added.schema), listTypes(stored.schema), `the field types in ${topic} have changed`)
+      const [first, second] = await awaitRecords(node, topic, 2)
+      assert.deepEqual(second.address, first.address, `the key or partition in ${topic} has changed`)
+      assert.deepEqual(listTypes(second.schema), listTypes(first.schema), `the field types in ${topic} have changed`)
     }
 
     const operations = (await awaitRecords(node, 'archive.public.log', 2)).map(({ payload }) => payload.op)

@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** The names by their owner, as in names.ts. */
+/** The names by their owner, as in ../names.ts. */
 type Names = Readonly<Record<string, readonly string[]>>
 
 const USER_PAGES = [
