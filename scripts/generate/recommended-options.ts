@@ -259,15 +259,6 @@ const schemas: Recommendation[] = [
     default: '`false`',
     recommended: "`true` only when you migrate from Confluent's",
     harm: 'Schema ids, compatibility levels and stored bytes can change in the migration.'
-  },
-  {
-    name: 'exactFailures',
-    of: '`odradek/kafkajs`',
-    release: '0.7',
-    default: '`false`',
-    recommended: '`true`',
-    harm: 'Probes and timeouts that were written for kafkajs miss a hung handler or an outage.',
-    rule: { applies: /from 'odradek\/kafkajs'.*new Kafka\(/s, follows: /exactFailures: true/ }
   }
 ]
 

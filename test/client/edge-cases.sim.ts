@@ -166,19 +166,6 @@ scenario('a bad deliverAt fails only its own record', async ({ cluster, kafka, w
   assert.deepEqual(warnings, [])
 })
 
-scenario(
-  'a topic that does not delay is reported by createTopics, and once by the producer',
-  async ({ kafka, warnings }) => {
-    await kafka.admin().createTopics([{ name: 'orders', configs: delaying }], { ifNotExists: true })
-    assert.match(warnings[0], /changes no existing topic/)
-
-    await kafka.producer().sendBatch('orders', [later, later])
-    await kafka.close()
-    assert.match(warnings[1], /^orders delivers records at once/)
-    assert.equal(warnings.length, 2)
-  }
-)
-
 scenario('the config of a topic applies in the form of startKafka too', async ({ kafka }) => {
   const config = { replicationFactor: 1, partitions: 3, 'cleanup.policy': 'compact' }
   const created = (await kafka.admin().createTopics([topic('accounts', { config })])).get('accounts')

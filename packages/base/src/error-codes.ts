@@ -87,6 +87,8 @@ interface OperationalCodes {
   FORMAT_FAILED: true
   /** An input line is not a valid record. Remedy: Correct the line shown in the message. */
   INPUT_INVALID: true
+  /** An option or entry has an unknown name, or a setting has an invalid value. Correct it as the message suggests. */
+  INVALID_CONFIG: true
   /**
    * JSON does not match the structure of its Kafka message type. Remedy: Correct the field shown in the error message.
    */
@@ -354,6 +356,8 @@ interface ClientCodes {
   LOG_TRUNCATED: true
   /** Consumer: the call is not allowed in the current state. */
   ILLEGAL_STATE: true
+  /** Producer or consumer: `onSend` or `onConsume` of an interceptor threw; `cause` has the error. */
+  INTERCEPTOR_FAILED: true
   /** Consumer: a listener threw; `cause` has the error. */
   REBALANCE_LISTENER_FAILED: true
   /** Queue: the job of a ticket has no result, and `reason` says why. */

@@ -1,7 +1,7 @@
 // Client errors. `code` and `name` are Kafka's error name (TOPIC_ALREADY_EXISTS), and `errorCode` is its number. A
 // failure that has no number in Kafka (PROTOCOL_VIOLATION, NO_RESOLVABLE_BOOTSTRAP, …) has its own name, and the number
 // of UNKNOWN_SERVER_ERROR.
-import { copyReason, hasReason, isError, OdradekError, type ReasonOptions } from '@odradek/base'
+import { copyReason, errorText, hasReason, isError, OdradekError, type ReasonOptions } from '@odradek/base'
 import { ErrorCode, errorByCode } from '@odradek/protocol'
 
 export interface KafkaErrorOptions {
@@ -124,6 +124,15 @@ export function timedOut(what: string, timeoutMs: number, cause?: unknown): Kafk
   return new KafkaError(ErrorCode.REQUEST_TIMED_OUT, {
     message: `${what} did not succeed within ${Math.round(timeoutMs)} ms${last}`,
     cause
+  })
+}
+
+export function interceptorError(method: 'onSend' | 'onConsume', cause: unknown): KafkaError {
+  return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
+    code: 'INTERCEPTOR_FAILED',
+    message: `The ${method} method of an interceptor threw: ${errorText(cause)}. If the interceptor is optional, catch its errors in ${method}`,
+    cause,
+    retriable: false
   })
 }
 

@@ -12,7 +12,7 @@ export interface Topic<K = Buffer, V = Buffer, KeyIn = K, ValueIn = V> {
   readonly name: string
   readonly key: Serde<K, KeyIn>
   readonly value: Serde<V, ValueIn>
-  /** The settings that `admin.createTopics` uses; the client does not create topics by itself. */
+  /** The settings with which `admin.createTopics` creates the topic, and so does a `send` that finds it missing. */
   readonly config: TopicCreation
 }
 
@@ -29,7 +29,7 @@ export interface TopicOptions<K, V, KeyIn, ValueIn> {
   /** The value serde. A serde is never called with null. */
   readonly value?: Serde<V, ValueIn>
   /**
-   * `{ numPartitions, replicationFactor, configs }`, with which `admin.createTopics` and `startKafka` create the topic.
+   * `{ numPartitions, replicationFactor, configs }`, with which `createTopics`, `send` and `startKafka` create the topic.
    */
   readonly config?: TopicCreation
 }

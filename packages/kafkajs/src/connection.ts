@@ -1,8 +1,8 @@
 // Holds the native clients of one kafkajs client, from `connect` to `disconnect`. Applications call `connect`
 // concurrently, and call `disconnect` while it is pending. There is therefore only one attempt at a time, and closing
 // aborts it.
-import { type Admin, Kafka } from '@odradek/client'
-import { shareKnownBrokers } from '@odradek/client/internal'
+import { type Admin, Kafka, KafkaError } from '@odradek/client'
+import { findSupervision, shareKnownBrokers } from '@odradek/client/internal'
 import { type ClientBase, nativeOptions, TIMER_MAX_MS, withRetryBudget } from './config.ts'
 import { KafkaJSNonRetriableError } from './errors.ts'
 import type { Events, NetworkEvents } from './events.ts'
@@ -11,6 +11,10 @@ export interface Connected {
   readonly kafka: Kafka
   readonly admin: Admin
 }
+
+/** A login has 30 s, and `connect` can need two: at a bootstrap address, and at a broker. */
+const LOGINS_MS = 60_000
+const LOGIN_CHECK_MS = 1000
 
 export class Connection {
   readonly #base: ClientBase
@@ -58,7 +62,7 @@ export class Connection {
       shareKnownBrokers(kafka, { owner: this.#base.config })
       this.#events.follow(kafka)
       const admin = withRetryBudget(kafka.admin(), this.#base)
-      await admin.describeCluster({ timeoutMs, signal })
+      await this.#awaitBroker(admin, { timeoutMs, signal })
       signal.throwIfAborted()
       this.#current = { kafka, admin }
       return this.#current
@@ -67,10 +71,20 @@ export class Connection {
       throw error
     }
   }
-}
 
-/** The part of the 9 s shutdown timeout in which handlers may finish, and sends may wait for topic metadata. */
-export const WORK_MS = 7_000
+  /** A login may outlast the timeout, which is extended only until a connection fails, so an outage is reported soon. */
+  async #awaitBroker(admin: Admin, options: { timeoutMs: number; signal: AbortSignal }): Promise<void> {
+    let leftMs = this.#base.config.sasl ? LOGINS_MS : 0
+    for (let call = options; ; call = { ...options, timeoutMs: LOGIN_CHECK_MS }, leftMs -= LOGIN_CHECK_MS) {
+      try {
+        return void (await admin.describeCluster(call))
+      } catch (error) {
+        const isTimeout = error instanceof KafkaError && error.code === 'REQUEST_TIMED_OUT'
+        if (!isTimeout || leftMs <= 0 || findSupervision(admin)?.obstacle !== undefined) throw error
+      }
+    }
+  }
+}
 
 /** Resolves to true when the work settles, or to false if the timeout expires first. */
 export function endsWithin(work: Promise<unknown>, timeoutMs: number): Promise<boolean> {

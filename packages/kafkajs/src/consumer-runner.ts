@@ -18,7 +18,7 @@ import { type Clock, type TurnBudget, TurnGate } from '@odradek/world'
 import type { GroupRole } from './assigners.ts'
 import { Commits, type CommitsInit, isRebalanceError } from './commits.ts'
 import { backoffMs } from './config.ts'
-import { endsWithin, WORK_MS } from './connection.ts'
+import { endsWithin } from './connection.ts'
 import {
   KafkaJSError,
   KafkaJSNonRetriableError,
@@ -43,7 +43,7 @@ export interface RunnerInit extends Omit<CommitsInit & HeartbeatsInit, 'clock'> 
 }
 
 const POLL_MS = 1000
-/** Docker kills a container 10 s after SIGTERM. */
+/** How long `stop` may take to commit and leave the group, once the handlers have returned. */
 const STOP_MS = 9_000
 /** How long `stop` waits when a handler stops its own consumer, because the handler usually awaits it. */
 const OWN_HANDLER_MS = 500
@@ -155,25 +155,21 @@ export class ConsumerRunner {
 
   /** Waits for handlers, commits resolved messages and leaves the group. */
   async stop(): Promise<void> {
-    const { exactFailures } = this.#init
-    const deadlineMs = this.#clock.now() + STOP_MS
     this.#stopping.abort()
     this.#joined.resolve()
     const own = currentPartition.getStore()
-    const works = [...(exactFailures ? this.#active : this.#works.values())]
+    const works = [...this.#active]
     const others = works.filter((work) => work !== own)
     // The first handler of a batch may call this before `busy` is set.
     const ownEnd = Promise.resolve().then(() => own?.busy)
     const handlers = Promise.all(others.map(({ busy }) => busy))
     await Promise.all([
-      exactFailures ? this.#drain(handlers) : endsWithin(handlers, WORK_MS),
+      this.#drain(handlers),
       own !== undefined && works.includes(own) && endsWithin(ownEnd, OWN_HANDLER_MS)
     ])
     this.#heartbeats.stop()
     // Closing revokes the partitions, which commits resolved messages.
-    await this.#init.native.close({
-      timeoutMs: exactFailures ? STOP_MS : Math.max(0, deadlineMs - this.#clock.now())
-    })
+    await this.#init.native.close({ timeoutMs: STOP_MS })
     await this.#loop
   }
 

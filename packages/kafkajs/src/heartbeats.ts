@@ -1,5 +1,5 @@
-// Reports the native consumer's heartbeats, from which the runner emits HEARTBEAT events. With `exactFailures`, it
-// withholds those that kafkajs would not have sent, and reports when kafkajs would have lost its session or crashed.
+// Reports the native consumer's heartbeats, from which the runner emits HEARTBEAT events, and withholds those that kafkajs
+// would not have sent. With `exactFailures`, it also reports when kafkajs would have lost its session or crashed.
 import type { KafkaError, Consumer as NativeConsumer } from '@odradek/client'
 import { findSupervision } from '@odradek/client/internal'
 import type { Clock } from '@odradek/world'
@@ -57,18 +57,19 @@ export class Heartbeats {
     clearInterval(this.#timer)
   }
 
-  /** Applies `exactFailures`. Returns false if kafkajs would not have sent a heartbeat since the last check. */
+  /** Returns false if kafkajs would not have sent a heartbeat since the last check. */
   #checkLiveness(hasResponse: boolean): boolean {
     const { native, clock, exactFailures, retries, logger, groupId } = this.#init
-    if (exactFailures === undefined) return true
     if (this.isExpired) return false
 
     const nowMs = clock.monotonicMs()
+    const silence = this.#liveness.findSilence(this.#host.works(), this.#layout(), nowMs)
+    if (exactFailures === undefined) return silence === undefined
+
     const obstacle = findSupervision(native)?.obstacle
     if (this.#liveness.measureOutageMs(obstacle !== undefined && !hasResponse, nowMs) >= retryBudgetMs(retries))
       this.#host.onOutage(obstacle)
 
-    const silence = this.#liveness.findSilence(this.#host.works(), this.#layout(), nowMs)
     if (silence !== undefined && silence.silentMs >= exactFailures.sessionTimeoutMs) {
       const { topic, partition, handling: offset } = silence.work
       const message = `A handler has neither returned nor called heartbeat() within sessionTimeout (${exactFailures.sessionTimeoutMs} ms). The consumer leaves its group until the handler returns`

@@ -1,4 +1,4 @@
-// Decides, for `exactFailures`, when a kafkajs consumer would have stopped its heartbeats, lost its session or crashed.
+// Decides when a kafkajs consumer would have stopped its heartbeats, lost its session or crashed.
 // It is sampled once per heartbeat interval, so a message costs neither a timer nor a clock read.
 //
 // kafkajs has one fetcher per broker, which waits until a shared pool of workers has processed all batches of its fetch,

@@ -8,7 +8,7 @@ import type {
   ProducerOptions,
   TopicPartitionOffset
 } from '@odradek/client'
-import { PLAN_CALL, type RawRecord } from '@odradek/client/internal'
+import { forCopies, IDEMPOTENCE_IS_OPTIONAL, PLAN_CALL, type RawRecord } from '@odradek/client/internal'
 import { type CompressionType, ErrorCode } from '@odradek/protocol'
 import {
   type ClientBase,
@@ -19,7 +19,7 @@ import {
   withoutNull,
   withRetryBudget
 } from './config.ts'
-import { type Connected, Connection, endsWithin, WORK_MS } from './connection.ts'
+import { type Connected, Connection, endsWithin } from './connection.ts'
 import { CompressionTypes, nameOf } from './enums.ts'
 import {
   KafkaJSError,
@@ -50,6 +50,8 @@ import type {
 const METADATA_MAX_AGE_MS = 300_000
 const TRANSACTION_TIMEOUT_MS = 60_000
 const DELIVERY_TIMEOUT_MS = 120_000
+/** The part of the 9 s shutdown timeout in which sends may wait for topic metadata. */
+export const WORK_MS = 7_000
 /** Large enough to keep the messages of one call in one batch. */
 const BATCH_BYTES = 1024 * 1024
 
@@ -196,16 +198,19 @@ class ShimProducer {
     if (found !== undefined) return found
     const { kafka } = this.#requireConnected()
     const { idempotent, transactionalId } = this.#config
-    const isImplied = idempotent === undefined && Boolean(transactionalId) && this.#base.retries.retries >= 1
-    const isIdempotent = this.#idempotent || (isImplied && acks === -1)
+    const isImplied = idempotent === undefined && acks === -1 && this.#base.retries.retries >= 1
+    const isRequired = this.#idempotent || (isImplied && Boolean(transactionalId))
     const made = kafka.producer({
-      ...this.#settings(isIdempotent),
+      ...this.#settings(isRequired),
+      enableIdempotence: isRequired || isImplied,
       // An application that disables retries must not get duplicates.
-      retries: this.#limitsRetries && !isIdempotent ? Math.floor(this.#base.retries.retries) : undefined,
+      retries: this.#limitsRetries && !isRequired ? Math.floor(this.#base.retries.retries) : undefined,
       acks: acks as -1 | 0 | 1,
       compressionType: compressionName(compression)
     })
-    this.#producers.set(key, withRetryBudget(made, this.#base))
+    // kafkajs would not ask for a producer id, so a broker that refuses one must not fail the send.
+    Object.assign(made, { [IDEMPOTENCE_IS_OPTIONAL]: !isRequired })
+    this.#producers.set(key, withRetryBudget(forCopies(made), this.#base))
     return made
   }
 
@@ -216,7 +221,7 @@ class ShimProducer {
     const { transactionalId, transactionTimeout = TRANSACTION_TIMEOUT_MS } = this.#config
     const { kafka } = this.#requireConnected()
     const made = kafka.producer({ ...this.#settings(true), transactionalId, transactionTimeoutMs: transactionTimeout })
-    this.#producers.set('transactional', withRetryBudget(made, this.#base))
+    this.#producers.set('transactional', withRetryBudget(forCopies(made), this.#base))
     return made
   }
 

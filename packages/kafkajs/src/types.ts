@@ -100,8 +100,8 @@ export interface KafkaConfig {
   logLevel?: logLevel
   logCreator?: logCreator
   /**
-   * Handles failures as kafkajs does: a hung handler loses its partitions, `retry` limits every call, an outage crashes
-   * a consumer, and `disconnect()` waits for handlers. Default: the variable ODRADEK_KAFKAJS_EXACT_FAILURES, or false.
+   * Handles failures as kafkajs does: a hung handler loses its partitions, `retry` limits every call, and an outage
+   * crashes a consumer. Default: the variable ODRADEK_KAFKAJS_EXACT_FAILURES, or false.
    */
   exactFailures?: boolean
 }

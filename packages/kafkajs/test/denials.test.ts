@@ -62,3 +62,25 @@ test('after a denied abort, the next transaction aborts the interrupted one', as
   await consumer.run({ eachMessage: async ({ message }) => resolve(String(message.value)) })
   assert.equal(await promise.finally(consumer.disconnect), 'xx')
 })
+
+test('a send whose response is lost is stored once', async (t) => {
+  const { broker, kafka } = await start(t, false)
+  const producer = kafka.producer()
+  await producer.connect()
+  t.after(producer.disconnect)
+
+  broker.inject('Produce', { close: 'after', times: 1 })
+  await producer.send(call('plain', [1]))
+  assert.equal((await producer.send(call('plain', [1])))[0].baseOffset, '1')
+})
+
+test('without a producer id, only a producer with idempotent: true fails', async (t) => {
+  const { broker, kafka } = await start(t, false)
+  const [plain, idempotent] = [kafka.producer(), kafka.producer({ idempotent: true })]
+  await Promise.all([plain.connect(), idempotent.connect()])
+  t.after(() => Promise.all([plain.disconnect(), idempotent.disconnect()]))
+
+  broker.inject('InitProducerId', { error: 'CLUSTER_AUTHORIZATION_FAILED' })
+  await assert.rejects(idempotent.send(call('plain', [1])), { type: 'CLUSTER_AUTHORIZATION_FAILED' })
+  for (const offset of ['0', '1']) assert.equal((await plain.send(call('plain', [1])))[0].baseOffset, offset)
+})

@@ -1,7 +1,6 @@
 // What handlers get, and what is committed, when they fail or meet a seek, a pause, a rebalance or the end.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { WORK_MS } from '../src/connection.ts'
 import { refuse, watch } from './native-clients.ts'
 import { ASSIGNED, running } from './native-consumer.ts'
 
@@ -121,9 +120,9 @@ for (const autoCommit of [true, false]) {
 
 for (const [event, limitMs] of [
   ['rebalance', 60_000],
-  ['disconnect', WORK_MS]
+  ['disconnect', 15_000]
 ] as const)
-  for (const hangs of [false, true])
+  for (const hangs of event === 'rebalance' ? [false, true] : [false])
     test(`a ${event} waits for a handler that ${hangs ? 'hangs' : 'ends'}, and begins no other`, async (t) => {
       const { consumer, deliver, finish, notify, advance, handled, commits, seeks, paused, calls } = await running(t)
       await deliver({ 0: [0, 1, 2], 1: [0] })
@@ -316,13 +315,13 @@ test('the last message commits the markers after it, and a commit that the group
 })
 
 for (const when of ['at once', 'later'])
-  test(`a handler that awaits the stop of its consumer ${when} uses half a second of the time for the end`, async (t) => {
+  test(`a handler that awaits the stop of its consumer ${when} continues after half a second`, async (t) => {
     const { consumer, deliver, advance, calls } = await running(t, {
       eachMessage: (): Promise<void> => (when === 'later' ? Promise.resolve().then(consumer.stop) : consumer.stop())
     })
     await deliver({ 0: [0] })
     await advance(500)
-    assert.deepEqual(calls('close'), [[{ timeoutMs: 8500 }]])
+    assert.deepEqual(calls('close'), [[{ timeoutMs: 9000 }]])
   })
 
 for (const handler of ['eachMessage', 'eachBatch'])

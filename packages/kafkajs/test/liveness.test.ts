@@ -20,7 +20,7 @@ test('the option overrides the variable, and a misspelled value is rejected', (t
 })
 
 for (const isExact of [true, false]) {
-  test(`a hung handler ${isExact ? 'loses' : 'keeps'} its heartbeats and partitions with exactFailures=${isExact}`, async (t) => {
+  test(`a hung handler stops HEARTBEAT events, and ${isExact ? 'loses' : 'keeps'} its partitions with exactFailures=${isExact}`, async (t) => {
     setVariable(t, String(isExact))
     t.mock.method(performance, 'now', () => Date.now())
     const { consumer, native, deliver, finish, advance, calls } = await running(t)
@@ -35,23 +35,23 @@ for (const isExact of [true, false]) {
     }
     assert.deepEqual(
       [heartbeats, calls('unsubscribe').length, calls('subscribe').length],
-      isExact ? [1, 1, 1] : [11, 0, 1]
+      isExact ? [1, 1, 1] : [1, 0, 1]
     )
     await finish()
     await advance(1000)
     assert.equal(calls('subscribe').length, isExact ? 2 : 1)
   })
 
-  test(`disconnect ${isExact ? 'awaits' : 'abandons'} a slow handler with exactFailures=${isExact}`, async (t) => {
+  test(`disconnect awaits a slow handler with exactFailures=${isExact}`, async (t) => {
     setVariable(t, String(isExact))
     const { consumer, deliver, finish, advance, commits } = await running(t)
     await deliver({ 0: [0, 1] })
     const closed = watch(consumer.disconnect())
     await advance(15_000)
-    assert.equal(closed.state, isExact ? 'pending' : 'done')
+    assert.equal(closed.state, 'pending')
     await finish()
     assert.equal(closed.state, 'done')
-    assert.deepEqual(commits, isExact ? ['0@1'] : [])
+    assert.deepEqual(commits, ['0@1'])
   })
 }
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { WORK_MS } from '../src/connection.ts'
 import { type Message, Partitioners, type ProducerConfig } from '../src/index.ts'
+import { WORK_MS } from '../src/producer.ts'
 import { type CallName, keyed, overNative, partitionsLedBy, refuse, watch } from './native-clients.ts'
 
 const record = (message: Partial<Message> = {}) => ({ topic: 'a', messages: [{ value: 'v', ...message }] })
@@ -42,7 +42,11 @@ test('a batch with one invalid part sends nothing', async (t) => {
 })
 
 for (const [config, acks, enableIdempotence, maxInFlightRequestsPerConnection, retries] of [
-  [{}, -1, false, 1, undefined],
+  [{}, -1, true, 1, undefined],
+  [{ retry: { retries: 2 } }, -1, true, 1, 2],
+  [{ retry: { retries: 0 } }, -1, false, 1, 0],
+  [{ idempotent: false }, -1, false, 1, undefined],
+  [{}, 1, false, 1, undefined],
   [{ retry: { retries: 0 } }, 1, false, 1, 0],
   [{ idempotent: true, retry: { retries: 1 }, maxInFlightRequests: 9 }, -1, true, 5, undefined],
   [{ ...TRANSACTIONAL, retry: { retries: 1 }, maxInFlightRequests: 2 }, -1, true, 2, undefined],

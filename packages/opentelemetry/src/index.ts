@@ -4,6 +4,7 @@
 import {
   type Context,
   context,
+  diag,
   propagation,
   ROOT_CONTEXT,
   type Span,
@@ -22,6 +23,8 @@ export interface TracedRecord extends Position {
   /** Keys and values have their types if the topic is a `topic()`, or if the handler declares its parameter. */
   readonly key?: unknown
   readonly value?: unknown
+  readonly rawValue?: Buffer | null
+  readonly groupId?: string | undefined
   readonly headers: readonly { readonly key: string; readonly value: Buffer | null }[]
 }
 
@@ -47,22 +50,24 @@ export interface TraceSendsOptions {
 type Traceable = TracedRecord | TracedJob
 
 const TRACER = '@odradek/opentelemetry'
+const GROUP = 'messaging.consumer.group.name'
+const TOMBSTONE = { 'messaging.kafka.message.tombstone': true }
 
 /** An entry for `interceptorClasses` of a producer or queue: each record has a span until its acknowledgement. */
 export function traceSends({ keepContext = false }: TraceSendsOptions = {}): TracingInterceptor {
   const spans = new WeakMap<object, Span>()
   return {
     onSend(record) {
-      const { topic, headers } = record
-      const stored = keepContext ? extractContext(headers) : ROOT_CONTEXT
-      const isKept = trace.getSpanContext(stored) !== undefined
-      const options = { kind: SpanKind.PRODUCER, attributes: spanAttributes('send', topic) }
-      const span = trace.getTracer(TRACER).startSpan(`send ${topic}`, options, isKept ? stored : context.active())
-      const added: Record<string, string> = {}
-      if (!isKept) propagation.inject(trace.setSpan(context.active(), span), added)
-      const sent = { ...record, headers: withHeaders(headers, added) }
-      spans.set(sent, span)
-      return sent
+      // An error would fail the send, and a record matters more than its trace.
+      try {
+        const { span, headers } = startSendSpan(record, keepContext)
+        const sent = { ...record, headers }
+        spans.set(sent, span)
+        return sent
+      } catch (error) {
+        diag.error(`A record for ${record.topic} is sent without a span`, error)
+        return record
+      }
     },
     onAcknowledgement(position, error, record) {
       const span = spans.get(record)
@@ -72,6 +77,19 @@ export function traceSends({ keepContext = false }: TraceSendsOptions = {}): Tra
       span.end()
     }
   }
+}
+
+function startSendSpan(record: { topic: string; headers?: object; value?: unknown }, keepContext: boolean) {
+  const { topic, headers, value } = record
+  const stored = keepContext ? extractContext(headers) : ROOT_CONTEXT
+  const isKept = trace.getSpanContext(stored) !== undefined
+  const attributes = { ...spanAttributes('send', topic), ...(value === null && TOMBSTONE) }
+  const options = { kind: SpanKind.PRODUCER, attributes }
+  const span = trace.getTracer(TRACER).startSpan(`send ${topic}`, options, isKept ? stored : context.active())
+
+  const added: Record<string, string> = {}
+  if (!isKept) propagation.inject(trace.setSpan(context.active(), span), added)
+  return { span, headers: withHeaders(headers, added) }
 }
 
 /**
@@ -108,7 +126,12 @@ const isBatch = (source: Traceable | readonly TracedRecord[]): source is readonl
 
 function describeOne(source: Traceable) {
   const topic = 'topic' in source ? source.topic : `${source.queue ?? 'unknown'}.jobs`
-  const options = { kind: SpanKind.CONSUMER, attributes: spanAttributes('process', topic) }
+  // A queue's group has the name of its topic. `rawValue` avoids a deserialization, which may throw.
+  const own =
+    'topic' in source
+      ? { [GROUP]: source.groupId, ...(source.rawValue === null && TOMBSTONE) }
+      : { [GROUP]: source.queue && topic }
+  const options = { kind: SpanKind.CONSUMER, attributes: { ...spanAttributes('process', topic), ...own } }
   return { name: `process ${topic}`, options, parent: extractContext(source.headers) }
 }
 
@@ -120,7 +143,11 @@ function describeBatch(records: readonly TracedRecord[]) {
     const linked = trace.getSpanContext(extractContext(headers))
     return linked === undefined ? [] : [{ context: linked }]
   })
-  const attributes = { ...spanAttributes('process', topic), 'messaging.batch.message_count': records.length }
+  const attributes = {
+    ...spanAttributes('process', topic),
+    [GROUP]: records[0]?.groupId,
+    'messaging.batch.message_count': records.length
+  }
   const options = { kind: SpanKind.CONSUMER, attributes, links }
   return { name: topic === undefined ? 'process' : `process ${topic}`, options, parent: ROOT_CONTEXT }
 }

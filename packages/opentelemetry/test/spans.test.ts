@@ -28,6 +28,12 @@ test('the span of a failed send has the code of the error and no position', (t) 
   assert.deepEqual(told, ['lost', 'error.type=CODE', SpanStatusCode.ERROR, 'end'])
 })
 
+test('a record is sent unchanged if the tracer throws', (t) => {
+  t.mock.method(trace, 'getTracer', () => assert.fail('broken'))
+  const record = { topic: 'a' }
+  assert.equal(traceSends().onSend(record), record)
+})
+
 test('what a handler throws is recorded before its span ends, and passed on unchanged', async (t) => {
   const told = recordSpan(t)
   const handled = traced(() => Promise.reject('text'))({ topic: 'a', partition: 0, offset: 0, headers: [] })

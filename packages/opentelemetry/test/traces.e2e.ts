@@ -13,7 +13,7 @@ const spanOf = (name: string) =>
 test('a trace leads from a producer through a handler to the next topic, and shows failures', {
   timeout: 120_000
 }, async () => {
-  await using broker = await startKafka({ topics: ['orders', 'invoices', 'large'] })
+  await using broker = await startKafka({ topics: ['orders', 'invoices', 'large', 'deleted'] })
   await using kafka = new Kafka({ brokers: broker.bootstrapServers })
   const orders = topic('orders', { key: string(), value: string() })
   // The second interceptor replaces the record that the first one has seen.
@@ -46,9 +46,24 @@ test('a trace leads from a producer through a handler to the next topic, and sho
     spans.map(({ attributes }) => attributes['messaging.kafka.offset']),
     [0, 0, 0, 0]
   )
+  assert.deepEqual(
+    spans.map(({ attributes }) => attributes['messaging.consumer.group.name']),
+    [undefined, 'billing', undefined, 'mail']
+  )
   assert.deepEqual(spans[3].status, { code: SpanStatusCode.ERROR, message: 'no address' })
   await assert.rejects(producer.send('large', { value: 'x'.repeat(2_000_000) }))
   assert.equal(spanOf('send large').attributes['error.type'], 'MESSAGE_TOO_LARGE')
+
+  await producer.send('deleted', { key: 'k', value: null })
+  for await (const record of kafka.consumer({ groupId: 'cache' }).stream('deleted')) {
+    await traced(() => {})(record)
+    break
+  }
+  const names = ['send deleted', 'process deleted', 'send orders', 'process orders']
+  assert.deepEqual(
+    names.map((name) => spanOf(name).attributes['messaging.kafka.message.tombstone']),
+    [true, true, undefined, undefined]
+  )
 })
 
 const TRACE_IDS = ['1'.repeat(32), '2'.repeat(32)]

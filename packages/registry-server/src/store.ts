@@ -13,7 +13,7 @@ import {
   type Producer,
   type TopicDescription
 } from '@odradek/client'
-import { GuardedReader, RebuildHistory } from '@odradek/client/internal'
+import { ACCEPT_EXISTING, GuardedReader, RebuildHistory } from '@odradek/client/internal'
 import { countMachines } from '@odradek/placement'
 import { exactBackoffMs, type World } from '@odradek/world'
 import { canonicalKey, type Key, type RegistryRecord } from './records.ts'
@@ -174,7 +174,7 @@ export class Store {
     if (this.#reading === undefined) {
       // The transactional id outlives the topic. A new topic would give the ids in old records to other schemas.
       if (await this.#hasHadWriter()) await this.#refuseIfDeleted()
-      await this.#admin.createTopics([await this.#newTopic()], { ...CALL, ifNotExists: true })
+      await this.#admin.createTopics([await this.#newTopic()], { ...CALL, ...ACCEPT_EXISTING })
     }
     const configs = await this.#admin.describeConfigs([{ type: 'TOPIC', name: topic }], CALL)
     const policy = [...configs.values()][0]?.entries.get('cleanup.policy')?.value
@@ -223,7 +223,7 @@ export class Store {
   async #refuseIfDeleted(): Promise<void> {
     const { topic } = this.#partition
     const wanted = await this.#newTopic()
-    const asking = this.#admin.createTopics([wanted], { ...CALL, validateOnly: true, ifNotExists: true })
+    const asking = this.#admin.createTopics([wanted], { ...CALL, validateOnly: true, ...ACCEPT_EXISTING })
     const { values, errors } = await asking.outcomes()
     // The controller has the topic, even if a broker cannot describe it yet.
     const error = errors.get(topic)

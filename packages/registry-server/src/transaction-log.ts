@@ -1,7 +1,9 @@
 // The registry writes in transactions, and the transaction log needs three brokers by default. Confluent's registry
 // needs only a group, so small clusters often lower only the replication factor of the offsets topic.
+
 import { TRANSACTION_STATE_TOPIC } from '@odradek/base'
 import type { Admin } from '@odradek/client'
+import { ACCEPT_EXISTING } from '@odradek/client/internal'
 
 const FACTOR = 'transaction.state.log.replication.factor'
 const OFFSETS_FACTOR = 'offsets.topic.replication.factor'
@@ -35,5 +37,5 @@ export async function ensureTransactionLog(admin: Admin, call: { readonly timeou
   } as const
   const numPartitions = read('transaction.state.log.num.partitions')
   const topic = { name: TRANSACTION_STATE_TOPIC, numPartitions, replicationFactor, configs }
-  await admin.createTopics([topic], { ...call, ifNotExists: true })
+  await admin.createTopics([topic], { ...call, ...ACCEPT_EXISTING })
 }

@@ -31,6 +31,56 @@ export const clientMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'sends: metadata requests share auto-creation',
+    breaks: 'a declared topic is never auto-created',
+    file: 'packages/client/src/network/metadata-loader.ts',
+    edits: [['load.wants.allowAutoTopicCreation === wants.allowAutoTopicCreation', 'load !== undefined']],
+    killedBy: {
+      file: 'packages/client/test/producer/topic-settings.slow.test.ts',
+      title: 'a send creates a declared topic with its config'
+    }
+  },
+  {
+    name: 'sends: an inherited retention is accepted',
+    breaks: 'ifNotExists rejects a topic that deletes more than declared',
+    file: 'packages/client/src/admin/declared-retention.ts',
+    edits: [['limitOf(name) < toLimit(value)', 'false']],
+    killedBy: {
+      file: 'packages/client/test/producer/topic-settings.slow.test.ts',
+      title: 'ifNotExists rejects a topic whose inherited retention'
+    }
+  },
+  {
+    name: 'sends: a delayed record does not await its check',
+    breaks: 'no record is delivered before its deliverAt',
+    file: 'packages/client/src/producer/delay-checks.ts',
+    edits: [['this.#held.add(record.topic)', 'return']],
+    killedBy: {
+      file: 'packages/client/test/producer/topic-settings.slow.test.ts',
+      title: 'a future deliverAt is rejected until'
+    }
+  },
+  {
+    name: 'sends: an error of onSend is ignored',
+    breaks: 'no record bypasses an interceptor',
+    file: 'packages/client/src/producer/interceptors.ts',
+    edits: [["throw interceptorError('onSend', error)", 'return record']],
+    killedBy: {
+      file: 'packages/client/test/producer/interceptors.sim.ts',
+      title: 'an onSend that throws fails its send'
+    }
+  },
+  {
+    name: 'sends: a moving queue counts as stalled',
+    breaks: 'a burst to a healthy broker is not refused',
+    file: 'packages/client/src/producer/pending-sends.ts',
+    edits: [['      this.#movedTick = this.#ticks\n      this.#leave', '      this.#leave']],
+    killedBy: {
+      file: 'packages/client/test/producer/waiting-limit.sim.ts',
+      title: 'sends are accepted while a slow broker'
+    }
+  },
+  {
     name: 'roles: a missing topic counts as existing if its creation is denied',
     breaks: 'ifNotExists succeeds only for a topic that exists',
     file: 'packages/client/src/admin/topics.ts',

@@ -45,7 +45,7 @@ async function observe(kafkajs: KafkaJS, { run }: (typeof failures)[string]) {
   return structuredClone(await run(scene))
 }
 
-test('without exactFailures, a handler that stalls or is abandoned causes a warning', async () => {
+test('without exactFailures, a handler that stalls causes a warning', async () => {
   const logged: string[] = []
   const kafka = new ours.Kafka({
     brokers: [broker.bootstrapServers],
@@ -57,10 +57,9 @@ test('without exactFailures, a handler that stalls or is abandoned causes a warn
   await stage.kafka.producer().send('stalls', { value: 'a' })
   const consumer = kafka.consumer({ groupId: 'stalls', rebalanceTimeout: 2000 })
   await consumer.subscribe({ topic: 'stalls', fromBeginning: true })
-  await consumer.run({ eachMessage: () => new Promise(() => {}) })
+  await consumer.run({ eachMessage: async () => void (await until(() => logged.length > 0)) })
   await until(() => logged.length > 0).finally(consumer.disconnect)
   assert.match(logged[0], /still waiting.*handler of stalls-0 at offset 0/)
-  assert.match(logged.join('\n'), /abandoned.*handler of stalls-0 at offset 0/)
 })
 
 describe('a failure has the same outcome as with kafkajs', { concurrency: 8 }, () => {

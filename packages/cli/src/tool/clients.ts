@@ -89,10 +89,12 @@ export const isHopeless = (error: unknown): boolean =>
   (error as { code?: string } | null)?.code === 'NO_RESOLVABLE_BOOTSTRAP'
 
 /** Batches always linger, as in Java. The caller closes the producer. Contradicting settings are a ToolError. */
-export const makeProducer = (settings: Settings, io: ToolIo): Promise<Producer> =>
-  createClient('producer', { 'linger.ms': '5', ...settings }, io, (kafka, known) =>
-    kafka.producer(known as ProducerOptions)
+export async function makeProducer(settings: Settings, io: ToolIo): Promise<Producer> {
+  const { forCopies } = await import('@odradek/client/internal')
+  return createClient('producer', { 'linger.ms': '5', ...settings }, io, (kafka, known) =>
+    forCopies(kafka.producer(known as ProducerOptions))
   )
+}
 
 /** The defaults of Kafka's tools, where those of Odradek's client differ. */
 const APACHE_CONSUMER_DEFAULTS = {

@@ -8,6 +8,7 @@ import * as acls from './acls.ts'
 import * as backlog from './backlog.ts'
 import * as clusterInfo from './cluster-info.ts'
 import * as configs from './configs.ts'
+import { createDeclaredTopics } from './declared-retention.ts'
 import * as groupLag from './group-lag.ts'
 import * as groupOffsets from './group-offsets.ts'
 import * as groups from './groups.ts'
@@ -49,7 +50,7 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
    * With `ifNotExists`, an existing topic is not an error.
    */
   createTopics(...args: Rest<typeof topics.createTopics>): ReturnType<typeof topics.createTopics> {
-    return topics.createTopics(this.#cluster, ...args)
+    return createDeclaredTopics(this.#cluster, ...args)
   }
 
   /** Deletes topics, by name or by id, with all their records. */

@@ -21,7 +21,7 @@ import type { Node } from '../network/metadata.ts'
 import { describeType, invalidConfig } from '../options.ts'
 import { creationNames, type TopicCreation } from '../topic.ts'
 import { type CallOptions, type NamedTopic, type TopicName, toTopicName } from '../types.ts'
-import { DELAY_SETTING, describeConfigs, findDelayObstacle } from './configs.ts'
+import { describeConfigs } from './configs.ts'
 import { controllerRetries, drive, type Router, sharedDeadline, toAnyNode, toController } from './driver.ts'
 import { KeyedResult, type Outcomes } from './keyed-result.ts'
 import { type AclOperationName, authorizedOperations, type ConfigSourceName, configSourceName } from './names.ts'
@@ -48,7 +48,10 @@ export interface TypedTopic extends NamedTopic {
 }
 
 export interface CreateTopicsOptions extends CallOptions {
-  /** Succeeds for a topic that already exists, and leaves it unchanged. Such a topic needs no Create permission. */
+  /**
+   * Succeeds for a topic that already exists, and leaves it unchanged. Such a topic needs no Create permission. It is
+   * rejected if a default of the brokers makes it delete records that the given `configs` would keep.
+   */
   readonly ifNotExists?: boolean
   /** Validates the request without applying it. */
   readonly validateOnly?: boolean
@@ -161,9 +164,7 @@ export function createTopics(
       signal,
       timeoutMs: existing.length > 0 ? timeoutMs * 0.8 : timeoutMs
     })
-    const outcomes = await withExisting(cluster, made, new Set(existing.map(({ name }) => name)), rest())
-    await Promise.all(existing.map(({ name }) => warnOfMissingDelay(cluster, wanted.get(name) as NewTopic, rest())))
-    return outcomes
+    return withExisting(cluster, made, new Set(existingNames), rest())
   }
   return new KeyedResult(makeTopics(cluster, wanted, options).outcomes().then(finish))
 }
@@ -188,17 +189,7 @@ async function findExisting(
   return [...existing, ...values.keys()]
 }
 
-/** Warns if the caller asked for delayed delivery, but the existing topic does not support it. */
-async function warnOfMissingDelay(cluster: Cluster, { name, configs }: NewTopic, options: CallOptions): Promise<void> {
-  if (String(configs?.[DELAY_SETTING]) !== 'true') return
-
-  // A failure is ignored, because a producer checks again before its first delayed record.
-  const obstacle = await findDelayObstacle(cluster, name, options).catch(() => undefined)
-  if (obstacle === undefined) return
-  cluster.world.logger.log('WARN', 'odradek.client.Admin', `createTopics() changes no existing topic. ${obstacle}`)
-}
-
-function newTopic(topic: NewTopic | TypedTopic | string): NewTopic {
+export function newTopic(topic: NewTopic | TypedTopic | string): NewTopic {
   if (typeof topic === 'string') return { name: topic }
   if (isTyped(topic)) return { name: topic.name, ...topic.config }
   requireNames('A topic of createTopics()', topic, newTopicNames, newTopicHints)

@@ -177,6 +177,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#metrics = new ConsumerMetrics(cluster.metrics, cluster.networkMetrics)
     this.#fetcher = new Fetcher({
       cluster,
+      groupId,
       metrics: this.#metrics,
       ...fetcherSettings(settings, init.prefetchBytes),
       decompressedBytesMax: init.decompressedBytesMax,

@@ -1,5 +1,8 @@
-// Calls the interceptors of a consumer in order. Their errors are logged and have no effect, as in Java.
+// Calls the interceptors of a consumer in order. Unlike in Java, an error of `onConsume` fails the poll, because
+// the interceptor may have had to withhold records. The next poll fetches them again. Other errors are only logged.
 import type { Logger } from '@odradek/world'
+import { interceptorError } from '../errors.ts'
+import { isPromiseLike } from '../logging.ts'
 import { invalidConfig } from '../options.ts'
 import { keepRecords, type RecordRange } from './consumer-records.ts'
 import type { ConsumerRecord } from './record.ts'
@@ -8,7 +11,10 @@ import type { TopicPartitionOffset } from './types.ts'
 type AnyRecord = ConsumerRecord<unknown, unknown>
 
 export interface ConsumerInterceptor {
-  /** Called before records are delivered. To filter them, return a subset of the given records in the same order. */
+  /**
+   * Called before records are delivered. To filter them, return a subset of the given records in the same order. If it
+   * throws, the poll fails.
+   */
   onConsume?(records: readonly AnyRecord[]): readonly AnyRecord[] | undefined
   /** Called after a successful commit. */
   onCommit?(offsets: readonly TopicPartitionOffset[]): void
@@ -35,19 +41,14 @@ export class ConsumerInterceptors {
   consume(records: AnyRecord[], taken: RecordRange[]): RecordRange[] {
     if (this.#interceptors.length === 0 || records.length === 0) return taken
     let left: readonly AnyRecord[] = [...records]
-    for (const each of this.#interceptors)
-      this.#guarded(() => {
-        const result = each.onConsume?.(left) ?? left
-        this.#guarded(() => result)
-        if ('then' in result)
-          throw invalidConfig('onConsume returned a promise, which is ignored: it must be synchronous')
-        left = [...result]
-      })
-
-    const given = new Set(records)
-    if (!left.every((record) => given.has(record))) {
+    try {
+      for (const each of this.#interceptors) left = callOnConsume(each, left)
+      const given = new Set(records)
+      if (!left.every((record) => given.has(record)))
+        throw invalidConfig('onConsume has to return some of the records that it gets: change values in a deserializer')
+    } catch (error) {
       rewind(records, taken)
-      throw invalidConfig('onConsume has to return some of the records that it gets: change values in a deserializer')
+      throw error
     }
 
     const kept = new Set(left)
@@ -72,6 +73,18 @@ export class ConsumerInterceptors {
       warn(error)
     }
   }
+}
+
+function callOnConsume(interceptor: ConsumerInterceptor, records: readonly AnyRecord[]): readonly AnyRecord[] {
+  let result: readonly AnyRecord[]
+  try {
+    result = interceptor.onConsume?.(records) ?? records
+    if (!isPromiseLike(result)) return [...result]
+  } catch (error) {
+    throw interceptorError('onConsume', error)
+  }
+  result.then(undefined, () => {})
+  throw invalidConfig('onConsume returned a promise, but must be synchronous')
 }
 
 /** Rewinds the positions to these records, so that no commit skips them. */

@@ -9,6 +9,7 @@ import type { Deserializer } from '../serdes/serde.ts'
 export interface RecordSource<K, V> {
   readonly topic: string
   readonly topicId?: string | undefined
+  readonly groupId?: string | undefined
   readonly partition: number
   readonly leaderEpoch: number
   readonly timestampType: TimestampType
@@ -94,6 +95,11 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
    */
   get topicId(): string | undefined {
     return this.source.topicId
+  }
+
+  /** The consumer group or share group that has read the record. Undefined for a consumer without a group. */
+  get groupId(): string | undefined {
+    return this.source.groupId
   }
 
   get partition(): number {

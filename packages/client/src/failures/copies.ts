@@ -6,6 +6,7 @@ import { errorText, isError } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { KafkaError } from '../errors.ts'
 import type { Producer, ProducerOptions } from '../producer/producer.ts'
+import { forCopies } from '../producer/sharing.ts'
 
 export interface DeadLetter {
   readonly topic: string
@@ -26,7 +27,7 @@ const REQUEST_BYTES_MAX = 100 * 2 ** 20
 
 export function createDeadLetterSender(createProducer: (options: ProducerOptions) => Producer): DeadLetterSender {
   const limits = { maxRequestSize: REQUEST_BYTES_MAX, bufferMemory: REQUEST_BYTES_MAX }
-  const plain = createProducer(limits)
+  const plain = forCopies(createProducer(limits))
   let compressing: Producer | undefined
 
   return {
@@ -37,7 +38,7 @@ export function createDeadLetterSender(createProducer: (options: ProducerOptions
         if (!isTooLarge(error)) throw error
 
         // Try it compressed: a topic limits the compressed size, and the original may have fitted only that way.
-        compressing ??= createProducer({ ...limits, compressionType: 'gzip' })
+        compressing ??= forCopies(createProducer({ ...limits, compressionType: 'gzip' }))
         await compressing.send(topic, record)
       }
     },

@@ -89,7 +89,6 @@ interface Collected extends MetadataQuery {
   isAll: boolean
   readonly names: Set<string>
   readonly ids: Set<Uuid>
-  allowAutoTopicCreation: boolean
 }
 
 interface Load<W extends MetadataQuery = MetadataQuery> {
@@ -101,7 +100,8 @@ export class MetadataLoader {
   readonly #options: LoaderOptions
   #addresses: readonly Endpoint[]
   #running: Load | undefined
-  #next: Load<Collected> | undefined
+  /** At most two requests, because auto-creation applies to all topics of a request, and only some may allow it. */
+  readonly #queued: Load<Collected>[] = []
   /** The error of the last round in which no broker responded. */
   lastFailure: KafkaError | undefined
   /** The time of the first request since the last response, monotonic ms. */
@@ -126,20 +126,20 @@ export class MetadataLoader {
     const running = this.#running
     if (running === undefined) return this.#start(wants)
     if (!wants.isAfterCall && covers(running.wants, wants)) return running.promise
-    const next = this.#next
+    const next = this.#queued.find((load) => load.wants.allowAutoTopicCreation === wants.allowAutoTopicCreation)
     if (next !== undefined) {
       collect(next.wants, wants)
       return next.promise
     }
     const collected = { ...wants, names: new Set(wants.names), ids: new Set(wants.ids) }
     const load: Load<Collected> = { wants: collected, promise: Promise.resolve() }
-    load.promise = running.promise
+    load.promise = (this.#queued.at(-1) ?? running).promise
       .catch(() => {})
       .then(() => {
-        this.#next = undefined
+        this.#queued.shift()
         return this.#start(load.wants)
       })
-    this.#next = load
+    this.#queued.push(load)
     return load.promise
   }
 
@@ -447,7 +447,6 @@ function covers(bigger: MetadataQuery, wants: MetadataQuery): boolean {
 
 function collect(collected: Collected, wants: MetadataQuery): void {
   collected.isAll ||= wants.isAll
-  collected.allowAutoTopicCreation ||= wants.allowAutoTopicCreation
   for (const name of wants.names) collected.names.add(name)
   for (const id of wants.ids) collected.ids.add(id)
 }

@@ -1,65 +1,99 @@
-// Warns when records with a `deliverAt` header go to a topic that does not delay them. Such records are not rejected,
-// because on those topics the header is ordinary data, which a mirror may copy or an application's scheduler may read.
+// Rejects a record with a future `deliverAt` if its topic would deliver it at once.
+//
+// Such a record holds its topic: it waits until the topic's setting has been read, and so do later records, to keep
+// their order. A refusal is never reused for a later send, so a send succeeds as soon as the topic is corrected.
 import { errorText } from '@odradek/base'
 import { DELIVER_AT_HEADER, JOB_GUARD, parseDeliverAt } from '@odradek/protocol'
 import { findDelayObstacle } from '../admin/configs.ts'
+import { KafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
+import { invalidConfig } from '../options.ts'
 import type { PreparedRecord } from './prepared-record.ts'
 
 /** A topic's setting can change, so it is read again after this time. */
 const CHECK_INTERVAL_MS = 60_000
+/** A delivered record keeps its header, and is often forwarded by a client whose clock is slightly behind. */
+const CLOCK_SKEW_MS = 1000
 
 interface TopicCheck {
-  nextCheckMs: number
-  ignoresHeader: boolean
-  warning?: string
+  readonly expiresMs: number
+  /** Why the topic ignores the header. Undefined if it delays records, or if that is unknown. */
+  readonly obstacle?: string | undefined
+  readonly isUnknown?: boolean
 }
 
 export class DelayChecks {
   readonly #cluster: Cluster
+  /** True if the producer accepts any time for any topic. */
+  readonly #isExempt: () => boolean
   readonly #topics = new Map<string, TopicCheck>()
-  readonly running = new Set<Promise<void>>()
+  readonly #held = new Set<string>()
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, isExempt: () => boolean) {
     this.#cluster = cluster
+    this.#isExempt = isExempt
   }
 
-  /** Returns 'alone' for a record that the broker may reject, which would also fail the other records in its batch. */
-  inspect({ topic, headers }: PreparedRecord): 'alone' | 'batched' {
-    const header = headers?.findLast(({ key }) => key === DELIVER_AT_HEADER)
-    // The queue has checked that the leader accepts its commands.
-    if (header === undefined || header.value === JOB_GUARD) return 'batched'
+  /** Holds the record's topic if its setting must be read first. */
+  request(record: PreparedRecord): void {
+    const header = this.#classify(record)
+    if (header === undefined) return
 
-    const { clock } = this.#cluster.world
-    const time = parseDeliverAt(typeof header.value === 'string' ? Buffer.from(header.value) : (header.value ?? null))
-    if ('ms' in time && time.ms <= clock.now()) return 'batched'
+    const check = this.#topics.get(record.topic)
+    const isFresh = check !== undefined && this.#cluster.world.clock.monotonicMs() < check.expiresMs
+    if (!isFresh || (header === 'future' && check.obstacle !== undefined)) this.#held.add(record.topic)
+  }
 
-    const check = this.#topics.get(topic) ?? { nextCheckMs: -Infinity, ignoresHeader: false }
-    if (clock.monotonicMs() >= check.nextCheckMs) {
-      check.nextCheckMs = clock.monotonicMs() + CHECK_INTERVAL_MS
-      this.#topics.set(topic, check)
-      const running = this.#check(topic, check).finally(() => this.running.delete(running))
-      this.running.add(running)
+  holds(topic: string): boolean {
+    return this.#held.size > 0 && this.#held.has(topic)
+  }
+
+  /** Reads the setting of a held topic, and releases it. Rejects only with an error that is worth a retry. */
+  async check(topic: string, signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#cluster.world
+    const expiresMs = clock.monotonicMs() + CHECK_INTERVAL_MS
+    try {
+      this.#topics.set(topic, { expiresMs, obstacle: await findDelayObstacle(this.#cluster, topic, { signal }) })
+    } catch (error) {
+      if (signal.aborted || this.#cluster.isClosed || !(error instanceof KafkaError) || error.retriable) throw error
+      const warning = `Whether ${topic} delays records until their deliverAt is unknown. DescribeConfigs: ${errorText(error)}`
+      if (!this.#topics.get(topic)?.isUnknown) logger.log('WARN', 'odradek.client.Producer', warning)
+      this.#topics.set(topic, { expiresMs, isUnknown: true })
     }
-    return 'refusal' in time && !check.ignoresHeader ? 'alone' : 'batched'
+    this.release(topic)
+  }
+
+  /**
+   * Throws for a record that would be delivered early. Returns 'alone' for a record that the broker may reject, which
+   * would also fail the other records in its batch.
+   */
+  inspect(record: PreparedRecord): 'alone' | 'batched' {
+    const header = this.#classify(record)
+    if (header === undefined) return 'batched'
+
+    const obstacle = this.#topics.get(record.topic)?.obstacle
+    if (header === 'future' && obstacle !== undefined)
+      throw invalidConfig(`${obstacle}. If the header is only data for your application, rename it`)
+    return header === 'invalid' && obstacle === undefined ? 'alone' : 'batched'
+  }
+
+  release(topic: string): void {
+    this.#held.delete(topic)
   }
 
   forget(topic: string): void {
     this.#topics.delete(topic)
+    this.release(topic)
   }
 
-  async #check(topic: string, check: TopicCheck): Promise<void> {
-    let warning: string | undefined
-    try {
-      warning = await findDelayObstacle(this.#cluster, topic)
-      check.ignoresHeader = warning !== undefined
-    } catch (error) {
-      warning = `Whether ${topic} delays records until their deliverAt is unknown. DescribeConfigs: ${errorText(error)}`
-    }
+  /** Returns undefined if the topic's setting makes no difference to the record. */
+  #classify({ headers }: PreparedRecord): 'future' | 'invalid' | undefined {
+    const header = headers?.findLast(({ key }) => key === DELIVER_AT_HEADER)
+    // The queue has checked that the leader accepts its commands.
+    if (header === undefined || header.value === JOB_GUARD) return undefined
 
-    if (warning !== undefined && warning !== check.warning) {
-      this.#cluster.world.logger.log('WARN', 'odradek.client.Producer', warning)
-    }
-    check.warning = warning
+    const time = parseDeliverAt(typeof header.value === 'string' ? Buffer.from(header.value) : (header.value ?? null))
+    if ('refusal' in time) return 'invalid'
+    return time.ms > this.#cluster.world.clock.now() + CLOCK_SKEW_MS && !this.#isExempt() ? 'future' : undefined
   }
 }

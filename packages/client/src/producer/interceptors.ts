@@ -1,7 +1,8 @@
-// Calls the interceptors of a producer in order. Their errors are logged and have no effect, as in Java.
+// Calls the interceptors of a producer in order. Unlike in Java, an error of `onSend` fails the send, because the
+// unchanged record may contain what the interceptor should have removed. Their other errors are only logged.
 import type { Logger } from '@odradek/world'
-import { writeError } from '../errors.ts'
-import { guarded, isPromiseLike } from '../logging.ts'
+import { interceptorError, writeError } from '../errors.ts'
+import { guarded } from '../logging.ts'
 import { Delivery } from './delivery.ts'
 import { refusePromise } from './prepared-record.ts'
 import type { OutgoingRecord, ProducerInterceptor, ProducerRecord, RecordMetadata, TopicLike } from './types.ts'
@@ -25,20 +26,14 @@ export class Interceptors {
   ): Promise<RecordMetadata> {
     const name = typeof target === 'string' ? target : target.name
     let outgoing: OutgoingRecord = { ...record, topic: name }
-    const records = this.#interceptors.map((each) => {
-      if (!isPromiseLike(outgoing)) outgoing = this.#guarded(() => each.onSend?.(outgoing)) ?? outgoing
-      return outgoing
-    })
-    const to: Target =
-      typeof target === 'string' || outgoing.topic === name
-        ? typeof target === 'string'
-          ? outgoing.topic
-          : target
-        : { ...target, name: outgoing.topic }
+    const records: OutgoingRecord[] = []
     let delivery: Promise<RecordMetadata>
     try {
-      refusePromise('The onSend method of an interceptor', outgoing)
-      delivery = send(to, outgoing)
+      for (const each of this.#interceptors) {
+        outgoing = callOnSend(each, outgoing)
+        records.push(outgoing)
+      }
+      delivery = send(redirect(target, outgoing.topic), outgoing)
     } catch (error) {
       delivery = Promise.reject(writeError(error, 'not-done'))
     }
@@ -49,6 +44,7 @@ export class Interceptors {
       },
       (error) => {
         const partition = delivery instanceof Delivery ? delivery.partition : (outgoing.partition ?? -1)
+        while (records.length < this.#interceptors.length) records.push(outgoing)
         this.#acknowledged({ topic: outgoing.topic, partition, offset: -1, timestamp: -1 }, error as Error, records)
         throw error
       }
@@ -64,9 +60,26 @@ export class Interceptors {
       this.#guarded(() => each.onAcknowledgement?.(metadata, error, records[index]))
   }
 
-  #guarded<T>(call: () => T): T | undefined {
-    return guarded(call, (error) =>
+  #guarded(call: () => unknown): void {
+    guarded(call, (error) =>
       this.#logger.log('WARN', 'odradek.client.ProducerInterceptors', 'A producer interceptor failed', error)
     )
   }
+}
+
+function callOnSend(interceptor: ProducerInterceptor, record: OutgoingRecord): OutgoingRecord {
+  let changed: OutgoingRecord
+  try {
+    changed = interceptor.onSend?.(record) ?? record
+  } catch (error) {
+    throw interceptorError('onSend', error)
+  }
+  refusePromise('The onSend method of an interceptor', changed)
+  return changed
+}
+
+/** Another topic gets the serdes of the given one, but not its `config`. */
+function redirect(target: Target, name: string): Target {
+  if (typeof target === 'string') return name
+  return name === target.name ? target : { name, key: target.key, value: target.value }
 }

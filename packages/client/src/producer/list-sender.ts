@@ -45,7 +45,14 @@ export class ListSender {
     const list: List = { topic, length, send, deliveries, onPassed }
     this.#lists.add(list)
     if (!this.#isWaiting) this.#pump()
-    if (this.#lists.has(list)) await unlessAborted(passed, signal).finally(() => this.#lists.delete(list))
+    if (this.#lists.has(list)) {
+      const count = length - deliveries.length
+      this.#room.countListed(count)
+      await unlessAborted(passed, signal).finally(() => {
+        this.#lists.delete(list)
+        this.#room.countListed(-count)
+      })
+    }
     try {
       return await unlessAborted(settleAll(deliveries), signal)
     } catch (error) {

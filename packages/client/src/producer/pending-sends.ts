@@ -5,6 +5,9 @@
 // memory are served first in, first out. A partition's records therefore keep their call order, and a missing partition
 // does not delay other partitions. A record leaves the queue when it is accepted, times out or is aborted, and always
 // gets a result.
+//
+// A burst may exceed any limit, because `send` cannot block. What bounds the memory is progress: once the waiting records
+// take buffer.memory, a queue that has not moved for a tenth of max.block.ms refuses further records.
 
 import { ErrorCode } from '@odradek/protocol'
 import { endsWithin, onAbort, type TimerHandle, type World } from '@odradek/world'
@@ -16,6 +19,7 @@ import type { RecordMetadata } from './types.ts'
 export interface WaitingSend {
   readonly record: PreparedRecord
   readonly sinceMs: number
+  readonly sinceTick: number
   readonly deadlineMs: number
   readonly delivery: PendingDelivery
   readonly signal: AbortSignal | undefined
@@ -30,7 +34,16 @@ interface WaitingTopic {
   sends: WaitingSend[]
   /** No waiting record needs a partition below this one. */
   lowestPartition: number
+  /** The value of `#ticks` when the first record began to wait. */
+  readonly sinceTick: number
 }
+
+/** The approximate heap size of a waiting record's objects and promises. */
+const OVERHEAD_BYTES = 500
+/** A stall is counted in timer ticks, so that time in which the application blocks the event loop counts only once. */
+const STALL_TICKS = 10
+const STALL_SHARE_OF_MAX_BLOCK = 0.1
+const TICK_MS = { min: 100, max: 2 ** 31 - 1 }
 
 export class PendingSends {
   readonly #world: World
@@ -48,6 +61,13 @@ export class PendingSends {
   #entered = 0
   /** The size of all waiting records. */
   #bytes = 0
+  /** The number of records that lists have not forwarded yet (list-sender.ts). */
+  #listed = 0
+  /** Advances only while the waiting records exceed buffer.memory. */
+  #ticks = 0
+  /** The value of `#ticks` when the queue for memory last moved, or was empty. */
+  #movedTick = 0
+  #ticker: TimerHandle | undefined
   #timer: TimerHandle | undefined
   #onEmpty: (() => void)[] = []
   #onLeave: (() => void)[] = []
@@ -87,8 +107,42 @@ export class PendingSends {
   }
 
   /** True if the record must go through `forTopic`, because it or an earlier record of its topic lacks a schema id. */
-  isBehindDraft({ topic, whenFinal }: PreparedRecord): boolean {
+  isBehindDraft({ topic, whenFinal }: Pick<PreparedRecord, 'topic' | 'whenFinal'>): boolean {
     return whenFinal !== undefined || (this.#behindDraft.size > 0 && this.#behindDraft.has(topic))
+  }
+
+  /** Returns the error for a new record that would wait for this topic, or else for memory, if that queue is stalled. */
+  findRefusal(topic?: string): KafkaError | undefined {
+    if (!this.#isOverLimit) return undefined
+    const first = topic === undefined ? undefined : (this.#byTopic.get(topic) ?? this.#behindDraft.get(topic)?.[0])
+    const sinceTick = topic === undefined ? this.#movedTick : (first?.sinceTick ?? this.#ticks)
+    if (this.#ticks - sinceTick < STALL_TICKS) return undefined
+
+    const awaited = topic === undefined ? 'the brokers' : `the topic ${topic}`
+    const message = `The record was not sent, because the records that wait for ${awaited} exceed buffer.memory=${this.#memoryBytes} and make no progress. Await producer.ready() while producer.isFull, or raise buffer.memory`
+    return withOutcome(new KafkaError(ErrorCode.REQUEST_TIMED_OUT, { message }), 'not-done')
+  }
+
+  /** Adds to the number of records that wait in lists. Their size is estimated from the other waiting records. */
+  countListed(change: number): void {
+    this.#listed += change
+    this.#watchStall()
+  }
+
+  get #isOverLimit(): boolean {
+    const { size } = this.#all
+    return size > 0 && (this.#bytes / size + OVERHEAD_BYTES) * (size + this.#listed) >= this.#memoryBytes
+  }
+
+  #watchStall(): void {
+    if (this.#ticker !== undefined || !this.#isOverLimit) return
+    const tickMs = (this.#maxBlockMs * STALL_SHARE_OF_MAX_BLOCK) / STALL_TICKS
+    this.#ticker = this.#world.timers.schedule(Math.min(TICK_MS.max, Math.max(TICK_MS.min, tickMs)), () => {
+      this.#ticker = undefined
+      this.#ticks++
+      if (!this.isWaitingForMemory) this.#movedTick = this.#ticks
+      this.#watchStall()
+    })
   }
 
   forMemory(record: PreparedRecord, signal: AbortSignal | undefined): Promise<RecordMetadata> {
@@ -119,7 +173,7 @@ export class PendingSends {
       others.lowestPartition = Math.min(others.lowestPartition, partition)
       return
     }
-    this.#byTopic.set(topic, { sends: [waiting], lowestPartition: partition })
+    this.#byTopic.set(topic, { sends: [waiting], lowestPartition: partition, sinceTick: waiting.sinceTick })
     onFirst()
   }
 
@@ -178,7 +232,8 @@ export class PendingSends {
   }
 
   #keep(topic: string, sends: WaitingSend[]): boolean {
-    if (sends.length > 0) this.#byTopic.set(topic, { sends, lowestPartition: 0 })
+    const sinceTick = this.#byTopic.get(topic)?.sinceTick ?? this.#ticks
+    if (sends.length > 0) this.#byTopic.set(topic, { sends, lowestPartition: 0, sinceTick })
     else this.#byTopic.delete(topic)
     return sends.length > 0
   }
@@ -205,6 +260,7 @@ export class PendingSends {
       this.#queue.splice(0, this.#head)
       this.#head = 0
     }
+    if (!this.isWaitingForMemory) this.#movedTick = this.#ticks
     this.#notifyReady()
   }
 
@@ -243,6 +299,7 @@ export class PendingSends {
     try {
       const delivery = this.#take(waiting.record, waiting.signal)
       if (delivery === undefined) return false
+      this.#movedTick = this.#ticks
       this.#leave(waiting, delivery)
     } catch (error) {
       this.#reject(waiting, error)
@@ -261,6 +318,7 @@ export class PendingSends {
     const waiting: WaitingSend = {
       record: withCopiedBytes(record),
       sinceMs,
+      sinceTick: this.#ticks,
       deadlineMs: sinceMs + this.#maxBlockMs,
       delivery,
       signal,
@@ -271,6 +329,7 @@ export class PendingSends {
     this.#all.add(waiting)
     this.#bytes += record.sizeMax
     enqueue(waiting)
+    this.#watchStall()
     return delivery
   }
 
@@ -283,6 +342,10 @@ export class PendingSends {
     waiting.isGone = true
     this.#all.delete(waiting)
     this.#bytes -= waiting.record.sizeMax
+    if (this.#all.size === 0) {
+      this.#ticker?.cancel()
+      this.#ticker = undefined
+    }
     waiting.detach?.()
     waiting.delivery.follow(result)
     this.#notifyReady()

@@ -9,13 +9,15 @@ import { isPromiseLike } from '../logging.ts'
 import { describeType, invalidConfig, quoted } from '../options.ts'
 import { serializeValue } from '../serdes/json.ts'
 import type { Draft, Serialized, Serializer } from '../serdes/serde.ts'
-import { raw } from '../topic.ts'
+import { raw, type Topic, type TopicCreation } from '../topic.ts'
 import type { Bytes } from './producer-batch.ts'
 import { checkSerializer } from './settings.ts'
 import type { Headers, ProducerRecord, TopicLike } from './types.ts'
 
 export interface PreparedRecord {
   readonly topic: string
+  /** The `config` of the `topic()` that the record was sent to. */
+  readonly topicConfig?: TopicCreation | undefined
   readonly partition: number | undefined
   readonly key: Bytes
   readonly value: Bytes
@@ -87,6 +89,7 @@ export class RecordPreparer {
     this.#checkSize(sizeMax + RECORD_BATCH_OVERHEAD)
     return {
       topic,
+      topicConfig: isNamed ? undefined : (target as Partial<Topic>).config,
       partition,
       key,
       value,

@@ -23,6 +23,7 @@ import { SHUTDOWN_TIMEOUT_MS } from '../network/shutdown-deadline.ts'
 import { type ClientOptions, invalidConfig, type ResolvedOptions } from '../options.ts'
 import { requireOffsets } from '../partition-checks.ts'
 import type { Serializer } from '../serdes/serde.ts'
+import type { Topic } from '../topic.ts'
 import { type CallOptions, type TopicName, toTopicName } from '../types.ts'
 import { Accumulator } from './accumulator.ts'
 import { type CallPart, PLAN_CALL } from './call-plan.ts'
@@ -41,7 +42,8 @@ import { ProducerMetrics } from './producer-metrics.ts'
 import { findSendWaits } from './send-waits.ts'
 import { Sender } from './sender.ts'
 import { checkInterceptors, checkPartitioner, defaultBatching, producerConfig, stickyPartitioning } from './settings.ts'
-import { SHARING, type Sharing } from './sharing.ts'
+import { IDEMPOTENCE_IS_OPTIONAL, SENDS_COPIES, SHARING, type Sharing } from './sharing.ts'
+import { TopicLoader } from './topic-loader.ts'
 import { type TopicState, TopicTable } from './topic-table.ts'
 import { TransactionControl } from './transaction-control.ts'
 import { TransactionRunner, type TransactionScope, UNTIL_IDLE } from './transaction-runner.ts'
@@ -111,11 +113,18 @@ export type Transaction = Pick<Producer, 'send' | 'sendBatch'> & {
 type AnyTopic = TopicLike<unknown, unknown>
 type AnyRecord = ProducerRecord<unknown, unknown>
 
-/** How long `close` waits for pending checks of whether a topic supports `deliverAt`. */
-const DELAY_CHECK_MS = 1000
+/** Before Kafka 2.8, a producer id needs the IdempotentWrite permission. Some other brokers have no ids. */
+const ID_REFUSALS: ReadonlySet<number> = new Set([
+  ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+  ErrorCode.UNSUPPORTED_VERSION
+])
 
 export class Producer extends MeasuredClient implements AsyncDisposable {
-  readonly clientId: string
+  readonly clientId: string;
+  /** @internal */
+  [SENDS_COPIES] = false;
+  /** @internal */
+  [IDEMPOTENCE_IS_OPTIONAL] = false
   readonly #world: World
   readonly #cluster: Cluster
   readonly #settings: ProducerSettings
@@ -126,7 +135,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   readonly #lists: ListSender
   readonly #preparer: RecordPreparer
   readonly #topics: TopicTable
-  readonly #identity: SequenceManager | undefined
+  readonly #loader: TopicLoader
+  #identity: SequenceManager | undefined
   readonly #transactions: TransactionManager | undefined
   readonly #partitioner: Partitioner | undefined
   readonly #interceptors: Interceptors | undefined
@@ -151,7 +161,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     this.#cluster = cluster
     this.#settings = settings
     this.#preparer = new RecordPreparer(settings, cluster.world)
-    this.#delays = new DelayChecks(cluster)
+    this.#delays = new DelayChecks(cluster, () => this[SENDS_COPIES])
     this.#partitioner = checkPartitioner(settings['partitioner.class'])
     const interceptors = checkInterceptors(settings['interceptor.classes'])
     if (interceptors.length > 0) this.#interceptors = new Interceptors(interceptors, cluster.world.logger)
@@ -178,6 +188,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       isTransactional
     })
 
+    this.#loader = new TopicLoader(cluster, this.#accumulator.sharing)
     const metrics = new ProducerMetrics(cluster.metrics, cluster.networkMetrics)
     if (config.isIdempotent) this.#identity = new SequenceManager(isTransactional)
     if (isTransactional) {
@@ -195,6 +206,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       world: cluster.world,
       cluster,
       accumulator: this.#accumulator,
+      loader: this.#loader,
       identity: this.#identity,
       transactions: this.#transactions,
       options: { acks, retries, inFlightMax, requestBytesMax, requestTimeoutMs, deliveryTimeoutMs, clientId },
@@ -219,7 +231,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       onForget: ({ name, queues }) => {
         for (const queue of queues) this.#identity?.forget(queue)
         metrics.forget(name)
-        this.#delays.forget(name)
+        this.#forgetChecks(name)
       }
     })
     cluster.topicHolder = () => (name) => this.#topics.holds(name) || this.#waiting.isWaitingFor(name)
@@ -303,6 +315,9 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     if (refusal !== undefined) return refusal
 
     const target = topic as AnyTopic
+    const stalled = this.#waiting.findRefusal() ?? this.#waiting.findRefusal(topicName(target))
+    if (stalled !== undefined) return this.#trackInTransaction(Promise.reject(stalled))
+
     const { signal, [DELIVERIES]: deliveries }: BatchOptions = options
     const nowMs = this.#world.clock.now()
 
@@ -344,6 +359,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
    */
   async partitionsFor(topic: TopicName, options: CallOptions = {}): Promise<PartitionInfo[]> {
     this.#throwIfUnusable()
+    this.#loader.declare(toTopicName(topic), (topic as Partial<Topic>).config)
     await this.#findTopic(toTopicName(topic), 0, options)
     const { current } = this.#cluster
     return partitionInfos(current, current.topics.get(toTopicName(topic)) as TopicMetadata)
@@ -504,7 +520,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
    * Makes the open transaction fail if the record fails. The commit then reports the error, so the application can
    * ignore the promise. Outside a transaction, only the promise reports it.
    */
-  #trackInTransaction(promise: Promise<RecordMetadata>): Promise<RecordMetadata> {
+  #trackInTransaction<T>(promise: Promise<T>): Promise<T> {
     if (this.#transactions?.reportsFailures) promise.catch(this.#onRecordFailed)
     return promise
   }
@@ -520,23 +536,33 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     const { topic } = record
     const waiting = this.#waiting
     const state = this.#topics.get(topic)
+    if (signal?.aborted) return this.#trackInTransaction(Promise.reject(signal.reason))
 
     // Earlier records that have waited for this topic go first.
     if (state !== undefined && waiting.isWaitingFor(topic)) this.#releaseWaiting(state)
-    if (!hasPartitionOf(state, record) || waiting.isBehindDraft(record)) {
+    if (record.headers !== undefined) this.#delays.request(record)
+    if (!hasPartitionOf(state, record) || this.#delays.holds(topic) || waiting.isBehindDraft(record)) {
+      this.#refuseIfStalled(topic)
+      this.#loader.declare(topic, record.topicConfig)
       return this.#trackInTransaction(waiting.forTopic(record, signal, () => this.#lookUp(topic)))
     }
-    if (signal?.aborted) return this.#trackInTransaction(Promise.reject(signal.reason))
 
     // While earlier records wait for memory, a smaller one must not overtake them.
     const delivery = waiting.isWaitingForMemory ? undefined : this.#append(record, state, signal)
     if (delivery !== undefined) return delivery
 
     // The record waits for memory, which the sender frees sooner when batches stop lingering.
+    this.#refuseIfStalled()
     const delayed = this.#trackInTransaction(waiting.forMemory(record, signal))
     this.#accumulator.isWaitingForMemory = true
     this.#sender.wake()
     return delayed
+  }
+
+  /** Throws if too many records are waiting in vain. A list is accepted or refused as a whole, by `sendBatch`. */
+  #refuseIfStalled(topic?: string): void {
+    const refusal = this.#accumulator.isInList ? undefined : this.#waiting.findRefusal(topic)
+    if (refusal !== undefined) throw refusal
   }
 
   /** Appends a waiting record whose topic has become known. */
@@ -571,6 +597,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     // A new batch starts to linger; the previous one, if any, is full.
     if (index === 0) {
       state.usedAtMs = batch.createdMs
+      this.#loader.declare(state.name, record.topicConfig)
       this.#transactions?.add(queue as PartitionQueue)
       this.#sender.wake()
     }
@@ -611,7 +638,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
   /** Appends the records that have waited for the topic's metadata. */
   #releaseWaiting({ name, partitionCount }: TopicState): void {
-    if (!this.#waiting.release(name, partitionCount)) return
+    if (this.#delays.holds(name) || !this.#waiting.release(name, partitionCount)) return
     this.#accumulator.isWaitingForMemory = this.#waiting.isWaitingForMemory
     this.#sender.wake()
   }
@@ -621,17 +648,31 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     this.#findTopic(topic, this.#waiting.firstPartition(topic), { timeoutMs: this.#waiting.timeLeftMs(topic) }).then(
       (state) => {
         this.#releaseWaiting(state)
-        if (this.#waiting.topicKnown(topic, state.partitionCount)) this.#lookUp(topic)
+        // A record may have begun to hold the topic since the lookup ended.
+        if (this.#waiting.topicKnown(topic, this.#delays.holds(topic) ? 0 : state.partitionCount)) this.#lookUp(topic)
       },
       (error) => {
         if (this.#waiting.topicFailed(topic, error, this.#cluster.retryBudgetMs)) this.#lookUp(topic)
+        else this.#abandonLookUp(topic)
       }
     )
   }
 
+  #abandonLookUp(topic: string): void {
+    // Records that wait for their schema will look the topic up later.
+    if (this.#waiting.isBehindDraft({ topic, whenFinal: undefined })) return
+    if (this.#topics.get(topic) === undefined) this.#forgetChecks(topic)
+    else this.#delays.release(topic)
+  }
+
+  #forgetChecks(topic: string): void {
+    this.#delays.forget(topic)
+    this.#loader.forget(topic)
+  }
+
   /**
-   * Waits for a topic's metadata. A missing topic is awaited until max.block.ms, because the metadata request creates
-   * it if the broker has auto.create.topics.enable.
+   * Waits for a topic's metadata. A missing topic is awaited until max.block.ms, because the broker or another
+   * client may be creating it.
    */
   #findTopic(name: string, partition: number, { signal, timeoutMs }: CallOptions): Promise<TopicState> {
     // Keeps the metadata up to date from the first topic on.
@@ -653,19 +694,19 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     }
 
     return retrying(options, async (own, failures) => {
-      await this.#cluster.metadata([name], {
-        allowAutoTopicCreation: this[SHARING].createsTopics,
-        refresh: failures > 0,
-        signal: own
-      })
+      await this.#loader.load([name], { refresh: failures > 0, signal: own })
+      if (this.#delays.holds(name) && this.#topics.get(name) !== undefined) await this.#delays.check(name, own)
       const state = this.#topics.get(name)
       if (state !== undefined) this.#releaseWaiting(state)
       if (state !== undefined && partition < state.partitionCount) return state
 
       const { errorCode = ErrorCode.NONE } = this.#cluster.current.topics.get(name) ?? {}
       const code = errorCode === ErrorCode.NONE ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : errorCode
+      const advice = this.#loader.isDeclared(name) ? '. Create it, or grant this user Create on it' : ''
       const absent =
-        code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? 'the cluster does not have it' : new KafkaError(code).message
+        code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+          ? `the cluster does not have it${advice}`
+          : new KafkaError(code).message
       const what =
         state === undefined
           ? `Topic ${name}: ${absent}`
@@ -695,9 +736,14 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
         findError: (response) => errorForCode(response.errorCode)
       })
       .then(
-        ({ producerId, producerEpoch }) => identity.set({ producerId, producerEpoch }),
+        ({ producerId, producerEpoch }) => {
+          // From here on, batches may have sequence numbers.
+          this[IDEMPOTENCE_IS_OPTIONAL] = false
+          identity.set({ producerId, producerEpoch })
+        },
         (cause) => {
           const error = toKafkaError(cause)
+          if (this[IDEMPOTENCE_IS_OPTIONAL] && ID_REFUSALS.has(error.errorCode)) return this.#dropIdempotence(error)
           // A timeout fails nothing here, because the batches have their own deadlines.
           if (error.errorCode !== ErrorCode.REQUEST_TIMED_OUT) this.#failAll(error)
         }
@@ -706,6 +752,13 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
         this.#isRequestingId = false
         this.#sender.wake()
       })
+  }
+
+  #dropIdempotence({ code }: KafkaError): void {
+    const message = `The broker refuses a producer id (${code}), so a retried send can be stored twice`
+    this.#world.logger.log('INFO', 'odradek.client.Producer', message)
+    this.#identity = undefined
+    this.#sender.dropIdentity()
   }
 
   /**
@@ -748,12 +801,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   async #close(timeoutMs: number, idleTimeoutMs: number): Promise<void> {
     const error = closedError()
     if (timeoutMs > 0 && this.#fatal === undefined) {
-      const flushed = async (): Promise<void> => {
-        await Promise.all([this.#control?.close(), this.#flush()])
-        const { running } = this.#delays
-        if (running.size > 0) await endsWithin(this.#world, Promise.all(running), DELAY_CHECK_MS)
-      }
-      const done = flushed().catch(() => {})
+      const done = Promise.all([this.#control?.close(), this.#flush()]).catch(() => {})
 
       // Without a time limit the wait continues as long as brokers acknowledge batches.
       for (let before = -1; before !== this.#sender.acknowledged; ) {

@@ -25,6 +25,7 @@ import { classifyProduceError, isMetadataError, isRefusal, toProduceError } from
 import type { ProducerBatch } from './producer-batch.ts'
 import type { ProducerMetrics } from './producer-metrics.ts'
 import { sendsLargeBatchesInTurn } from './sharing.ts'
+import type { TopicLoader } from './topic-loader.ts'
 
 export interface SenderOptions {
   readonly acks: number
@@ -75,7 +76,8 @@ export class Sender {
   readonly #world: World
   readonly #cluster: Cluster
   readonly #accumulator: Accumulator
-  readonly #identity: SequenceManager | undefined
+  readonly #loader: TopicLoader
+  #identity: SequenceManager | undefined
   readonly #transactions: SenderTransactions | undefined
   readonly #options: SenderOptions
   readonly #hooks: SenderHooks
@@ -99,6 +101,7 @@ export class Sender {
     world: World
     cluster: Cluster
     accumulator: Accumulator
+    loader: TopicLoader
     identity: SequenceManager | undefined
     transactions: SenderTransactions | undefined
     options: SenderOptions
@@ -108,6 +111,7 @@ export class Sender {
     this.#world = parts.world
     this.#cluster = parts.cluster
     this.#accumulator = parts.accumulator
+    this.#loader = parts.loader
     this.#identity = parts.identity
     this.#transactions = parts.transactions
     this.#options = parts.options
@@ -128,6 +132,11 @@ export class Sender {
   blockedForMs(nodeId: number): number {
     const since = this.#nodes.get(nodeId)?.blockedSinceMs
     return since === undefined ? 0 : this.#now() - since
+  }
+
+  /** Continues without idempotence. No batch may have a sequence number. */
+  dropIdentity(): void {
+    this.#identity = undefined
   }
 
   /** Schedules a run after the current events. */
@@ -623,9 +632,9 @@ export class Sender {
     }
 
     this.#isRefreshing = true
-    this.#cluster
-      // Sending records recreates a deleted topic, when the broker creates topics automatically.
-      .metadata([...topics], { allowAutoTopicCreation: this.#accumulator.sharing.createsTopics })
+    // Sending records recreates a deleted topic.
+    this.#loader
+      .load([...topics])
       .then(
         () => {
           const isHelped = [...topics].every(

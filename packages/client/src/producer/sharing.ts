@@ -22,3 +22,17 @@ export function sendsLargeBatchesInTurn({ separate, isPipelined }: Sharing): boo
 
 /** The key of a producer's `Sharing` property, which must be configured before the first send. */
 export const SHARING = Symbol()
+
+/** The key of a producer's property that `forCopies` sets. */
+export const SENDS_COPIES = Symbol.for('odradek.sendsCopies')
+
+/**
+ * Makes a producer accept a `deliverAt` header for any topic (delay-checks.ts). It is for producers that copy records,
+ * that imitate another client, or whose caller checks the topic itself.
+ */
+export function forCopies<P extends object>(producer: P): P {
+  return Object.assign(producer, { [SENDS_COPIES]: true })
+}
+
+/** The key of a producer's property. If it is true, the producer drops idempotence when it is refused its first id. */
+export const IDEMPOTENCE_IS_OPTIONAL = Symbol.for('odradek.idempotenceIsOptional')

@@ -95,7 +95,7 @@ export type Partitioner = (context: PartitionerContext) => number
 
 export type OutgoingRecord = ProducerRecord<unknown, unknown> & { readonly topic: string }
 
-/** Hooks that observe or change the records of a producer. Errors that they throw are logged and ignored. */
+/** Hooks that observe or change the records of a producer. If `onSend` throws, the send fails. Other errors are logged. */
 export interface ProducerInterceptor {
   /** Called before the record is serialized. Returns the record to send instead. */
   onSend?(record: OutgoingRecord): OutgoingRecord

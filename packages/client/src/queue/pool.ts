@@ -6,7 +6,7 @@ import { closedError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { Producer } from '../producer/producer.ts'
 import { createSeparation } from '../producer/separation.ts'
-import { SHARING } from '../producer/sharing.ts'
+import { forCopies, SHARING } from '../producer/sharing.ts'
 import { CommandOrder } from './commands.ts'
 import { ANY_SIZE, type QueueContext } from './context.ts'
 import type { ResultReader } from './results/reader.ts'
@@ -45,7 +45,7 @@ export class QueueConnections {
     if (this.#producer === undefined) {
       // A batch has the jobs of unrelated calls, so a rejected job must neither fail nor reorder the others.
       const separate = createSeparation(this.#options.world.clock)
-      this.#producer = this.#options.clients.producer(ANY_SIZE)
+      this.#producer = forCopies(this.#options.clients.producer(ANY_SIZE))
       Object.assign(this.#producer[SHARING], { separate, isPipelined: true })
     }
     return this.#producer

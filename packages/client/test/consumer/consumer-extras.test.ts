@@ -12,7 +12,7 @@ import { settled } from '../support/settled.ts'
 
 const MEMBER = { isAssigned: false }
 
-test('interceptors see returned and committed records, may drop records, and may fail', () => {
+test('interceptors see returned and committed records, and may drop records', () => {
   const seen: string[] = []
   const interceptorClasses: ConsumerInterceptor[] = [
     {
@@ -24,7 +24,7 @@ test('interceptors see returned and committed records, may drop records, and may
       close: () => void seen.push('close')
     },
     {
-      onConsume() {
+      onCommit() {
         throw new Error('this changes nothing')
       }
     }
@@ -57,11 +57,36 @@ test('an interceptor that returns other records is refused, and nothing is commi
   })
 })
 
-test('an interceptor that returns a promise or an iterator loses no record', () => {
-  const untyped = [{ onConsume: async () => {} }, { onConsume: (records: unknown[]) => records.values() }]
+test('an onConsume that throws or returns a promise fails the poll, and the next poll has the same records', () => {
+  const cause = new Error('the policy service is down')
+  const behaviours = [
+    () => {
+      throw cause
+    },
+    async () => [],
+    (records: unknown[]) => records.values()
+  ]
+  const interceptor = Object({ onConsume: (records: unknown[]) => behaviours.shift()?.(records) })
 
-  return withReader({ consumer: { interceptorClasses: untyped.map(Object) } }, async ({ consumer }) => {
+  return withReader({ consumer: { interceptorClasses: [interceptor] } }, async ({ consumer }) => {
+    await assert.rejects(consumer.poll(), { code: 'INTERCEPTOR_FAILED', cause })
+    await assert.rejects(consumer.poll(), { code: 'INVALID_CONFIG' })
+    assert.equal(await consumer.position(topicPartition), 0)
     assert.equal((await consumer.poll()).count, 5)
+  })
+})
+
+test('a run stops when onConsume throws, without calling its handler or committing', () => {
+  const interceptor = { onConsume: () => assert.fail('broken') }
+
+  return withReader({ consumer: { interceptorClasses: [interceptor] } }, async ({ consumer, committed }) => {
+    const handled: unknown[] = []
+    await assert.rejects(
+      consumer.run(undefined, (record) => handled.push(record)),
+      { code: 'INTERCEPTOR_FAILED' }
+    )
+    await consumer.close()
+    assert.deepEqual([handled, (await committed()) ?? 0], [[], 0])
   })
 })
 

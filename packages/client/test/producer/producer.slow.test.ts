@@ -174,7 +174,7 @@ describe('a producer', () => {
       assert.equal((await producer.send('t', { value: 'x' })).offset, 0)
     }))
 
-  test('interceptors change records and see their result; their errors change nothing', () => {
+  test('interceptors change records and see their result; an error of onAcknowledgement changes nothing', () => {
     const heard: (RecordMetadata | string)[] = []
     const failed: RecordMetadata[] = []
     let isClosed = false
@@ -189,7 +189,7 @@ describe('a producer', () => {
       }
     }
     const broken: ProducerInterceptor = {
-      onSend() {
+      onAcknowledgement() {
         throw new Error('broken')
       }
     }

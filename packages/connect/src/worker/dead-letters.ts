@@ -2,6 +2,7 @@
 // commits their source records' offsets.
 
 import type { Producer } from '@odradek/client'
+import { forCopies } from '@odradek/client/internal'
 import { commonSetting } from '../definitions.ts'
 import { type Metric, toMetrics } from '../metrics/task-metrics.ts'
 import type { Settings } from '../settings.ts'
@@ -45,10 +46,12 @@ export class DeadLetters {
   async send(stage: FailedStage, error: Error, record: RawRecord): Promise<void> {
     if (!this.isEnabled) return
 
-    this.#producer ??= this.#host.kafka.producer({
-      'client.id': `connector-dlq-producer-${taskName(this.#id)}`,
-      ...clientSettings(this.#host.worker, this.#settings, 'producer')
-    })
+    this.#producer ??= forCopies(
+      this.#host.kafka.producer({
+        'client.id': `connector-dlq-producer-${taskName(this.#id)}`,
+        ...clientSettings(this.#host.worker, this.#settings, 'producer')
+      })
+    )
     if (this.#producer.isFull) await this.#producer.ready()
 
     const { key, value, timestamp } = record

@@ -5,6 +5,7 @@
 // periodically (interval), or when the connector requests it (connector).
 
 import type { Producer, SendCallback } from '@odradek/client'
+import { forCopies } from '@odradek/client/internal'
 import { unlessAborted } from '@odradek/world'
 import type { DeliveredPlace, SourceConnector, SourceContext, SourceRecord, SourceTransaction } from '../connector.ts'
 import type { ConnectObject } from '../data/value.ts'
@@ -98,14 +99,16 @@ export class ExactlyOnceTask implements RunningTask {
 
     this.#records = new SourceRecords(host, id, settings)
     this.#topics = new SourceTopicCreator(host, settings)
-    this.#producer = host.kafka.producer({
-      'client.id': `connector-producer-${taskName(id)}`,
-      ...SOURCE_BATCHING,
-      'max.block.ms': Number.MAX_SAFE_INTEGER,
-      ...clientSettings(host.worker, settings, 'producer'),
-      'enable.idempotence': true,
-      'transactional.id': exactlyOnce.transactionalId
-    })
+    this.#producer = forCopies(
+      host.kafka.producer({
+        'client.id': `connector-producer-${taskName(id)}`,
+        ...SOURCE_BATCHING,
+        'max.block.ms': Number.MAX_SAFE_INTEGER,
+        ...clientSettings(host.worker, settings, 'producer'),
+        'enable.idempotence': true,
+        'transactional.id': exactlyOnce.transactionalId
+      })
+    )
 
     this.#calls = new PluginCalls(this.#producer, host.world, id)
     this.ended = this.#run()

@@ -6,6 +6,7 @@
 import { SerialQueue } from '@odradek/base'
 import type { Producer, SendCallback } from '@odradek/client'
 import { KafkaError } from '@odradek/client'
+import { forCopies } from '@odradek/client/internal'
 import { endsWithin } from '@odradek/world'
 import type { DeliveredPlace, SourceConnector, SourceContext, SourceRecord } from '../connector.ts'
 import { DataError } from '../data/schema.ts'
@@ -87,14 +88,16 @@ export class SourceTask implements RunningTask {
     this.#settings = settings
     this.#records = new SourceRecords(host, id, settings)
     this.#topics = new SourceTopicCreator(host, settings)
-    this.#producer = host.kafka.producer({
-      'client.id': `connector-producer-${taskName(id)}`,
-      ...SOURCE_BATCHING,
-      // A source waits for the brokers indefinitely.
-      'delivery.timeout.ms': 2147483647,
-      'max.block.ms': Number.MAX_SAFE_INTEGER,
-      ...clientSettings(host.worker, settings, 'producer')
-    })
+    this.#producer = forCopies(
+      host.kafka.producer({
+        'client.id': `connector-producer-${taskName(id)}`,
+        ...SOURCE_BATCHING,
+        // A source waits for the brokers indefinitely.
+        'delivery.timeout.ms': 2147483647,
+        'max.block.ms': Number.MAX_SAFE_INTEGER,
+        ...clientSettings(host.worker, settings, 'producer')
+      })
+    )
     this.#calls = new PluginCalls(this.#producer, host.world, id)
     this.ended = this.#run()
   }

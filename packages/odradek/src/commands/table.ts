@@ -214,6 +214,7 @@ export async function table(argv: readonly string[], io: CommandIo): Promise<num
     if ((await consumer.partitionsFor(topic)).length === 0)
       throw usageError(noSuchTopic(topic, [...(await consumer.listTopics()).keys()]))
 
+    const { forCopies } = await import('@odradek/client/internal')
     const letterTopic = args.text('dead-letters')
     const options: FollowOptions = {
       topic,
@@ -232,7 +233,9 @@ export async function table(argv: readonly string[], io: CommandIo): Promise<num
       skipsMisfits: skipsBad(args),
       // The broker limits the size of a dead letter.
       deadLetters:
-        letterTopic === undefined ? undefined : { topic: letterTopic, producer: kafka.producer(LARGE_RECORDS) },
+        letterTopic === undefined
+          ? undefined
+          : { topic: letterTopic, producer: forCopies(kafka.producer(LARGE_RECORDS)) },
       openRegistry: () => openRegistry(args, io),
       onReadable: (found) => {
         reporter.clear()

@@ -56,7 +56,10 @@ export const salvage: Verb = {
       const { producerConfigDefinitions } = await import('@odradek/config')
       const known = Object.fromEntries(Object.entries(settings).filter(([name]) => producerConfigDefinitions.has(name)))
       const isDryRun = args.has('dry-run')
-      const producer = isDryRun ? undefined : kafka.producer({ 'max.request.size': RECORD_BYTES_MAX, ...known })
+      const { forCopies } = await import('@odradek/client/internal')
+      const producer = isDryRun
+        ? undefined
+        : forCopies(kafka.producer({ 'max.request.size': RECORD_BYTES_MAX, ...known }))
       const count = await sendRecords(log, topic, producer)
 
       const what = `${count} records from before offset ${log.endOffset}`

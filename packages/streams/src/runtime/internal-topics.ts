@@ -1,6 +1,8 @@
 // Creates the internal topics of an application. A topic that exists needs no permission to create it.
+
 import { assert, counted, errorText } from '@odradek/base'
 import { type Admin, type CreateTopicsOptions, KafkaError } from '@odradek/client'
+import { ACCEPT_EXISTING } from '@odradek/client/internal'
 import { type InternalTopicPlan, planTopics, type TopicsPlan } from '../assignment/topics-plan.ts'
 import { qualifiedTopicName } from '../processor/task.ts'
 import {
@@ -80,7 +82,7 @@ export class InternalTopics {
 
   async #ensure(name: string, topic: InternalTopicPlan): Promise<void> {
     const { partitions } = topic
-    const found = await this.#create(name, topic, { ifNotExists: true }).then(
+    const found = await this.#create(name, topic, ACCEPT_EXISTING).then(
       ({ result }) => result.get(name)?.numPartitions ?? partitions,
       (error) => this.#countDespite(error, name, topic)
     )

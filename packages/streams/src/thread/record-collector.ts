@@ -12,7 +12,7 @@ import {
   type Producer,
   type SendCallback
 } from '@odradek/client'
-import { FIND_LEADER_EPOCH } from '@odradek/client/internal'
+import { FIND_LEADER_EPOCH, forCopies } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import { processingFailed } from '../errors.ts'
 import type { OutgoingRecord } from '../processor/record.ts'
@@ -107,7 +107,7 @@ export class RecordCollector {
         const deadLetter = decideOnFailure(options, failure, { record, node: undefined, refusedBy: topic })
         if (deadLetter !== undefined) this.send(deadLetter)
       }
-    this.#makeProducer = () => kafka.producer({ ...producer, transactionalId })
+    this.#makeProducer = () => forCopies(kafka.producer({ ...producer, transactionalId }))
     this.#producer = this.#makeProducer()
   }
 

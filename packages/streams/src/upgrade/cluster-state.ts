@@ -1,7 +1,7 @@
 // The cluster requests of the upgrade check. Callers name internal topics without the application id.
 import { CHANGELOG_SENTINEL_MS, hasChangelogSentinel } from '@odradek/base'
 import { type Admin, type Kafka, KafkaError, type TopicPartition } from '@odradek/client'
-import { partitionKey } from '@odradek/client/internal'
+import { ACCEPT_EXISTING, partitionKey } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { ReadOptions } from '../runtime/options.ts'
@@ -65,7 +65,7 @@ export class ClusterState {
       replicationFactor: settings['replication.factor'] > 0 ? settings['replication.factor'] : undefined,
       configs: { ...topicConfigs, 'cleanup.policy': 'compact' }
     }
-    await this.#host.admin.createTopics([topic], { ifNotExists: true })
+    await this.#host.admin.createTopics([topic], ACCEPT_EXISTING)
   }
 
   async writeDescription(value: string): Promise<void> {

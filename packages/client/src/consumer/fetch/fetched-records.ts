@@ -25,6 +25,7 @@ import type { PartitionState } from './partition-state.ts'
 export type FetchedPartition = FetchResponse['responses'][number]['partitions'][number]
 
 export interface DecodeSettings {
+  readonly groupId?: string | undefined
   readonly checksCrc: boolean
   readonly isReadCommitted: boolean
   /** Decompressed bytes allowed for one batch. */
@@ -230,6 +231,7 @@ export class FetchedRecords {
     const source: RecordSource<unknown, unknown> = {
       topic,
       topicId,
+      groupId: this.#settings.groupId,
       partition,
       leaderEpoch,
       timestampType,

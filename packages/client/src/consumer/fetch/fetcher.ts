@@ -25,6 +25,7 @@ import type { PartitionState } from './partition-state.ts'
 import { DECODED_BYTES_MAX, recordBytes } from './record-bytes.ts'
 
 export interface FetcherOptions extends PlannerOptions {
+  readonly groupId?: string | undefined
   readonly minBytes: number
   readonly maxBytes: number
   readonly bufferBytesMax: number

@@ -1,7 +1,9 @@
 // Stores last applied declarations in a compacted topic, as gzipped JSON. An additive run may overlap a full run of the
 // same files and finish later. So it has its own key, and the higher generation is the valid one.
+
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { LAST_APPLIED_TOPIC } from '@odradek/base'
+import { ACCEPT_EXISTING } from '@odradek/client/internal'
 import type { Clients } from '../../cluster/clients.ts'
 import { lookUpTopics } from '../../cluster/whole-lists.ts'
 import { readAll } from '../../records/read.ts'
@@ -50,7 +52,7 @@ export async function writeLastApplied(
   stored: LastApplied
 ): Promise<void> {
   const configs = { 'cleanup.policy': 'compact' }
-  await admin.createTopics([{ name: topic, numPartitions: 1, configs }], { ifNotExists: true })
+  await admin.createTopics([{ name: topic, numPartitions: 1, configs }], ACCEPT_EXISTING)
 
   const key = `${isAdditive ? 'additive' : 'full'} ${name}`
   await producer.sendBatch(topic, [{ partition: 0, key, value: gzipSync(JSON.stringify(stored)) }])

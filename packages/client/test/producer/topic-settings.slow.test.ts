@@ -1,0 +1,108 @@
+// Sends and creations that depend on a topic's settings: its declared config, and delayed delivery.
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { Kafka, startKafka, topic } from 'odradek'
+
+const events = topic('events', { config: { numPartitions: 2, configs: { 'retention.ms': -1 } } })
+const later = { value: 'later', headers: { deliverAt: String(Date.UTC(2100, 0)) } }
+const DENIED = { error: 'TOPIC_AUTHORIZATION_FAILED' } as const
+const REFUSED = { code: 'INVALID_CONFIG', outcome: 'not-done' }
+
+async function start(t: TestContext) {
+  const broker = await startKafka({ topics: ['plain'] })
+  const warnings: string[] = []
+  const log = (level: string, _name: string, message: string) => void (level === 'WARN' && warnings.push(message))
+  const kafka = new Kafka({ brokers: broker.bootstrapServers, logger: { isEnabled: () => true, log } })
+  t.after(() => kafka.close().finally(() => broker.close()))
+  const admin = kafka.admin()
+  const readRetention = async (name: string) =>
+    (await admin.describeConfigs([{ type: 'TOPIC', name }])).get(`TOPIC:${name}`)?.entries.get('retention.ms')?.value
+  const set = (name: string, setting: string, value: string) =>
+    admin.incrementalAlterConfigs([{ type: 'TOPIC', name, ops: [{ name: setting, value }] }])
+  return { broker, kafka, admin, warnings, readRetention, set }
+}
+
+test('a send creates a declared topic with its config, even among sends that auto-create theirs', async (t) => {
+  const { kafka, readRetention, warnings } = await start(t)
+  const sends = [kafka.producer(), kafka.producer()].flatMap((producer) =>
+    ['a', events, 'b'].map((target) => producer.send(target, { value: 'x' }))
+  )
+  await Promise.all(sends)
+
+  assert.deepEqual([await readRetention('events'), await readRetention('b')], ['-1', '604800000'])
+  assert.deepEqual(warnings, [])
+})
+
+test('a running producer recreates a deleted topic as declared', async (t) => {
+  const { kafka, admin, readRetention } = await start(t)
+  await admin.createTopics([events])
+  const producer = kafka.producer()
+  await producer.send(events, { value: 'x' })
+  await admin.deleteTopics([events])
+
+  await producer.send(events, { value: 'y' })
+  assert.equal(await readRetention('events'), '-1')
+})
+
+test('a send waits for a declared topic that it may not create, and fails for an invalid declaration', async (t) => {
+  const { broker, kafka, admin } = await start(t)
+  const replicated = topic('replicated', { config: { replicationFactor: 3 } })
+  const failure = { code: 'INVALID_REPLICATION_FACTOR', outcome: 'not-done' }
+  await assert.rejects(kafka.producer().send(replicated, { value: 'x' }), failure)
+
+  broker.inject('CreateTopics', { ...DENIED })
+  const denied = kafka.producer({ maxBlockMs: 1500 }).send(events, { value: 'x' })
+  await assert.rejects(denied, { code: 'REQUEST_TIMED_OUT', message: /grant this user Create/ })
+  assert.deepEqual([...(await admin.listTopics()).keys()], ['plain'])
+})
+
+test('ifNotExists rejects a topic whose inherited retention is shorter than declared', async (t) => {
+  const { broker, admin, set } = await start(t)
+  const create = () => admin.createTopics([{ ...events, name: 'plain' }], { ifNotExists: true })
+  await assert.rejects(create(), { ...REFUSED, message: /odradek config set topic plain retention.ms=-1/ })
+
+  broker.inject('DescribeConfigs', { ...DENIED, times: 1 })
+  await create()
+  await set('plain', 'retention.ms', '60000')
+  await create()
+})
+
+test('a future deliverAt is rejected until the topic delays records, and other records keep their order', async (t) => {
+  const { kafka, set, warnings } = await start(t)
+  const producer = kafka.producer()
+  await producer.send('plain', { value: 'first' })
+
+  const own = ['soon', '1700000000000'].map((deliverAt) => ({ value: 'data', headers: { deliverAt } }))
+  const [refused, ...others] = [later, ...own, { value: 'last' }].map((record) => producer.send('plain', record))
+  await assert.rejects(refused, { ...REFUSED, message: /odradek.deliver.at.enable=true/ })
+  assert.deepEqual(
+    (await Promise.all(others)).map(({ offset }) => offset),
+    [1, 2, 3]
+  )
+
+  await set('plain', 'odradek.deliver.at.enable', 'true')
+  const [delayed, next] = await producer.sendBatch('plain', [later, { value: 'next' }])
+  assert.ok(delayed.offset < next.offset)
+  assert.deepEqual(warnings, [])
+})
+
+test('without DescribeConfigs, a future deliverAt is sent with one warning', async (t) => {
+  const { broker, kafka, warnings } = await start(t)
+  broker.inject('DescribeConfigs', { ...DENIED })
+  const producer = kafka.producer()
+  for (const offset of [0, 1]) assert.equal((await producer.send('plain', later)).offset, offset)
+  assert.equal(warnings.length, 1)
+})
+
+test('a dead letter keeps a future deliverAt', async (t) => {
+  const { broker, kafka } = await start(t)
+  broker.inject('DescribeConfigs', { ...DENIED, times: 1 })
+  await kafka.producer().send('plain', later)
+  await kafka.admin().createTopics(['failed'])
+
+  const reading = { groupId: 'g', autoOffsetReset: 'earliest' } as const
+  const running = kafka.consumer(reading).run('plain', () => assert.fail('broken'), { deadLetter: 'failed' })
+  const letters = kafka.consumer({ ...reading, groupId: 'letters' }).stream('failed')
+  const letter = await Promise.race([letters[Symbol.asyncIterator]().next(), running])
+  assert.equal(String(letter?.value?.header('deliverAt')), later.headers.deliverAt)
+})
