@@ -1,10 +1,8 @@
-// The seeded scenarios that twins.e2e.ts leaves out, and those of the release before the latest.
-import { releases } from './releases.ts'
-import { testAgainstRelease, testDifferenceReleases, testNoise } from './twins/check.ts'
+// The seeded scenarios that twins.e2e.ts leaves out.
+import { testExamples, testNoise, testSeeds } from './twins/check.ts'
+import { DIFFERENCES } from './twins/differences.ts'
 
-const [older, latest] = releases.slice(-2).map(({ commit }) => commit)
-
-testAgainstRelease({ commit: latest, seeds: '13-300', checksExamples: true })
-testAgainstRelease({ commit: older, seeds: '1-100', checksExamples: true })
-testDifferenceReleases([older, latest])
-testNoise({ commit: latest, seeds: '1-50' })
+testSeeds('same', '9-250')
+testSeeds('recommended', '7-150')
+testExamples('differences.ts', DIFFERENCES)
+testNoise('1-50')

@@ -1,5 +1,7 @@
-// The first seeded scenarios, with the latest release and with the current sources.
-import { releases } from './releases.ts'
-import { testAgainstRelease } from './twins/check.ts'
+// The first seeded scenarios of both modes, with the latest release and with the current sources.
+import { testExamples, testSeeds } from './twins/check.ts'
+import { KNOWN_FAILURES } from './twins/known-failures.ts'
 
-testAgainstRelease({ commit: releases[releases.length - 1].commit, seeds: '1-12' })
+testSeeds('same', '1-8')
+testSeeds('recommended', '1-6')
+testExamples('known-failures.ts', KNOWN_FAILURES)

@@ -1,34 +1,45 @@
 // Provides the sources of one side: a folder after `npm ci`, or a commit of this repository.
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
-import { join, resolve } from 'node:path'
-import { readJson } from '../formats/format.ts'
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync
+} from 'node:fs'
+import { basename, join, resolve } from 'node:path'
 import { extractRelease } from '../previous/overlay.ts'
-import { linkDependencies } from '../previous/proof.ts'
-import { ROOT } from '../releases.ts'
+import { ROOT, releases } from '../releases.ts'
 
 export const CACHE_FOLDER = join(ROOT, '.cache/twins')
+export const LATEST_RELEASE = releases[releases.length - 1].commit
 const SOURCES = [
   'package.json',
   ':(glob)packages/*/package.json',
   ':(glob)packages/*/src/**',
   ':(glob)packages/*/bin/**'
 ]
+/** These contain relative links, so their copies lead to the packages of the commit. */
+const WORKSPACE_LINKS = ['odradek', '@odradek', '.bin']
 
 export interface Checkout {
   /** The folder or commit, as it was given. */
   readonly name: string
   readonly folder: string
-  /** Without the patch number, such as `0.9`. */
-  readonly version: string
 }
 
 export function openCheckout(name: string): Checkout {
   const folder = existsSync(join(name, 'packages')) ? resolve(name) : extractCommit(name)
-  const { version } = readJson<{ version: string }>(join(folder, 'package.json'))
-  return { name, folder, version: version.split('.', 2).join('.') }
+  return { name, folder }
 }
+
+export const isLatestRelease = ({ folder }: Checkout): boolean => basename(folder).startsWith(LATEST_RELEASE)
 
 /** The folder is kept, because Node's compile cache depends on its path. */
 function extractCommit(name: string): string {
@@ -51,6 +62,17 @@ function extractCommit(name: string): string {
     if (!existsSync(folder)) throw error
   }
   return folder
+}
+
+function linkDependencies(folder: string): void {
+  // The package `odradek` refers to itself through these files, which re-export the sources.
+  cpSync(join(ROOT, 'lib'), join(folder, 'lib'), { recursive: true, verbatimSymlinks: true })
+  mkdirSync(join(folder, 'node_modules'))
+  for (const name of readdirSync(join(ROOT, 'node_modules'))) {
+    const [from, to] = [ROOT, folder].map((checkout) => join(checkout, 'node_modules', name))
+    if (WORKSPACE_LINKS.includes(name)) cpSync(from, to, { recursive: true, verbatimSymlinks: true })
+    else if (name !== '.cache') symlinkSync(from, to)
+  }
 }
 
 export function hashFiles(folder: string, pattern: string): string {

@@ -1,17 +1,19 @@
 // Compares two releases on seeded scenarios. Exits with code 1 if one of them is worse. See CONTRIBUTING.md.
 import { parseArgs } from 'node:util'
 import { parseSeeds } from '@odradek/testkit'
-import { ROOT, releases } from '../releases.ts'
-import { openCheckout } from './checkout.ts'
+import { ROOT } from '../releases.ts'
+import { LATEST_RELEASE, openCheckout } from './checkout.ts'
 import { Comparison } from './comparison.ts'
 import { generateScenario } from './generate.ts'
 import { describeFailure } from './report.ts'
-import type { Scenario } from './scenario.ts'
+import { MODES, type Scenario } from './scenario.ts'
 
 const USAGE = `Usage: node test/release/twins/compare.ts [options]
 
   --old FOLDER|COMMIT  Default: the latest release. A folder needs npm ci.
   --new FOLDER|COMMIT  Default: this checkout.
+  --mode MODE          same (default): both sides run the same program.
+                       recommended: only the old side gets the options that the defaults should make needless.
   --seeds 1-100,512    Default: 1-100.
   --with REGEXP        Plays only the scenarios whose JSON matches. Can be repeated.
   --scenario JSON      Plays this scenario instead of seeds. Can be repeated.
@@ -21,8 +23,9 @@ const USAGE = `Usage: node test/release/twins/compare.ts [options]
 
 const { values } = parseArgs({
   options: {
-    old: { type: 'string', default: releases[releases.length - 1].commit },
+    old: { type: 'string', default: LATEST_RELEASE },
     new: { type: 'string', default: ROOT },
+    mode: { type: 'string', default: 'same' },
     seeds: { type: 'string', default: '1-100' },
     with: { type: 'string', multiple: true, default: [] },
     scenario: { type: 'string', multiple: true },
@@ -33,12 +36,14 @@ const { values } = parseArgs({
   }
 })
 
-function* listScenarios(oldVersion: string): Generator<[title: string, scenario: Scenario]> {
+function* listScenarios(): Generator<[title: string, scenario: Scenario]> {
   for (const json of values.scenario ?? []) yield ['The scenario', JSON.parse(json)]
   if (values.scenario !== undefined) return
 
+  const mode = MODES.find((name) => name === values.mode)
+  if (mode === undefined) throw new Error(`--mode must be ${MODES.join(' or ')}, not ${values.mode}`)
   for (const seed of parseSeeds(values.seeds) ?? []) {
-    const scenario = generateScenario(seed, oldVersion)
+    const scenario = generateScenario(seed, mode)
     if (values.with.every((pattern) => new RegExp(pattern).test(JSON.stringify(scenario))))
       yield [`Seed ${seed}`, scenario]
   }
@@ -56,7 +61,7 @@ async function main(): Promise<void> {
   const summarize = () =>
     `${worseCount} of ${count} scenarios are worse (${comparison.cpuSeconds.toFixed(0)} CPU seconds)`
 
-  for (let [title, scenario] of listScenarios(options.old.version)) {
+  for (let [title, scenario] of listScenarios()) {
     if (values.trace) await comparison.trace(scenario)
     let findings = await comparison.findRegressions(scenario, values.trace ? { rounds: 1 } : {})
     if (findings.length > 0 && values.shrink) {

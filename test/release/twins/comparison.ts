@@ -1,7 +1,9 @@
 // Plays a scenario with two releases, and confirms and shrinks what is worse. See docs/internals/publishing.md.
-import type { Checkout } from './checkout.ts'
-import { DIFFERENCES, type Difference } from './differences.ts'
-import { type Finding, findWorse, type Plays } from './measures.ts'
+import { type Checkout, isLatestRelease } from './checkout.ts'
+import { DIFFERENCES } from './differences.ts'
+import { applyRemedies, type Entry } from './entry.ts'
+import { KNOWN_FAILURES } from './known-failures.ts'
+import { type Finding, findWorse } from './measures.ts'
 import type { Outcome, Scenario } from './scenario.ts'
 import { shrink } from './shrink.ts'
 import { Side } from './side.ts'
@@ -17,9 +19,12 @@ export interface ComparisonOptions {
   readonly shiftsSchedules?: boolean
 }
 
-export function isExcused(difference: Difference, { name }: Finding, scenario: Scenario, plays: Plays): boolean {
-  if (!difference.names.test(name) || (difference.kind === 'message' && !name.startsWith('warning'))) return false
-  return difference.applies(scenario, { old: plays.old[0], new: plays.new[0] }, name)
+interface SearchOptions {
+  /** The only amount that counts. */
+  readonly only?: string
+  readonly rounds?: number
+  /** Default: those that apply to the old side and the scenario's mode. */
+  readonly entries?: readonly Entry[]
 }
 
 export class Comparison implements Disposable {
@@ -30,33 +35,45 @@ export class Comparison implements Disposable {
   constructor(options: ComparisonOptions) {
     const { old: oldCheckout, usesCache } = options
     this.options = options
-    this.#old = new Side({ checkout: oldCheckout, oldCheckout, usesCache })
-    this.#new = new Side({ checkout: options.new, oldCheckout, usesCache })
+    this.#old = new Side({ checkout: oldCheckout, oldCheckout, isOld: true, usesCache })
+    this.#new = new Side({ checkout: options.new, oldCheckout, isOld: false, usesCache })
   }
 
   get cpuSeconds(): number {
     return this.#old.cpuSeconds + this.#new.cpuSeconds
   }
 
-  play(scenario: Scenario, round: number): Promise<[old: Outcome, current: Outcome]> {
-    const shift = this.options.shiftsSchedules ? ROUNDS : 0
-    return Promise.all([this.#old.play(scenario, round), this.#new.play(scenario, round + shift)])
-  }
-
   /** Plays each side once, and again under other schedules for as long as something unexplained remains. */
-  async findRegressions(
-    scenario: Scenario,
-    { only, rounds = ROUNDS }: { only?: string; rounds?: number } = {}
-  ): Promise<Finding[]> {
-    const differences = DIFFERENCES.filter(({ releases }) => releases.includes(this.options.old.version))
+  async findRegressions(scenario: Scenario, options: SearchOptions = {}): Promise<Finding[]> {
+    const { only, rounds = ROUNDS } = options
+    const candidates = options.entries ?? this.#listEntries(scenario)
     const plays = { old: [] as Outcome[], new: [] as Outcome[] }
+    const remedied: Outcome[] = []
     for (let round = 0; ; round++) {
-      ;[plays.old[round], plays.new[round]] = await this.play(scenario, round)
-      const findings = findWorse(plays)
+      ;[plays.old[round], plays.new[round]] = await Promise.all([
+        this.#old.play(scenario, round),
+        this.#playNew(scenario, round)
+      ])
+      const entries = candidates.filter((entry) => entry.applies(scenario, plays.new[0]))
+      const findEntries = ({ name }: Finding) => entries.filter(({ names }) => names.test(name))
+      let findings = findWorse(plays)
         .filter(({ name }) => name === (only ?? name))
-        .filter((finding) => !differences.some((difference) => isExcused(difference, finding, scenario, plays)))
+        .filter((finding) => findEntries(finding).every(({ remedy }) => remedy !== undefined))
+
+      if (findings.some((finding) => findEntries(finding).length > 0)) {
+        while (remedied.length <= round)
+          remedied.push(await this.#playNew(applyRemedies(scenario, entries), remedied.length))
+        const remaining = findWorse({ old: plays.old, new: remedied }).map(({ name }) => name)
+        findings = findings.filter((finding) => findEntries(finding).length === 0 || remaining.includes(finding.name))
+      }
       if (findings.length === 0 || round + 1 === rounds) return findings
     }
+  }
+
+  /** The entries describe the latest release, so they excuse nothing in a comparison with other code. */
+  #listEntries({ mode }: Scenario): readonly Entry[] {
+    if (!isLatestRelease(this.options.old) || this.options.shiftsSchedules) return []
+    return mode === 'recommended' ? [...DIFFERENCES, ...KNOWN_FAILURES] : DIFFERENCES
   }
 
   /** Returns a smaller scenario with the same finding, or the given one if the result is not confirmed. */
@@ -73,6 +90,10 @@ export class Comparison implements Disposable {
       console.log(`The ${name} release:`)
       console.log(await side.play(scenario, 0, true))
     }
+  }
+
+  #playNew(scenario: Scenario, round: number): Promise<Outcome> {
+    return this.#new.play(scenario, round + (this.options.shiftsSchedules ? ROUNDS : 0))
   }
 
   [Symbol.dispose](): void {

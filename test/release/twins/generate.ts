@@ -3,15 +3,17 @@
 import { Dice } from './dice.ts'
 import { ACTIONS, type Action, type ActionName, type Family } from './play/actions.ts'
 import { PROGRAMS, type Program, type ProgramKind } from './programs/all.ts'
-import { DAY, range, type Scenario, type Step } from './scenario.ts'
-import { BROKER_SETTINGS, chooseTopic, PRODUCER_SETTINGS } from './settings.ts'
+import { DAY, hasStep, MINUTE, type Mode, range, type Scenario, type Step } from './scenario.ts'
+import { BROKER_SETTINGS, chooseTopic, OFFSET_RETENTIONS_MINUTES, PRODUCER_SETTINGS } from './settings.ts'
 
 const FAMILY_CHANCES: Readonly<Record<Family, number>> = {
   interruption: 0.6,
   time: 0.6,
   deployment: 0.5,
   topic: 0.55,
-  cluster: 0.5,
+  transaction: 0.2,
+  cluster: 0.4,
+  congestion: 0.2,
   administration: 0.25,
   upgrade: 0.1
 }
@@ -19,28 +21,37 @@ const FAMILY_CHANCES: Readonly<Record<Family, number>> = {
 const ALL_ACTIONS = Object.entries(ACTIONS) as [ActionName, Action][]
 const ALL_PROGRAMS = Object.entries(PROGRAMS) as [ProgramKind, { weight: number }][]
 
-/** Leaves out what the old release lacks. Everything else is the same for every release. */
-export function generateScenario(seed: number, oldVersion: string): Scenario {
+/** The manual recommends no option for the other programs. */
+const RECOMMENDED_KINDS: readonly ProgramKind[] = ['consumer', 'kafkajs', 'queue', 'streams']
+
+export function generateScenario(seed: number, mode: Mode): Scenario {
   // With separate dice, a new choice in one part does not change the other parts of a seed.
-  const roll = (part: string) => new Dice(`${seed}/${part}`)
-  const isSupported = (since = '0') => oldVersion.localeCompare(since, 'en', { numeric: true }) >= 0
-  const kind = roll('kind').weighted(ALL_PROGRAMS)
-  // Each side runs in its own release's simulator, and older ones cannot block a process.
-  const program = { ...chooseProgram(roll('program'), kind), ...(!isSupported('0.10') && { blockingMs: undefined }) }
+  const roll = (part: string) => new Dice(`${mode}/${seed}/${part}`)
+  const kind = roll('kind').weighted(
+    ALL_PROGRAMS.filter(([name]) => mode === 'same' || RECOMMENDED_KINDS.includes(name))
+  )
+  const program = chooseProgram(roll('program'), kind)
   const names = program.kind === 'streams' && program.joins !== undefined ? ['a', 'b', 'ref'] : ['a', 'b']
   const topics = names.map((name) => [name, chooseTopic(roll(name), { isTable: name === 'ref' })] as const)
   const isCompacting = topics.some(([, { configs }]) => String(configs?.['cleanup.policy']).includes('compact'))
   const hasBacklog = topics.some(([, { backlog = 0 }]) => backlog > 1000)
-  const steps = chooseSteps(roll('steps'), kind)
+  const retentionMinutes = roll('offsets').maybe(0.25, ...OFFSET_RETENTIONS_MINUTES)
+  const chances = { ...FAMILY_CHANCES, ...(retentionMinutes !== undefined && { time: 1 }) }
+  const steps = scaleAges(roll('ages'), chooseSteps(roll('steps'), kind, chances), retentionMinutes)
+  // A program's share of a busy process shows only when it has much to do.
+  const load: Step | Step[] =
+    roll('load').maybe(program.otherWork === undefined ? 0 : 0.6, { do: 'burst', count: 1500 }) ?? []
 
   const dice = roll('cluster')
   const scenario: Scenario = {
+    mode,
     program,
     topics: Object.fromEntries(topics),
-    steps: steps.filter((step) => isSupported(ACTIONS[step.do].since) && names.includes(step.topic ?? 'a')),
+    steps: [load, ...steps].flat().filter((step) => names.includes(step.topic ?? 'a')),
     members: dice.maybe(0.25, 2),
     brokers: dice.maybe(steps.some((step) => step.do === 'reassign') ? 1 : 0.08, 3),
     brokerSettings: {
+      'offsets.retention.minutes': retentionMinutes,
       ...dice.some(0.1, BROKER_SETTINGS),
       ...dice.some(isCompacting ? 0.8 : 0.1, { 'log.cleaner.backoff.ms': [1000] })
     },
@@ -48,16 +59,34 @@ export function generateScenario(seed: number, oldVersion: string): Scenario {
     hasOneBootstrapAddress: dice.maybe(0.4, true),
     fetchBytesPerSecond: dice.maybe(hasBacklog ? (names.includes('ref') ? 0.5 : 0.1) : 0, 1000, 1000, 3000)
   }
-  return JSON.parse(JSON.stringify(avoidRetentionRace(scenario)))
+  return JSON.parse(JSON.stringify(avoidFailureRace(avoidRetentionRace(scenario))))
+}
+
+/** A jump of days would hide what happens around the end of a short retention, so most jumps get its scale. */
+function scaleAges(dice: Dice, steps: readonly Step[], retentionMinutes: number | undefined): readonly Step[] {
+  if (retentionMinutes === undefined) return steps
+  const chooseMs = () => dice.maybe(0.8, ...[0.9, 3, 3, 5].map((factor) => factor * retentionMinutes * MINUTE))
+  return steps.map((step) => (step.do === 'age' ? { ...step, ms: chooseMs() ?? step.ms } : step))
 }
 
 /** What a slow reader gets before retention deletes it depends on the timing of its fetches, which may change. */
 function avoidRetentionRace(scenario: Scenario): Scenario {
-  const isSlow = scenario.fetchBytesPerSecond !== undefined || (scenario.program.blockingMs ?? 0) > 1
+  const { blockingMs = 0, otherWork } = scenario.program
+  const isThrottled = scenario.fetchBytesPerSecond !== undefined || hasStep(scenario, 'setQuota', 'slowDownLinks')
+  const hasLoad = scenario.steps.some(({ count = 0 }) => count > 1000)
+  const isSlow = isThrottled || blockingMs > 1 || otherWork !== undefined
   const topics = Object.entries(scenario.topics).map(([name, topic]) => {
     const configs = { ...topic.configs, 'retention.ms': -1, 'retention.bytes': undefined }
-    return [name, isSlow && (topic.backlog ?? 0) > 1000 ? { ...topic, configs } : topic]
+    return [name, isSlow && (hasLoad || (topic.backlog ?? 0) > 1000) ? { ...topic, configs } : topic]
   })
+  return { ...scenario, topics: Object.fromEntries(topics) }
+}
+
+/** Streams stops at a record without a timestamp. How far it gets in its other input until then is a matter of timing. */
+function avoidFailureRace(scenario: Scenario): Scenario {
+  if (scenario.program.kind !== 'streams') return scenario
+  const { lacksTimestamps } = scenario.topics.a
+  const topics = Object.entries(scenario.topics).map(([name, topic]) => [name, { ...topic, lacksTimestamps }])
   return { ...scenario, topics: Object.fromEntries(topics) }
 }
 
@@ -66,12 +95,18 @@ function chooseProgram(dice: Dice, kind: ProgramKind): Program {
     kind,
     reads: dice.pick('a', 'ab', 'ab'),
     ...dice.maybe(0.45, { workMs: 5 }, { workMs: 100 }, { workMs: 1000 }, { blockingMs: 1 }, { blockingMs: 40 }),
+    // A program competes for its process only if it computes too.
+    ...dice.maybe(0.15, {
+      otherWork: { in: dice.pick('timer', 'timer', 'consumer'), stepMs: dice.pick(40, 300) },
+      workMs: dice.maybe(0.2, 5),
+      blockingMs: dice.pick(1, 1, 5)
+    }),
     ...PROGRAMS[kind].choose(dice)
   } as Program
 }
 
-function chooseSteps(dice: Dice, kind: ProgramKind): Step[] {
-  const chosen = Object.entries(FAMILY_CHANCES).flatMap(([family, chance]) => {
+function chooseSteps(dice: Dice, kind: ProgramKind, chances: typeof FAMILY_CHANCES): Step[] {
+  const chosen = Object.entries(chances).flatMap(([family, chance]) => {
     const candidates = ALL_ACTIONS.filter(([, each]) => each.family === family && (each.kinds?.includes(kind) ?? true))
     return candidates.length === 0 ? [] : (dice.maybe(chance, dice.weighted(candidates)) ?? [])
   })

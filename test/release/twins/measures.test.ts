@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { findWorse } from './measures.ts'
-import type { Outcome } from './scenario.ts'
 
 const CASES: [name: string, old: number[], current: number[], isWorse: boolean][] = [
   ['missing records of a', [0, 0], [1, 1], true],
@@ -42,20 +41,6 @@ test('a longer delivery is not worse if fewer records are missing', () => {
     findWorse({ old, new: [{ 'missing records of a': missingCount, 'ms until the last records': 60_000 }] })
   assert.equal(find(1).length, 0)
   assert.equal(find(2).length, 1)
-})
-
-test('a failing application may handle fewer records if as many lack an output and none is committed', () => {
-  const failing = { 'error of program: PROCESSING_FAILED': 6 }
-  const find = (shared: Outcome, changes: Outcome = {}) =>
-    findWorse({
-      old: [{ ...shared, 'lag in a': 10, 'missing outputs': 7 }],
-      new: [{ ...shared, 'lag in a': 10, 'missing outputs': 5, 'missing records of a': 2, ...changes }]
-    }).map(({ name }) => name)
-
-  assert.deepEqual(find(failing), [])
-  assert.deepEqual(find({}), ['missing records of a'])
-  assert.deepEqual(find(failing, { 'missing records of a': 3 }), ['missing records of a'])
-  assert.deepEqual(find(failing, { 'lag in a': 6 }), ['missing records of a'])
 })
 
 test('an amount without a measure is an error', () => {

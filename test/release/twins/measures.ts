@@ -49,23 +49,7 @@ function findMeasure(name: string): Measure {
   return measure
 }
 
-/**
- * A Streams application that keeps failing handles some records of `a` without output and does not reach the others.
- * Where it fails depends on the order of its fetches, so only the sum counts, provided that the lag covers it.
- */
-function failsEarlier(plays: Plays): boolean {
-  const countPending = (outcome: Outcome) => (outcome['missing records of a'] ?? 0) + (outcome['missing outputs'] ?? 0)
-  const isStuck = (outcome: Outcome) =>
-    'error of program: PROCESSING_FAILED' in outcome && countPending(outcome) <= (outcome['lag in a'] ?? 0)
-  return (
-    [...plays.old, ...plays.new].every(isStuck) &&
-    Math.max(...plays.new.map(countPending)) <= Math.max(...plays.old.map(countPending))
-  )
-}
-
 function isComparable(name: string, plays: Plays): boolean {
-  if (name === 'missing records of a') return !failsEarlier(plays)
-
   // A record that is never delivered has no delay, so a release that delivers more may show a longer one.
   if (name !== 'ms until the last records' && name !== 'ms of the longest delivery') return true
   const countMissing = (outcome: Outcome) =>

@@ -15,8 +15,11 @@ function hashProduct(folder: string): string {
   return productHash
 }
 
-const toKey = ({ scenario, schedule, initialCheckout }: PlayRequest): string =>
-  hash('sha1', JSON.stringify([scenario, schedule, hashProduct(initialCheckout)]))
+const toKey = ({ scenario, schedule, initialCheckout, isOld }: PlayRequest): string =>
+  hash(
+    'sha1',
+    JSON.stringify([scenario, schedule, hashProduct(initialCheckout), isOld && scenario.mode === 'recommended'])
+  )
 
 export class OutcomeCache {
   readonly #file: string

@@ -10,8 +10,6 @@ export const DAY = 24 * HOUR
 
 /** The number of records that each topic gets after the last step. */
 export const LAST_RECORDS = 7
-/** The number of jobs per window in the rate that `limitQueue` sets. */
-export const RATE_JOBS = 100
 
 export type Settings = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>
 export type Configs = Readonly<Record<string, string | number | undefined>>
@@ -39,10 +37,21 @@ export interface Step {
   readonly ms?: number
   readonly broker?: number
   readonly to?: string
+  readonly count?: number
+  readonly bytesPerSecond?: number
   readonly configs?: Configs
 }
 
+/**
+ * In the mode `same`, both releases run the same program. In the mode `recommended`, the old release gets the options
+ * that its manual recommends, and the new one only those that remain the user's choice.
+ */
+export const MODES = ['same', 'recommended'] as const
+export type Mode = (typeof MODES)[number]
+
 export interface Scenario {
+  /** Default: `same`. */
+  readonly mode?: Mode
   readonly program: Program
   /** Programs read `a`, or `a` and `b`. Streams applications also have the table `ref`. */
   readonly topics: Readonly<Record<string, TopicPlan>>
@@ -63,6 +72,9 @@ export const range = (count: number): number[] => Array.from({ length: count }, 
 
 export const hasStep = ({ steps }: Scenario, ...names: ActionName[]): boolean =>
   steps.some((step) => names.includes(step.do))
+
+export const hasTransactions = (scenario: Scenario): boolean =>
+  hasStep(scenario, 'transact') || Object.values(scenario.topics).some(({ isTransactional }) => isTransactional)
 
 /** Whether the topic is compacted at some time. */
 export function isCompacted({ topics, steps }: Scenario, topic: string): boolean {

@@ -25,8 +25,9 @@ const TOPIC_CONFIGS = {
   'file.delete.delay.ms': [0]
 }
 
+export const OFFSET_RETENTIONS_MINUTES = [1, 30, 30, 60, 60, 1440]
+
 export const BROKER_SETTINGS = {
-  'offsets.retention.minutes': [1, 1440],
   'auto.create.topics.enable': ['true'],
   'connections.max.idle.ms': [30 * SECOND],
   'transactional.id.expiration.ms': [HOUR],
@@ -64,12 +65,12 @@ export function chooseConsumerSettings(dice: Dice): Settings {
     { sessionTimeoutMs: 10 * SECOND }
   )
   return {
-    autoOffsetReset: dice.maybe(0.05, 'none', 'by_duration:PT1H') ?? dice.pick('earliest', 'earliest', 'latest'),
+    autoOffsetReset: dice.maybe(0.05, 'none', 'by_duration:PT1H') ?? dice.maybe(0.55, 'earliest', 'earliest', 'latest'),
     ...membership,
     ...dice.some(0.12, {
       maxPollRecords: [1, 10],
       maxPollIntervalMs: [30 * SECOND],
-      isolationLevel: ['read_committed'],
+      isolationLevel: ['read_committed', 'read_uncommitted'],
       fetchMinBytes: [100_000],
       maxPartitionFetchBytes: [1024],
       autoCommitIntervalMs: [100, MINUTE],

@@ -4,7 +4,7 @@ import type { Scenario } from './scenario.ts'
 type Path = readonly string[]
 type Tree = Record<string, unknown>
 
-const REQUIRED = /^(program|program\.kind|steps|topics|topics\.\w+)$/
+const REQUIRED = /^(mode|program|program\.kind|steps|topics|topics\.\w+)$/
 
 const follow = (root: object, path: Path) => path.reduce((tree, key) => tree[key] as Tree, root as Tree)
 

@@ -15,6 +15,7 @@ export interface SideOptions {
   readonly checkout: Checkout
   /** The checkout from which a scenario upgrades. */
   readonly oldCheckout: Checkout
+  readonly isOld: boolean
   readonly usesCache?: boolean
 }
 
@@ -30,9 +31,9 @@ export class Side implements Disposable {
   }
 
   async play(scenario: Scenario, schedule: number, isTraced = false): Promise<Outcome> {
-    const { checkout, oldCheckout } = this.#options
+    const { checkout, oldCheckout, isOld } = this.#options
     const initialCheckout = (hasUpgrade(scenario) ? oldCheckout : checkout).folder
-    const request = { scenario, schedule, checkout: checkout.folder, initialCheckout, isTraced }
+    const request = { scenario, schedule, checkout: checkout.folder, initialCheckout, isOld, isTraced }
     const known = isTraced ? undefined : this.#cache?.get(request)
     if (known !== undefined) return known
 

@@ -2,20 +2,29 @@
 // argument of its step must be optional. An error that it throws is part of the outcome.
 import type { Dice } from '../dice.ts'
 import type { ProgramKind } from '../programs/all.ts'
-import { DAY, HOUR, MINUTE, RATE_JOBS, range, SECOND, type Step } from '../scenario.ts'
+import { DAY, HOUR, hasStep, MINUTE, range, SECOND, type Step } from '../scenario.ts'
+import { inspectExpiry } from './inspect.ts'
 import type { Stage } from './stage.ts'
+import { SAME_JOB_ID } from './traffic.ts'
 
-export type Family = 'interruption' | 'time' | 'deployment' | 'topic' | 'cluster' | 'administration' | 'upgrade'
+export type Family =
+  | 'interruption'
+  | 'time'
+  | 'deployment'
+  | 'topic'
+  | 'transaction'
+  | 'cluster'
+  | 'congestion'
+  | 'administration'
+  | 'upgrade'
 
 export interface Action {
-  /** Without one, the action only ends an interruption. */
+  /** Without one, the action only ends another action. */
   readonly family?: Family
   /** How often it is chosen, relative to the others of its family. */
   readonly weight: number
   /** The programs to which it applies. Default: all. */
   readonly kinds?: readonly ProgramKind[]
-  /** The first release that supports it. */
-  readonly since?: string
   readonly endsWith?: 'start' | 'resume' | 'resumeQueue'
   /** Chooses the arguments of a step. */
   choose?(dice: Dice, kind: ProgramKind): Omit<Step, 'do'>
@@ -38,10 +47,23 @@ const restartBroker =
   ({ cluster }, { broker = 1, ms = SECOND }) =>
     cluster.restartBroker(Math.min(broker, cluster.brokerIds.length), { downMs: ms, isClean })
 
+/**
+ * A limit paces the requests so exactly that a fault would hit the same one under every schedule. Each of five
+ * successive schedules therefore has a slightly lower limit.
+ */
+const vary = (limit: number, schedule: number) => Math.round(limit * (1 - 0.02 * (schedule % 5)))
+
+export function setQuota({ admin, schedule }: Pick<Stage, 'admin' | 'schedule'>, name: string, bytesPerSecond: number) {
+  return admin.alterClientQuotas([
+    { entity: { 'client-id': null }, ops: { [name]: vary(bytesPerSecond, schedule) } },
+    { entity: { 'client-id': 'operator' }, ops: { [name]: 1e9 } }
+  ])
+}
+
 const table = <K extends string>(actions: Record<K, Action>) => actions
 
 export const ACTIONS = table({
-  stop: { family: 'interruption', weight: 2, endsWith: 'start', run: ({ members }) => members.stop() },
+  stop: { family: 'interruption', weight: 4, endsWith: 'start', run: ({ members }) => members.stop() },
   crash: { family: 'interruption', weight: 2, endsWith: 'start', run: ({ members }) => members.crash() },
   pause: {
     family: 'interruption',
@@ -54,7 +76,6 @@ export const ACTIONS = table({
     family: 'interruption',
     weight: 5,
     kinds: ['queue'],
-    since: '0.10',
     endsWith: 'resumeQueue',
     choose: (dice) => ({ ms: dice.maybe(0.3, 20 * SECOND) }),
     run: ({ kafka }, { ms }) => kafka.queue('jobs').pause({ forMs: ms })
@@ -82,14 +103,15 @@ export const ACTIONS = table({
   start: { weight: 0, run: ({ members }) => members.start() },
   resume: {
     weight: 0,
-    run({ members, sim }) {
+    async run({ cluster, members, sim }) {
       members.isBlocked = false
+      cluster.linkSpeed = undefined
       sim.network.heal()
       for (const { node } of members.alive) node.resume()
-      return members.control(({ resume }) => resume?.())
+      await members.control(({ resume }) => resume?.())
     }
   },
-  resumeQueue: { weight: 0, since: '0.10', run: ({ kafka }) => kafka.queue('jobs').resume() },
+  resumeQueue: { weight: 0, run: ({ kafka }) => kafka.queue('jobs').resume() },
 
   wait: {
     family: 'time',
@@ -102,10 +124,11 @@ export const ACTIONS = table({
     family: 'time',
     weight: 7,
     choose: (dice) => ({ ms: dice.pick(2 * HOUR, 2 * DAY, 8 * DAY, 8 * DAY, 21 * DAY) }),
-    async run({ cluster, sim }, { ms = 0 }) {
+    async run(stage, { ms = 0 }) {
       for (const _ of range(5)) {
-        sim.jumpWallClocks(ms / 5)
-        await cluster.sleep(6 * SECOND)
+        stage.sim.jumpWallClocks(ms / 5)
+        await stage.cluster.sleep(6 * SECOND)
+        await inspectExpiry(stage).catch(stage.recorder.countError('inspection'))
       }
     }
   },
@@ -157,11 +180,12 @@ export const ACTIONS = table({
     family: 'topic',
     weight: 2,
     choose: chooseTopic,
-    run: ({ traffic }, { topic = 'a' }, stepNumber) => traffic.write(topic, `burst${stepNumber}`, range(40))
+    run: ({ traffic }, { topic = 'a', count = 40 }, stepNumber) =>
+      traffic.write(topic, `burst${stepNumber}`, range(count))
   },
   addPartition: {
     family: 'topic',
-    weight: 1,
+    weight: 4,
     kinds: TOPIC_READERS,
     choose: chooseTopic,
     async run({ admin, traffic }, { topic = 'a' }) {
@@ -171,11 +195,20 @@ export const ACTIONS = table({
   },
   deleteRecords: {
     family: 'topic',
-    weight: 1,
+    weight: 4,
     kinds: TOPIC_READERS,
-    choose: chooseTopic,
-    run: ({ admin, traffic }, { topic = 'a' }) =>
-      admin.deleteRecords(traffic.listPartitions(topic).map((each) => ({ ...each, beforeOffset: -1 })))
+    choose: (dice, kind) => ({ ...chooseTopic(dice, kind), count: dice.pick(undefined, 1, 5) }),
+    /** Keeps the last `count` offsets of each partition. */
+    async run({ admin, traffic }, { topic = 'a', count = 0 }) {
+      const ends = await admin.listOffsets(traffic.listPartitions(topic).map((each) => ({ ...each, spec: 'latest' })))
+      await admin.deleteRecords(
+        [...ends.values()].map(({ partition, offset }) => ({
+          topic,
+          partition,
+          beforeOffset: Math.max(0, offset - count)
+        }))
+      )
+    }
   },
   recreateTopic: {
     family: 'topic',
@@ -208,6 +241,45 @@ export const ACTIONS = table({
     run({ admin }, { topic = 'a', configs = {} }) {
       const ops = Object.entries(configs).map(([name, value]) => ({ name, value: String(value) }))
       return admin.incrementalAlterConfigs([{ type: 'TOPIC', name: topic, ops }])
+    }
+  },
+
+  /** Another producer writes a transaction, which stays open for `ms` while the next steps run. */
+  transact: {
+    family: 'transaction',
+    weight: 1,
+    kinds: TOPIC_READERS,
+    choose: (dice) => ({
+      topic: dice.pick('a', 'a', 'b'),
+      to: dice.pick('abort', 'abort', 'commit', 'crash'),
+      ms: dice.pick(undefined, 20 * SECOND)
+    }),
+    run: ({ traffic }, { topic = 'a', to = 'abort', ms = 0 }, stepNumber) =>
+      traffic.beginTransaction(topic, `transaction${stepNumber}`, { ending: to, openMs: ms })
+  },
+
+  /** Limits every client except the operator's, until the recovery at the end. */
+  setQuota: {
+    family: 'congestion',
+    weight: 1,
+    choose: (dice) => ({ to: dice.pick('consumer', 'producer'), bytesPerSecond: dice.pick(300, 3000) }),
+    run: (stage, { to = 'consumer', bytesPerSecond = 1000 }) => setQuota(stage, `${to}_byte_rate`, bytesPerSecond)
+  },
+  removeQuotas: {
+    weight: 0,
+    async run({ admin, scenario }) {
+      if (!hasStep(scenario, 'setQuota')) return
+      const ops = { consumer_byte_rate: null, producer_byte_rate: null }
+      await admin.alterClientQuotas([{ entity: { 'client-id': null }, ops }])
+    }
+  },
+  /** Slows the links of programs and producers until the next `resume`. `ms` is the delay in each direction. */
+  slowDownLinks: {
+    family: 'congestion',
+    weight: 1,
+    choose: (dice) => ({ ms: dice.pick(20, 150, 600), bytesPerSecond: dice.pick(undefined, 2000, 20_000) }),
+    run({ cluster, schedule }, { ms = 0, bytesPerSecond = 1e9 }) {
+      cluster.linkSpeed = { delayMs: vary(ms, schedule), bytesPerSecond: vary(bytesPerSecond, schedule) }
     }
   },
 
@@ -277,10 +349,20 @@ export const ACTIONS = table({
     family: 'topic',
     weight: 4,
     kinds: ['queue'],
-    since: '0.10',
     choose: (dice) => ({ ms: dice.pick(undefined, SECOND, MINUTE, DAY) }),
     run: ({ kafka }, { ms }) =>
-      kafka.queue('jobs').setLimits(ms === undefined ? { concurrency: 1 } : { rate: { jobs: RATE_JOBS, perMs: ms } })
+      kafka.queue('jobs').setLimits(ms === undefined ? { concurrency: 1 } : { rate: { jobs: 100, perMs: ms } })
+  },
+  /** Adds jobs, and soon afterwards others with the same ids. */
+  reuseJobIds: {
+    family: 'topic',
+    weight: 3,
+    kinds: ['queue'],
+    async run({ cluster, traffic }, _, stepNumber) {
+      await traffic.write('a', `reused${stepNumber}`, range(5))
+      await cluster.sleep(2 * SECOND)
+      await traffic.write('a', `reused${stepNumber}${SAME_JOB_ID}`, range(5))
+    }
   },
   cancelJobs: {
     family: 'topic',

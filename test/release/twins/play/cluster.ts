@@ -5,6 +5,7 @@ import type { SimNode, Simulation } from '@odradek/world/sim'
 import { range, type Scenario } from '../scenario.ts'
 import { type Recorder, toPattern } from './recorder.ts'
 import type { Release } from './release.ts'
+import { type LinkSpeed, type Receiver, SlowLink } from './slow-link.ts'
 
 const CLUSTER_ID = 'c2ltdWxhdGVkLWNsdXN0ZQ'
 const SHUTDOWN_MS_MAX = 60_000
@@ -21,6 +22,8 @@ export class Cluster {
   release: Release
   /** The chance that a client's connection is reset while a request is in flight. */
   resetChance = 0
+  /** The speed of the clients' links, if they are slow. */
+  linkSpeed: LinkSpeed | undefined
   readonly #sim: Simulation
   readonly #scenario: Scenario
   readonly #recorder: Recorder
@@ -138,9 +141,12 @@ export class Cluster {
   #watchNetwork(node: SimNode, role: string): Network {
     const { network } = node.world
     const prng = this.#sim.prng.fork(`resets/${node.name}`)
+    const [downlink, uplink] = range(2).map(() => new SlowLink(this.#sim, () => this.linkSpeed))
     const connect: Network['connect'] = async (options) => {
       const socket = await network.connect(options)
-      const simulated = socket as typeof socket & { onSegment(data: Buffer): void }
+      const simulated = socket as typeof socket & Receiver & { peer: Receiver }
+      downlink.carry(simulated)
+      uplink.carry(simulated.peer)
       const [receive, write] = [simulated.onSegment.bind(socket), socket.write.bind(socket)]
       simulated.onSegment = (data) => {
         this.#recorder.add(`bytes received by ${role}`, data.length)

@@ -33,6 +33,19 @@ export async function inspectCommits(stage: Stage): Promise<void> {
   stage.recorder.raise('missing records below a committed offset', stored.length)
 }
 
+/** Counts the partitions that have lost their committed offset. The longer one is absent, the more often it counts. */
+export async function inspectExpiry(stage: Stage): Promise<void> {
+  const { members, traffic, ledger, recorder } = stage
+  const findCommitted = await listCommitted(stage)
+  for (const { topic, partition } of [...(members.program.reads ?? 'a')].flatMap((name) =>
+    traffic.listPartitions(name)
+  )) {
+    const key = `${topic}-${partition}`
+    if (findCommitted(key) >= 0) ledger.committedPartitions.add(key)
+    else if (ledger.committedPartitions.has(key)) recorder.add('missing committed offsets')
+  }
+}
+
 export async function inspectOffsets(stage: Stage): Promise<void> {
   const { scenario, admin, traffic, recorder } = stage
   const findOffset = await listCommitted(stage)
@@ -54,6 +67,7 @@ export function inspectDeliveries({ ledger, recorder }: Stage): void {
   for (const count of ledger.handledCounts.values()) recorder.add('repeated records', count - 1)
   for (const id of ledger.withdrawn)
     if (ledger.handledCounts.has(id)) recorder.add('wrong deliveries of withdrawn records')
+  for (const id of ledger.aborted) if (ledger.handledCounts.has(id)) recorder.add('wrong deliveries of aborted records')
 }
 
 /** Counts the records from before the program's first start that the commands in its warnings would replay. */

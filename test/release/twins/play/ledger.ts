@@ -15,6 +15,10 @@ export class Ledger {
   readonly sent = new Map<string, SentRecord>()
   /** The records whose send was reported as not done, and cancelled jobs. */
   readonly withdrawn = new Set<string>()
+  /** The records of aborted transactions. */
+  readonly aborted = new Set<string>()
+  /** The partitions in which the group has had an offset. */
+  readonly committedPartitions = new Set<string>()
   readonly handledCounts = new Map<string, number>()
   readonly attemptCounts = new Map<string, number>()
   /** The expected contents of the table `ref`. */

@@ -4,9 +4,11 @@ import { join } from 'node:path'
 import type { Kafka } from '@odradek/client'
 import { PROGRAMS, type Program } from '../programs/all.ts'
 import type { Controls, Member } from '../programs/member.ts'
-import { range } from '../scenario.ts'
+import { applyRecommendations } from '../programs/recommended.ts'
+import { type Mode, range, type Scenario } from '../scenario.ts'
 import type { Cluster } from './cluster.ts'
 import { increment, type Ledger, parseId } from './ledger.ts'
+import { block, runOtherWork } from './other-work.ts'
 import type { Recorder } from './recorder.ts'
 import type { Release } from './release.ts'
 
@@ -35,16 +37,18 @@ export class Members {
   /** While this is set, no handler finishes. */
   isBlocked = false
   readonly #context: Context
+  readonly #mode: Mode | undefined
   readonly #processes: Process[] = []
   #count: number
   #isWanted = false
   #exitCount = 0
 
-  constructor(context: Context, { program, count }: { program: Program; count: number }) {
+  constructor(context: Context, { mode, program, members = 1 }: Scenario) {
+    this.#mode = mode
     this.#context = context
     this.program = program
     this.release = context.cluster.release
-    this.#count = count
+    this.#count = members
   }
 
   get alive(): Member[] {
@@ -92,7 +96,8 @@ export class Members {
   #start(slot: number): void {
     if (!this.#isWanted || slot >= this.#count || this.#processes[slot]?.member.node.isAlive) return
     const { cluster, recorder, ledger, folder } = this.#context
-    const { program, release } = this
+    const { release } = this
+    const program = this.#mode === 'recommended' ? applyRecommendations(this.program, release) : this.program
     const machine = cluster.createMachine('program')
 
     // A copy has no locks, as after the exit of a real process.
@@ -107,6 +112,7 @@ export class Members {
       controls: {},
       handle: (value, signal) => this.#handle(member, value, signal)
     }
+    runOtherWork(program, member).catch(recorder.countError('other work'))
     const run = PROGRAMS[program.kind].run as (program: Program, member: Member) => Promise<unknown>
     const exited = run(program, member)
       .catch(recorder.countError('program'))
@@ -140,8 +146,7 @@ export class Members {
 
     while (this.isBlocked) await sleep(1000)
     if (workMs !== undefined) await sleep(id.includes('/backlog') ? Math.min(workMs, 10) : workMs)
-    if (blockingMs !== undefined)
-      node.process.busyUntilMs = Math.max(node.process.busyUntilMs, node.simulation.nowMs) + blockingMs
+    if (blockingMs !== undefined) block(node, blockingMs)
     if (value === null || !node.isAlive) return
 
     const attempt = failure !== undefined && id.endsWith('/2') ? increment(ledger.attemptCounts, id) : 0

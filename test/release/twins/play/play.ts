@@ -1,18 +1,20 @@
 // Plays one scenario on one release: setup, the steps with traffic between them, recovery, and the inspection.
 import { GROUP_ID } from '../programs/member.ts'
 import { LAST_RECORDS, type Outcome, range, type Scenario, SECOND, type Step } from '../scenario.ts'
-import { ACTIONS } from './actions.ts'
+import { ACTIONS, setQuota } from './actions.ts'
 import { Cluster } from './cluster.ts'
 import {
   inspectAdvice,
   inspectCommits,
   inspectDeliveries,
+  inspectExpiry,
   inspectInputs,
   inspectOffsets,
   inspectOutputs
 } from './inspect.ts'
 import { Ledger } from './ledger.ts'
 import { Members } from './members.ts'
+import { prepareOtherWork } from './other-work.ts'
 import { Recorder, toPattern } from './recorder.ts'
 import type { Release } from './release.ts'
 import type { Stage } from './stage.ts'
@@ -60,7 +62,7 @@ export async function play(options: PlayOptions): Promise<Outcome> {
 }
 
 async function setUp(options: PlayOptions, { sim, recorder }: Pick<Stage, 'sim' | 'recorder'>): Promise<Stage> {
-  const { scenario, release, initialRelease, folder } = options
+  const { scenario, schedule, release, initialRelease, folder } = options
   const { program, topics, fetchBytesPerSecond } = scenario
   const cluster = new Cluster(sim, scenario, recorder, initialRelease)
   await cluster.start()
@@ -72,29 +74,18 @@ async function setUp(options: PlayOptions, { sim, recorder }: Pick<Stage, 'sim' 
   const admin = kafka.admin()
   const ledger = new Ledger()
   const traffic = new Traffic({ scenario, cluster, recorder, ledger, admin })
-  const members = new Members({ cluster, recorder, ledger, folder }, { program, count: scenario.members ?? 1 })
+  const members = new Members({ cluster, recorder, ledger, folder }, scenario)
 
   await admin.createTopics(['out', 'dead'].map((name) => ({ name, configs: { 'retention.ms': -1 } })))
-  if (fetchBytesPerSecond !== undefined)
-    await admin.alterClientQuotas([
-      { entity: { 'client-id': null }, ops: { consumer_byte_rate: varyQuota(fetchBytesPerSecond, options.schedule) } },
-      { entity: { 'client-id': 'operator' }, ops: { consumer_byte_rate: 1e9 } }
-    ])
+  if (fetchBytesPerSecond !== undefined) await setQuota({ admin, schedule }, 'consumer_byte_rate', fetchBytesPerSecond)
+  await prepareOtherWork(program, kafka)
   for (const [name, { backlog = 0 }] of Object.entries(topics)) {
     await traffic.createTopic(name)
     await traffic.write(name, 'backlog', range(backlog))
   }
 
   const groupId = program.kind === 'sink' ? `connect-${GROUP_ID}` : GROUP_ID
-  return { scenario, sim, cluster, members, traffic, ledger, recorder, kafka, admin, groupId, release }
-}
-
-/**
- * A quota paces the fetches so exactly that a fault would hit the same one under every schedule. Each of five
- * successive schedules therefore has a slightly lower quota.
- */
-function varyQuota(bytesPerSecond: number, schedule: number): number {
-  return Math.round(bytesPerSecond * (1 - 0.02 * (schedule % 5)))
+  return { scenario, schedule, sim, cluster, members, traffic, ledger, recorder, kafka, admin, groupId, release }
 }
 
 async function act(stage: Stage, step: Step, number: number): Promise<void> {
@@ -108,7 +99,8 @@ async function act(stage: Stage, step: Step, number: number): Promise<void> {
 
 async function playStep(stage: Stage, step: Step, number: number): Promise<void> {
   await Promise.all([act(stage, step, number), stage.traffic.flow(number)])
-  await inspectCommits(stage).catch(stage.recorder.countError('inspection'))
+  for (const inspect of [inspectCommits, inspectExpiry])
+    await inspect(stage).catch(stage.recorder.countError('inspection'))
 }
 
 async function finish(stage: Stage): Promise<void> {
@@ -123,7 +115,9 @@ async function finish(stage: Stage): Promise<void> {
   }
 
   await act(stage, { do: 'resume' }, 0)
+  await act(stage, { do: 'removeQuotas' }, 0)
   members.start()
+  await traffic.endTransactions()
   await waitFor(`/step${scenario.steps.length}/`, 45)
   for (const topic of Object.keys(scenario.topics)) await traffic.write(topic, 'last', range(LAST_RECORDS))
   await waitFor('/last/', 70)

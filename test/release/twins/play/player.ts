@@ -2,7 +2,7 @@
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Outcome, Scenario } from '../scenario.ts'
+import { hasUpgrade, type Outcome, type Scenario } from '../scenario.ts'
 import { play } from './play.ts'
 import { loadRelease } from './release.ts'
 import { redirectAdapterClients } from './virtual-globals.ts'
@@ -12,6 +12,8 @@ export interface PlayRequest {
   readonly schedule: number
   readonly checkout: string
   readonly initialCheckout: string
+  /** Whether this is the side of the old release. */
+  readonly isOld: boolean
   readonly isTraced: boolean
 }
 
@@ -23,9 +25,12 @@ export interface PlayResponse {
 
 redirectAdapterClients()
 process.on('disconnect', () => process.exit())
-process.on('message', async ({ checkout, initialCheckout, ...rest }: PlayRequest) => {
+process.on('message', async ({ checkout, initialCheckout, isOld, ...rest }: PlayRequest) => {
   const folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-twins-'))
-  const releases = { release: loadRelease(checkout), initialRelease: loadRelease(initialCheckout) }
+  const releases = {
+    release: loadRelease(checkout, { isOld }),
+    initialRelease: loadRelease(initialCheckout, { isOld: isOld || hasUpgrade(rest.scenario) })
+  }
   const outcome = await play({ ...rest, ...releases, folder: folder.path }).finally(folder.remove)
 
   const { user, system } = process.cpuUsage()

@@ -6,9 +6,10 @@ import { join } from 'node:path'
 export type Release = ReturnType<typeof loadRelease>
 
 /** A package is loaded when it is first used. */
-export function loadRelease(folder: string) {
+export function loadRelease(folder: string, { isOld }: { isOld: boolean }) {
   const require = createRequire(join(folder, 'package.json'))
   return {
+    isOld,
     broker: (): typeof import('@odradek/broker') => require('@odradek/broker'),
     client: (): typeof import('@odradek/client') => require('@odradek/client'),
     config: (): typeof import('@odradek/config') => require('@odradek/config'),

@@ -11,6 +11,7 @@ import type { Traffic } from './traffic.ts'
 
 export interface Stage {
   readonly scenario: Scenario
+  readonly schedule: number
   readonly sim: Simulation
   readonly cluster: Cluster
   readonly members: Members

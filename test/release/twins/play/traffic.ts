@@ -10,6 +10,12 @@ import type { Recorder } from './recorder.ts'
 const QUIET_MS = 6000
 const TRAFFIC_END_MS = 11_000
 const STEP_MS = 12_000
+const TRANSACTION_TIMEOUT_MS = 30_000
+/** How often a broker looks for transactions that have timed out. */
+const TIMEOUT_CHECK_MS = 10_000
+
+/** An occasion with this suffix gives its jobs the ids of the occasion without it. */
+export const SAME_JOB_ID = '+again'
 
 interface Context {
   readonly scenario: Scenario
@@ -28,6 +34,7 @@ export class Traffic {
   readonly partitionCounts: Record<string, number> = {}
   readonly #context: Context
   readonly #latestIds = new Map<string, string>()
+  readonly #transactions: Promise<void>[] = []
   readonly #clients = new Map<string, { kafka: Kafka; producer: Producer; now(): number }>()
 
   constructor(context: Context) {
@@ -86,6 +93,45 @@ export class Traffic {
     }
   }
 
+  /** Writes a transaction in the background. It ends with `commit`, `abort`, or a `crash` of its producer. */
+  beginTransaction(topic: string, occasion: string, plan: { ending: string; openMs: number }): void {
+    this.#transactions.push(
+      this.#transact(topic, occasion, plan).catch(this.#context.recorder.countError('transaction'))
+    )
+  }
+
+  async endTransactions(): Promise<void> {
+    await Promise.all(this.#transactions)
+  }
+
+  async #transact(topic: string, occasion: string, plan: { ending: string; openMs: number }): Promise<void> {
+    const { cluster, ledger } = this.#context
+    const { node, options } = cluster.createMachine('producer')
+    const kafka = new (cluster.release.client().Kafka)(options)
+    const producer = kafka.producer({ transactionalId: occasion, transactionTimeoutMs: TRANSACTION_TIMEOUT_MS })
+    const inputs = range(4).map((number) => this.#createInput(topic, occasion, number))
+    if (plan.ending !== 'commit') for (const { id } of inputs) ledger.aborted.add(id)
+
+    await cluster.sleep(QUIET_MS)
+    await producer.initTransactions()
+    producer.beginTransaction()
+    // With keys of their own, these records supersede no others.
+    const positions = await producer.sendBatch(
+      topic,
+      inputs.map(({ id, record }) => ({ ...record, key: id }))
+    )
+    await cluster.sleep(plan.openMs)
+
+    if (plan.ending === 'abort') await producer.abortTransaction()
+    if (plan.ending === 'commit') {
+      await producer.commitTransaction()
+      for (const [index, { id }] of inputs.entries())
+        ledger.sent.set(id, { topic, sentAtMs: cluster.awakeMs, position: positions[index] })
+    }
+    node.kill()
+    if (plan.ending === 'crash') await cluster.sleep(TRANSACTION_TIMEOUT_MS + TIMEOUT_CHECK_MS - plan.openMs)
+  }
+
   #supersede(key: string, id: string): void {
     const previous = this.#context.ledger.sent.get(this.#latestIds.get(key) ?? '')
     if (previous !== undefined) previous.isSuperseded = true
@@ -124,7 +170,10 @@ export class Traffic {
         delayMs: (id.length + index) % 2 === 0 ? program.delayMs : undefined,
         // With `keep`, jobs with and without ids compete.
         ...(program.ifPending &&
-          (program.ifPending !== 'keep' || index % 3 !== 1) && { id, ifPending: program.ifPending })
+          (program.ifPending !== 'keep' || index % 3 !== 1) && {
+            id: id.replace(SAME_JOB_ID, ''),
+            ifPending: program.ifPending
+          })
       }))
       if (jobs.length > 0) await kafka.queue('jobs').addMany(jobs)
       return []

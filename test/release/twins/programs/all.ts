@@ -1,4 +1,4 @@
-// The user's programs. Write each from the manual of the oldest release that is compared.
+// The user's programs. Write each from the manual of the latest release.
 import { type ConnectPlan, chooseSink, chooseSource, runConnect } from './connect.ts'
 import { type ConsumerPlan, chooseConsumer, runConsumer } from './consumer.ts'
 import { chooseKafkajs, type KafkajsPlan, runKafkajs } from './kafkajs.ts'

@@ -28,7 +28,7 @@ export interface ConsumerPlan extends CommonPlan {
 
 export function chooseConsumer(dice: Dice): Partial<ConsumerPlan> {
   return {
-    style: dice.pick('run', 'run', 'runBatch', 'stream', 'stream', 'poll', 'poll', 'assign', 'transaction'),
+    style: dice.pick('run', 'run', 'runBatch', 'stream', 'stream', 'poll', 'poll', 'assign', 'assign', 'transaction'),
     commit: dice.maybe(0.5, 'sync', 'async', 'explicit', 'explicit', 'seldom', 'never'),
     ...dice.maybe(
       0.25,
@@ -160,7 +160,8 @@ function toRunOptions({ plan, member, signal, listener }: Application) {
     listener,
     timeoutMs: plan.timeoutMs,
     ...(plan.retry && { retry, deadLetter: 'dead' }),
-    ...(plan.isConcurrent && { concurrency: { by: 'key', max: 8 } as const })
+    ...(plan.isConcurrent && { concurrency: { by: 'key', max: 8 } as const }),
+    ...plan.runOptions
   }
 }
 

@@ -16,9 +16,13 @@ export interface CommonPlan {
   readonly workMs?: number
   /** How long a handler blocks the event loop. */
   readonly blockingMs?: number
+  /** Other code of the process, which blocks the event loop in steps. */
+  readonly otherWork?: { readonly in?: 'timer' | 'consumer'; readonly stepMs?: number }
   /** How the handler treats a few of the records. */
   readonly failure?: 'once' | 'always' | 'hangs'
   readonly settings?: Settings
+  /** Further options of `run` or `work`. */
+  readonly runOptions?: object
 }
 
 /** A program sets those that it supports. */

@@ -7,7 +7,6 @@ export interface QueuePlan extends CommonPlan {
   readonly kind: 'queue'
   readonly concurrency?: number
   readonly timeoutMs?: number
-  readonly keepRetries?: boolean
   readonly hasSchedule?: boolean
   /** If it is set, jobs have ids. */
   readonly ifPending?: 'keep' | 'replace'
@@ -24,7 +23,12 @@ export function chooseQueue(dice: Dice): Partial<QueuePlan> {
   return {
     ...dice.maybe(0.4, { failure: 'once' }, { failure: 'always' }, { failure: 'hangs', timeoutMs: 5 * SECOND }),
     ...dice.some(0.5, { ifPending: ['keep', 'replace'] }),
-    ...dice.some(0.3, { concurrency: [10], keepRetries: [true], hasSchedule: [true], delayMs: [5 * SECOND, HOUR] })
+    ...dice.some(0.3, {
+      concurrency: [10],
+      settings: [{ keepRetries: true }],
+      hasSchedule: [true],
+      delayMs: [5 * SECOND, HOUR]
+    })
   }
 }
 
@@ -32,7 +36,7 @@ export const chooseShare = (dice: Dice): Partial<SharePlan> =>
   dice.some(0.4, { concurrency: [10], failure: ['once', 'always'] })
 
 export async function runQueue(plan: QueuePlan, { kafka, signal, handle, recorder, controls }: Member): Promise<void> {
-  const { concurrency, timeoutMs, keepRetries } = plan
+  const { concurrency, timeoutMs } = plan
   const queue = kafka.queue<string>('jobs')
   controls.inspect = async () => {
     const { waiting, delayed, failed } = await queue.counts()
@@ -43,7 +47,7 @@ export async function runQueue(plan: QueuePlan, { kafka, signal, handle, recorde
   if (plan.hasSchedule) await queue.schedule('hourly', 'tick', { everyMs: HOUR })
   await queue.work(
     ({ value }, attempt) => (value === 'tick' ? recorder.add('result: scheduled runs') : handle(value, attempt.signal)),
-    { signal, concurrency, timeoutMs, keepRetries, attempts: 3 }
+    { signal, concurrency, timeoutMs, attempts: 3, ...plan.runOptions, ...plan.settings }
   )
 }
 

@@ -38,6 +38,10 @@ export function chooseStreams(dice: Dice): Partial<StreamsPlan> {
   }
 }
 
+/** Whether the tasks have stores. A global table belongs to no task. */
+export const isStateful = ({ counts, windows, joins, joinsStreams, reads }: StreamsPlan): boolean =>
+  Boolean(counts || windows || joins === 'table' || (joinsStreams && reads === 'ab'))
+
 function buildTopology(plan: StreamsPlan, member: Member) {
   const { string, topic } = member.release.client()
   const { JoinWindows, StreamsBuilder, TimeWindows } = member.release.streams()
@@ -97,6 +101,7 @@ export async function runStreams(plan: StreamsPlan, member: Member): Promise<voi
     recorder.add('restored records', count)
   const countRebuild = (_partition: unknown, store: string, from: number, to: number) =>
     recorder.add(`rebuilds of ${store}`, from === 0 && to > 0 ? 1 : 0)
+  const { isolationLevel, ...settings } = plan.settings ?? {}
   const app = new (member.release.streams().KafkaStreams)(buildTopology(plan, member), {
     ...member.options,
     applicationId: GROUP_ID,
@@ -105,8 +110,11 @@ export async function runStreams(plan: StreamsPlan, member: Member): Promise<voi
     standbyUpdateListener: { onBatchLoaded: countRestored },
     ...(plan.topicConfigs && { topicConfigs: plan.topicConfigs as Record<string, string> }),
     ...(plan.isOnDisk && { stateDir: member.stateDir }),
-    ...(plan.isStatic && { consumer: { groupInstanceId: `member${member.slot}` } }),
-    ...plan.settings
+    consumer: {
+      ...(plan.isStatic && { groupInstanceId: `member${member.slot}` }),
+      ...(isolationLevel === 'read_uncommitted' && { isolationLevel })
+    },
+    ...settings
   })
   controls.pause = () => app.pause()
   controls.resume = () => app.resume()
