@@ -58,7 +58,12 @@ export async function listChanges(cluster: SimulatedCluster, before: Facts, afte
 }
 
 async function readRecords({ kafka }: SimulatedCluster, partition: TopicPartition, from: number, end: number) {
-  await using consumer = kafka.consumer({ isolationLevel: 'read_uncommitted', fetchMaxWaitMs: 10 })
+  // A partition that was offline has no former end. If its log starts later than 0, its records are not new.
+  await using consumer = kafka.consumer({
+    isolationLevel: 'read_uncommitted',
+    autoOffsetReset: 'latest',
+    fetchMaxWaitMs: 10
+  })
   consumer.assign([partition])
   consumer.seek(partition, from)
 
