@@ -87,7 +87,7 @@ interface OperationalCodes {
   FORMAT_FAILED: true
   /** An input line is not a valid record. Remedy: Correct the line shown in the message. */
   INPUT_INVALID: true
-  /** An option or entry has an unknown name, or a setting has an invalid value. Correct it as the message suggests. */
+  /** An option or entry has an unknown name, or a setting has an invalid value. Remedy: Follow the message. */
   INVALID_CONFIG: true
   /**
    * JSON does not match the structure of its Kafka message type. Remedy: Correct the field shown in the error message.
