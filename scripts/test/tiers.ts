@@ -7,8 +7,9 @@ const QUICK_END_TO_END = ['test/house/readme.e2e.ts', 'packages/odradek/test/nod
 
 /** One test with real processes for each feature, the longest first. Their toolchains are in toolchains.ts. */
 export const GATE_END_TO_END: readonly string[] = [
-  'test/release/documented-programs.e2e.ts',
   'test/release/stored-formats.e2e.ts',
+  'test/release/documented-programs.e2e.ts',
+  'test/release/compiled-programs.e2e.ts',
   'test/release/twins.e2e.ts',
   'test/iceberg/command.e2e.ts',
   'test/backup/commands.e2e.ts',

@@ -1,5 +1,5 @@
-// A program that uses only the interface of release 0.1.0. record.ts ran it in that release to write the stored log
-// directories, and release.test.ts runs it today, so it must not be adapted to later changes.
+// Fills the stored log directories, and describes what a client sees in them. The description of a fixture was stored
+// with it, so its form must not change.
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { type Admin, backoff, json, type Kafka, string, topic } from '@odradek/client'

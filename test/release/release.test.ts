@@ -1,14 +1,12 @@
-// The documented names of the latest release, and the oldest and newest log directories. See docs/internals/publishing.md.
+// The documented names of the latest release. See docs/internals/publishing.md.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { allFormats } from './formats/all.ts'
-import { oldestAndNewest, testFormats } from './formats/format.ts'
-import { logDirectories } from './formats/log-directories.ts'
+import { testFormats } from './formats/format.ts'
 import { names } from './formats/names.ts'
 import { releases } from './releases.ts'
 
 testFormats([names])
-testFormats([logDirectories], oldestAndNewest)
 
 test('every recorded format has a module that verifies it', () => {
   const recorded = new Set(releases.flatMap(({ formats }) => formats))

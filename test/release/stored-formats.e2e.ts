@@ -1,6 +1,6 @@
-// The current code continues from the oldest and the newest fixture of each feature. See docs/internals/publishing.md.
+// The current code continues from every fixture of every release. See docs/internals/publishing.md.
 // Runs alone, because it changes the working directory and the clock.
-import { featureFormats } from './formats/all.ts'
-import { oldestAndNewest, testFormats } from './formats/format.ts'
+import { dataFormats } from './formats/all.ts'
+import { testFormats } from './formats/format.ts'
 
-testFormats(featureFormats, oldestAndNewest)
+testFormats(dataFormats)

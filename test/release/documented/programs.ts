@@ -1,4 +1,5 @@
-// The pages of the latest release whose programs run. The gate has about 90 CPU seconds for them.
+// The pages of the latest release whose programs run. With compiled-programs.e2e.ts, those of the gate may take about 90 CPU
+// seconds.
 import { isPageWithFragments } from '../compile.ts'
 import type { Break } from './breaks.ts'
 

@@ -33,7 +33,8 @@ import { tieredStorage } from './tiered-storage.ts'
 import { topologies } from './topologies.ts'
 import { windows } from './windows.ts'
 
-export const featureFormats = [
+export const dataFormats = [
+  logDirectories,
   queues,
   http,
   backups,
@@ -67,4 +68,4 @@ export const featureFormats = [
   ...sourceFormats,
   ...sinkFormats
 ]
-export const allFormats = [names, logDirectories, ...featureFormats]
+export const allFormats = [names, ...dataFormats]

@@ -15,16 +15,9 @@ export interface StoredFormat {
   verify(folder: string, t: TestContext): Promise<void>
 }
 
-/** Selects some of the releases that have recorded a format, which are ordered from the oldest to the newest. */
-type Selector = (index: number, count: number) => boolean
-
-export const oldestAndNewest: Selector = (index, count) => index === 0 || index === count - 1
-export const intermediate: Selector = (index, count) => !oldestAndNewest(index, count)
-
-export function testFormats(formats: readonly StoredFormat[], isSelected: Selector = () => true): void {
+export function testFormats(formats: readonly StoredFormat[]): void {
   for (const { name, title, verify } of formats) {
-    const recorded = releases.filter((release) => release.formats.includes(name))
-    for (const { commit } of recorded.filter((_, index) => isSelected(index, recorded.length)))
+    for (const { commit } of releases.filter((release) => release.formats.includes(name)))
       test(`${name} of ${commit}: ${title}`, (t) => verify(fixtureFolder(commit), t))
   }
 }

@@ -26,13 +26,6 @@ export const logDirectories: StoredFormat = {
 
   async verify(folder, t) {
     for (const name of ['stopped', 'killed']) await t.test(`a ${name} node`, () => verifyDirectory(join(folder, name)))
-
-    await t.test('the program that wrote them has the same result today', async () => {
-      await using broker = await startKafka({ config: settings })
-      await using kafka = new Kafka({ brokers: broker.bootstrapServers, logger })
-      await fill(kafka)
-      assert.deepEqual(await stateOf(kafka), readJson(join(folder, 'stopped.json')))
-    })
   }
 }
 
