@@ -167,19 +167,22 @@ function hasAccessors(value: object): boolean {
  * JavaScript has written therefore stays a number. `rounded` is the result of `JSON.parse`, if the caller has it.
  */
 export function parseLossless(text: string, rounded: unknown = JSON.parse(text)): unknown {
-  if (!hasLongDigits(text) || !hasUnsafeNumber(rounded)) return rounded
+  if (!hasUnsafeNumber(rounded)) return rounded
   return parseExactJson(text, keepInteger, { keepsShortIntegers: true })
 }
 
 const keepInteger = (digits: string, value: number): unknown =>
   digits !== String(value) && /^-?\d{16,}$/.test(digits) ? BigInt(digits) : value
 
-const isDigit = (code: number): boolean => code >= 48 && code <= 57
+const isDigit = (byte: number): boolean => byte >= 48 && byte <= 57
 
-/** A quick scan for 16 consecutive digits, which any integer beyond 2^53 has. It skips most characters. */
-function hasLongDigits(text: string): boolean {
-  for (let last = 15; last < text.length; last += 16) {
-    for (const first = last - 15; isDigit(text.charCodeAt(last)); last--) {
+/**
+ * False if `JSON.parse` is enough for these bytes, because they lack the 16 consecutive digits of any integer beyond
+ * 2^53. This is much faster than `parseLossless` can tell, because it skips most bytes.
+ */
+export function hasLongDigits(bytes: Uint8Array): boolean {
+  for (let last = 15; last < bytes.length; last += 16) {
+    for (const first = last - 15; isDigit(bytes[last]); last--) {
       if (last === first) return true
     }
   }
@@ -187,10 +190,20 @@ function hasLongDigits(text: string): boolean {
 }
 
 function hasUnsafeNumber(value: unknown): boolean {
-  if (typeof value !== 'object') return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER
-  if (Array.isArray(value)) return value.some(hasUnsafeNumber)
+  if (typeof value !== 'object') return isUnsafe(value)
+
+  if (Array.isArray(value)) {
+    for (let at = 0; at < value.length; at++) {
+      const item = value[at]
+      if (typeof item === 'object' ? hasUnsafeNumber(item) : isUnsafe(item)) return true
+    }
+    return false
+  }
   for (const key in value) {
-    if (hasUnsafeNumber((value as JsonObject)[key])) return true
+    const field = (value as JsonObject)[key]
+    if (typeof field === 'object' ? hasUnsafeNumber(field) : isUnsafe(field)) return true
   }
   return false
 }
+
+const isUnsafe = (value: unknown): boolean => typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER

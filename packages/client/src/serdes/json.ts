@@ -1,5 +1,12 @@
 // JSON as UTF-8, optionally with a schema that validates sent and received values.
-import { describeJsonLoss, errorText, parseLossless, stringifyLossless, stringifyWithBigints } from '@odradek/base'
+import {
+  describeJsonLoss,
+  errorText,
+  hasLongDigits,
+  parseLossless,
+  stringifyLossless,
+  stringifyWithBigints
+} from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { rejectUnknownNames } from '@odradek/world'
 import { KafkaError } from '../errors.ts'
@@ -127,7 +134,8 @@ function parsed(bytes: Buffer, topic: string): unknown {
   try {
     // Producers in .NET often write a byte order mark, which Java's JSON parsers skip too.
     const hasMark = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf
-    return parseLossless(bytes.toString('utf8', hasMark ? 3 : 0))
+    const text = bytes.toString('utf8', hasMark ? 3 : 0)
+    return hasLongDigits(bytes) ? parseLossless(text) : JSON.parse(text)
   } catch (error) {
     throw serializationError(`A value of ${topic} (${bytes.length} bytes) is not JSON`, error)
   }

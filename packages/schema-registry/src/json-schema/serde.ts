@@ -1,4 +1,4 @@
-import { type JsonObject, parseLossless, stringifyLossless } from '@odradek/base'
+import { hasLongDigits, type JsonObject, parseLossless, stringifyLossless } from '@odradek/base'
 import { configInvalid, parsing } from '../errors.ts'
 import { createSerde, type SchemaFormat, type SchemaSerde, type SerdeOptions } from '../schema-serde.ts'
 import type { ResolvedSchema } from '../types.ts'
@@ -59,7 +59,7 @@ export function jsonReader<T>(validate: ((value: unknown) => void) | undefined):
     // The validator knows no bigints, so it gets the rounded numbers.
     const rounded: unknown = JSON.parse(text)
     validate?.(rounded)
-    return parseLossless(text, rounded) as T
+    return (hasLongDigits(payload) ? parseLossless(text, rounded) : rounded) as T
   }
 }
 

@@ -312,7 +312,9 @@ export class RecordStream<K = Buffer, V = Buffer>
       }
     }
     while (this.#at < this.#pulled.length) {
-      const pulled = this.#pulled[this.#at++]
+      const pulled = this.#pulled[this.#at]
+      // A delivered record holds its deserialized value, which must not outlive the loop body.
+      this.#pulled[this.#at++] = undefined as never
       if (!isCurrent(pulled)) continue
       if (!pulled.state.isPaused) return pulled
       this.#parked.push(pulled)
