@@ -154,6 +154,7 @@ describe('a schema registry and serdes of other projects', { timeout: 500_000 },
       const old = await avro<object>({ registry, topic: 'evolved', schema: order('total') })
       await wantBackward('evolved-value')
       const young = await avro<object>({ registry, topic: 'evolved', schema: withDefault('tax') })
+      await young.prepareWriting()
       const both = [old.serialize({ total: 1 }, 'evolved'), young.serialize({ total: 2, tax: 3 }, 'evolved')].map(
         (each) => Buffer.from(each)
       )
@@ -185,7 +186,8 @@ describe('a schema registry and serdes of other projects', { timeout: 500_000 },
       }
       const latest = await avro<object>({ registry, topic: 'evolved', useLatestVersion: true })
       assert.equal(latest.id, young.id)
-      await assert.rejects(avro({ registry, topic: 'evolved', schema: order('total', 'other') }), {
+      const incompatible = await avro({ registry, topic: 'evolved', schema: order('total', 'other') })
+      await assert.rejects(async () => incompatible.prepareWriting(), {
         code: 'REGISTRY_REFUSED',
         status: 409
       })
@@ -227,6 +229,7 @@ describe('a schema registry and serdes of other projects', { timeout: 500_000 },
 
   async function inBothDirections({ topic, format, make, value, theirs = value, call }: Both): Promise<void> {
     const serde = await make({ registry })
+    await serde.prepareWriting()
     const ours = Buffer.from(serde.serialize(value, topic))
     const common = { topic, format, ...call }
     const [written, read] = await peer([

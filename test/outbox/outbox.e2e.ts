@@ -30,6 +30,27 @@ postgresTest('committed records and jobs arrive, and rolled-back ones do not', a
   assert.deepEqual(warnings, [])
 })
 
+postgresTest('messages that wait for a schema id are stored complete and in order', async (database, context) => {
+  const { kafka, pool, store, startRelay, read, drained } = await startService(database, context)
+  const { promise: isRegistered, resolve } = Promise.withResolvers<void>()
+  const serializeDraft = (text: string) => {
+    const bytes = Buffer.from(`?${text}`)
+    return Object.assign(bytes, { whenFinal: isRegistered.then(() => void bytes.write('1')) })
+  }
+  const drafts = topic('drafts', { value: { ...string(), serializeDraft }, config: { numPartitions: 1 } })
+  await kafka.admin().createTopics([drafts])
+
+  await inTransaction(pool, async (tx) => {
+    const sending = ['a', null, 'b'].map((value) => store.send(tx, drafts, { value }))
+    await tx.query('SELECT 1')
+    resolve()
+    await Promise.all(sending)
+  })
+  startRelay()
+  await drained()
+  assert.deepEqual(values(await read('drafts')), ['1a', 'null', '1b'])
+})
+
 const values = (records: readonly ConsumerRecord[]): string[] => records.map(({ value }) => String(value))
 
 postgresTest('a record is the same as that of a producer, and has its own message id', async (database, context) => {

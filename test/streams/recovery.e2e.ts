@@ -492,7 +492,7 @@ describe('applications that recover', { timeout: 300_000, concurrency: 4, skip: 
       await readUntil(kafka, { ...lines, name: 'subjects-out' }, (last) => last.has('k'))
     }
     for (const [at, schema] of [schemaOf('a', 'b'), schemaOf('a')].entries()) {
-      const reading = await serdeOf({ schema, readOnly: true })
+      const reading = await serdeOf({ schema })
       program = (builder) =>
         builder
           .stream('subjects', { ...text, value: reading })
@@ -504,6 +504,16 @@ describe('applications that recover', { timeout: 300_000, concurrency: 4, skip: 
     // Only the schema that no subject had is registered, under a topic of its application.
     const subjects = (await registry.subjects()).map((name) => name.replace(/by-repartition|s-changelog/, 'internal'))
     assert.deepEqual([...new Set(subjects)].sort(), ['reader-1-internal-value', 'subjects-out-value', 'subjects-value'])
+    assert.deepEqual(await registry.versions('subjects-value'), [1])
+
+    // A sink registers a new version, even if a function chooses its topic.
+    const narrower = await serdeOf({ topic: 'subjects-out', schema: schemaOf('a') })
+    program = (builder) => builder.stream('subjects', { value: narrower }).to(() => 'subjects-out')
+    {
+      await using _ = await start({ applicationId: 'routed' })
+      assert.deepEqual(await registry.versions('subjects-out-value'), [1, 2])
+    }
+
     const withoutSchema = await serdeOf({ readOnly: true })
     program = (builder) => builder.table('subjects', { ...text, value: withoutSchema, store: 's' })
     await assert.rejects(start({ applicationId: 'refused' }), /without a schema cannot write.*give it a schema/)

@@ -106,3 +106,15 @@ test('a send waits for the registry no longer than max.block.ms', async () => {
   resolve()
   await orders.value.prepareWriting?.()
 })
+
+test('a program that may not register can create the serde of a new subject', async () => {
+  const denied = new SchemaRegistry({
+    url,
+    fetch: async (address, init) =>
+      init?.method === 'POST' && String(address).includes('/versions')
+        ? Response.json({ error_code: 40301, message: 'Denied' }, { status: 403 })
+        : fetch(address, init)
+  })
+  const value = await avro<Order>({ registry: denied, topic: 'denied', schema: order() })
+  await assert.rejects(kafka.producer().send(topic('denied', { value }), { value: { id: 'a' } }), { status: 403 })
+})

@@ -100,6 +100,7 @@ test('Avro: names of fields and symbols need not be identifiers, and keys of map
     '/schemas/ids/1': { schema: JSON.stringify(written) }
   })
   const serde = await avro({ registry, topic: 'orders', schema: written, preloadVersions: 0 })
+  await serde.prepareWriting()
   assert.deepEqual([...(serde.serialize(value, 'orders') ?? [])].slice(5), payload)
 })
 

@@ -62,6 +62,7 @@ function reviveAt(root: object, { path = [], message }: SchemaIssue): number {
 
   // Any integer could be a bigint, so the issue must ask for one. Its digits are exact, but the number may not be.
   const value: unknown = Reflect.get(parent, key)
+  // Foreign text: the schema library's issue.
   const isBigint = typeof value === 'number' && /bigint/i.test(message) && /^-?\d+$/.test(String(value))
   return isBigint ? Number(Reflect.set(parent, key, BigInt(String(value)))) : revive(parent, key)
 }
