@@ -113,7 +113,8 @@ export class PendingSends {
 
   /** Returns the error for a new record that would wait for this topic, or else for memory, if that queue is stalled. */
   findRefusal(topic?: string): KafkaError | undefined {
-    if (!this.#isOverLimit) return undefined
+    // A program that waits while the producer is full is never refused.
+    if (!this.isFull || !this.#isOverLimit) return undefined
     const first = topic === undefined ? undefined : (this.#byTopic.get(topic) ?? this.#behindDraft.get(topic)?.[0])
     const sinceTick = topic === undefined ? this.#movedTick : (first?.sinceTick ?? this.#ticks)
     if (this.#ticks - sinceTick < STALL_TICKS) return undefined

@@ -61,7 +61,7 @@ scenario(
   async ({ cluster, kafka }) => {
     const producer = kafka.producer(SMALL)
     const missing = { value: 'x'.repeat(1000), partition: 7 }
-    for (let count = 0; count < 90; count++) producer.send('t', missing).catch(() => {})
+    for (let count = 0; count < 110; count++) producer.send('t', missing).catch(() => {})
     await cluster.sleep(7000)
 
     await assert.rejects(producer.send('t', missing), isRefusal)
@@ -69,3 +69,16 @@ scenario(
     await producer.close({ timeoutMs: 0 })
   }
 )
+
+scenario('small records are not refused while the producer is not full', async ({ cluster, kafka }) => {
+  const producer = kafka.producer(SMALL)
+  const sends: Promise<unknown>[] = []
+  for (let second = 0; second < 10; second++) {
+    for (let count = 0; count < 200; count++) sends.push(producer.send('t', { value: 'x', partition: 1 }))
+    assert.ok(!producer.isFull)
+    await cluster.sleep(1000)
+  }
+
+  await cluster.admin.createPartitions({ t: 2 })
+  await Promise.all(sends)
+})
