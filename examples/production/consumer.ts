@@ -22,11 +22,10 @@ onShutdown(async () => {
 // The errors that mean that your database is down. For PostgreSQL, use isDatabaseOutage of odradek/postgres.
 const OUTAGE_CODES = ['ECONNREFUSED', 'ECONNRESET', 'ETIMEDOUT']
 
-const consumer = kafka.consumer({ groupId: 'billing', autoOffsetReset: 'earliest', isolationLevel: 'read_committed' })
+const consumer = kafka.consumer({ groupId: 'billing' })
 await consumer.run(orders, async ({ key, value }) => console.log(`Billed ${key}: ${value?.cents}`), {
   isOutage: (error) => OUTAGE_CODES.includes(Object(error).code),
   retry: backoff(5),
   deadLetter: 'orders.failed',
-  replayTopics: true,
   timeoutMs: 30_000
 })

@@ -27,6 +27,7 @@ import {
 } from '@odradek/config'
 import { apiKeys } from '@odradek/protocol'
 import { brokerHandlers, controllerHandlers } from '../../packages/broker/src/node/handler-tables.ts'
+import { SAFE_DEFAULTS } from '../../packages/client/src/consumer/options.ts'
 import { allowedClasses } from '../../packages/config/src/allow-list.ts'
 import { toDefinitions } from '../../packages/config/src/definition.ts'
 import { clientDocs } from '../../packages/config/src/docs/client.ts'
@@ -219,12 +220,11 @@ function settingsTable(definitions: Iterable<ConfigDefinition>, effects?: Readon
   const rows = listed
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map((one) => {
+      const value = Object.hasOwn(SAFE_DEFAULTS, one.name)
+        ? SAFE_DEFAULTS[one.name as keyof typeof SAFE_DEFAULTS]
+        : one.default
       const shown =
-        one.default === undefined
-          ? 'required'
-          : one.default === null
-            ? 'unset'
-            : `\`${formatValue(one.type, one.default) || '""'}\``
+        value === undefined ? 'required' : value === null ? 'unset' : `\`${formatValue(one.type, value) || '""'}\``
       const notes = [
         (one.doc || clientDocs[one.name]).replaceAll('<', '&lt;').replaceAll('*', '\\*'),
         one.validator && !/is(Empty|Null)Allowed/.test(one.validator) && `Valid: \`${one.validator}\`.`,

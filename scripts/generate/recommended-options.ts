@@ -54,23 +54,6 @@ const consumers: Recommendation[] = [
     }
   },
   {
-    name: 'autoOffsetReset',
-    of: '`consumer`',
-    release: '0.1',
-    default: "`'latest'`",
-    recommended: "`'earliest'`",
-    harm: 'A new group skips the existing records.',
-    rule: { applies: /\.consumer\(\{/, follows: /autoOffsetReset: 'earliest'/, unless: /kafkajs'/ }
-  },
-  {
-    name: 'isolationLevel',
-    of: '`consumer`',
-    release: '0.1',
-    default: "`'read_uncommitted'`",
-    recommended: "`'read_committed'`",
-    harm: 'The consumer reads the records of aborted transactions.'
-  },
-  {
     name: 'isOutage',
     of: '`run`',
     release: '0.11',
@@ -98,14 +81,6 @@ const consumers: Recommendation[] = [
       follows: /\bdeadLetter\b/,
       unless: TEST_OR_KAFKAJS
     }
-  },
-  {
-    name: 'replayTopics',
-    of: '`run`',
-    release: '0.8',
-    default: '`false`',
-    recommended: '`true`',
-    harm: 'The group does not receive replayed dead letters.'
   },
   {
     name: 'timeoutMs',

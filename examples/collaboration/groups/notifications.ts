@@ -10,7 +10,7 @@ export function notifications(kafka: Kafka): Reader {
   let consumer: Consumer | undefined
   return {
     start: async () => {
-      consumer = kafka.consumer({ groupId: 'notifications', autoOffsetReset: 'earliest', autoCommitIntervalMs: 300 })
+      consumer = kafka.consumer({ groupId: 'notifications', autoCommitIntervalMs: 300 })
       void consumer.run(messages.name, ({ rawValue }) => {
         const message = parseMessage(rawValue)
         const to = message?.text.toLowerCase().match(/(?<=(?<![\p{L}\p{N}])@)[\p{L}\p{N}]+/gu)

@@ -22,8 +22,8 @@ export async function search(kafka: Kafka, { url }: Pick<LocalServer, 'url'>): P
   let consumer: Consumer | undefined
   return {
     start: async () => {
-      consumer = kafka.consumer({ groupId: 'search', autoOffsetReset: 'earliest', autoCommitIntervalMs: 300 })
-      const options = { retry: backoff(2), deadLetter: DEAD_LETTERS, replayTopics: true }
+      consumer = kafka.consumer({ groupId: 'search', autoCommitIntervalMs: 300 })
+      const options = { retry: backoff(2), deadLetter: DEAD_LETTERS }
       void consumer.runBatch(messages.name, (records) => index(url, records), options)
       await consumer.ready()
     },

@@ -13,7 +13,7 @@ for (const value of ['aborted', 'committed']) {
 }
 
 // Offset 1 is the marker of the abort.
-const consumer = kafka.consumer({ groupId: 'audit', autoOffsetReset: 'earliest', isolationLevel: 'read_committed' })
+const consumer = kafka.consumer({ groupId: 'audit' })
 for await (const record of consumer.stream('payments')) {
   console.log(record.offset, String(record.value))
   break

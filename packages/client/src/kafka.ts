@@ -187,6 +187,7 @@ export class Kafka implements AsyncDisposable {
       new ShareConsumer<K, V>({
         cluster,
         settings,
+        given,
         decompressedBytesMax: options.decompressedBytesMax,
         deadLetters: () => this.#deadLetters(),
         createReader: (readerOptions) => this.#disown(this.consumer(readerOptions))

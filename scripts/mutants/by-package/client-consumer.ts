@@ -3,6 +3,47 @@ import type { Mutant } from '../mutant.ts'
 
 export const clientConsumerMutants: readonly Mutant[] = [
   {
+    name: 'defaults: a group starts at the end',
+    breaks: 'a group without options skips no record',
+    file: 'packages/client/src/consumer/options.ts',
+    edits: [["'auto.offset.reset': 'earliest'", "'auto.offset.reset': 'latest'"]],
+    killedBy: {
+      file: 'packages/client/test/consumer/defaults.sim.ts',
+      title: 'reads an added partition from its start'
+    }
+  },
+  {
+    name: 'defaults: aborted records are delivered',
+    breaks: 'a consumer without options reads only committed records',
+    file: 'packages/client/src/consumer/options.ts',
+    edits: [["'read_committed'", "'read_uncommitted'"]],
+    killedBy: {
+      file: 'packages/client/test/consumer/defaults.sim.ts',
+      title: 'a new group gets every committed record'
+    }
+  },
+  {
+    name: 'defaults: an overtaken consumer skips to the end',
+    breaks: 'one deleted record costs no retained one',
+    file: 'packages/client/src/consumer/fetch/positions.ts',
+    edits: [["strategy.kind === 'latest' && this.resumesAtLogStart", 'false']],
+    killedBy: { file: 'packages/client/test/consumer/defaults.sim.ts', title: 'without a group, the position 1' }
+  },
+  {
+    name: 'defaults: a transaction commits an abandoned loop',
+    breaks: 'a commit skips no unhandled record',
+    file: 'packages/client/src/consumer/run/transactional-work.ts',
+    edits: [['if (records[HAS_UNFINISHED_LOOP])', 'if (false)']],
+    killedBy: { file: 'packages/client/test/consumer/defaults.sim.ts', title: 'break aborts a transaction' }
+  },
+  {
+    name: 'defaults: a pipeline reads ahead without manual acks',
+    breaks: 'a commit skips no unhandled record',
+    file: 'packages/client/src/consumer/run/stream.ts',
+    edits: [["if (ack !== 'manual') Object", 'if (false) Object']],
+    killedBy: { file: 'packages/client/test/consumer/pipelines.sim.ts', title: 'a pipeline refuses the stream' }
+  },
+  {
     name: 'offsets: a commit in a deleted topic counts for its successor',
     breaks: 'G2',
     file: 'packages/client/src/consumer/assignment.ts',

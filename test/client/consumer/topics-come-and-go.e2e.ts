@@ -47,6 +47,30 @@ describe(`topics that are created and deleted at ${defaultKind}`, { skip: withou
       await kafka.close()
     })
 
+  for (const groupProtocol of ['classic', undefined] as const)
+    test(`a group without options gets every retained and committed record (${groupProtocol ?? 'any'} protocol)`, async () => {
+      const name = `plain-${groupProtocol}`
+      const admin = own.kafka.admin()
+      await create(name, values('old', 3))
+      await eventually(() => admin.alterConsumerGroupOffsets(name, [{ topic: name, partition: 0, offset: 1 }]))
+      await admin.deleteRecords([{ topic: name, partition: 0, beforeOffset: 2 }])
+
+      await using kafka = new Kafka({ brokers: own.broker.bootstrapServers, logger: quiet, metadataMaxAgeMs: 500 })
+      const got: string[] = []
+      void kafka.consumer({ groupId: name, groupProtocol }).run(name, ({ value }) => void got.push(String(value)))
+      await eventually(() => assert.deepEqual(got, ['old-2']))
+
+      await admin.createPartitions({ [name]: 2 })
+      const producer = kafka.producer({ transactionalId: name })
+      const aborted = producer.transaction(async (tx) => {
+        await tx.send(name, { partition: 1, value: 'aborted' })
+        throw new Error('no funds')
+      })
+      await assert.rejects(aborted, /no funds/)
+      await producer.transaction((tx) => tx.send(name, { partition: 1, value: 'committed' }))
+      await eventually(() => assert.deepEqual(got, ['old-2', 'committed']))
+    })
+
   test('a deleted topic delays neither the others of its subscription nor the end of the consumer', async () => {
     await create('goes', values('goes', 1))
     await create('stays', values('stays', 1))

@@ -110,7 +110,9 @@ export const makeConsumer = (settings: Settings, io: ToolIo): Promise<Consumer> 
   )
 
 export const makeShareConsumer = (settings: Settings, io: ToolIo): Promise<ShareConsumer> =>
-  createClient('share consumer', settings, io, (kafka, known) => kafka.shareConsumer(known as ShareConsumerOptions))
+  createClient('share consumer', { 'allow.auto.create.topics': 'true', ...settings }, io, (kafka, known) =>
+    kafka.shareConsumer(known as ShareConsumerOptions)
+  )
 
 /** Logs warnings and errors in the format of Kafka's tools. */
 function logger(client: string, io: ToolIo): Logger {

@@ -75,12 +75,15 @@ export interface ConsumerInit {
   readonly deadLetters?: () => DeadLetterSender
 }
 
-/** Replaces the defaults of Apache Kafka that skip records, deliver aborted ones, or create a topic by accident. */
+/** These replace the defaults of Apache Kafka that skip records, deliver aborted ones, or create a topic by accident. */
+export const SAFE_DEFAULTS = {
+  'auto.offset.reset': 'earliest',
+  'isolation.level': 'read_committed',
+  'allow.auto.create.topics': false
+} as const
+
 export function withSafeDefaults({ settings, given }: Pick<ConsumerInit, 'settings' | 'given'>): ConsumerSettings {
-  const defaults: Partial<ConsumerSettings> = {
-    'auto.offset.reset': settings['group.id'] ? 'earliest' : 'latest',
-    'isolation.level': 'read_committed',
-    'allow.auto.create.topics': false
-  }
+  // Without a group, every start would read the whole history.
+  const defaults = settings['group.id'] ? SAFE_DEFAULTS : { ...SAFE_DEFAULTS, 'auto.offset.reset': 'latest' }
   return { ...settings, ...Object.fromEntries(Object.entries(defaults).filter(([name]) => !given.has(name))) }
 }

@@ -4,17 +4,17 @@
 export interface ClientSettings {
   /** Replicas that must have a record before it counts as sent: all in-sync ones (all), the leader (1), or none (0). Default all. */
   readonly acks?: 'all' | '-1' | '0' | '1' | -1 | 0 | 1
-  /** Whether a metadata request may create a missing topic, if the brokers enable automatic topic creation. Default true. */
+  /** Whether a metadata request may create a missing topic, if the brokers enable automatic topic creation. Default: false; Java has true. */
   readonly allowAutoCreateTopics?: boolean | 'true' | 'false'
-  /** Whether a metadata request may create a missing topic, if the brokers enable automatic topic creation. Default true. */
+  /** Whether a metadata request may create a missing topic, if the brokers enable automatic topic creation. Default: false; Java has true. */
   readonly 'allow.auto.create.topics'?: boolean | 'true' | 'false'
   /** Interval of automatic commits, ms. Default 5000. */
   readonly autoCommitIntervalMs?: number | `${number}`
   /** Interval of automatic commits, ms. Default 5000. */
   readonly 'auto.commit.interval.ms'?: number | `${number}`
-  /** Where to start without a valid committed offset; by_duration:PT1H starts one hour ago. Default latest. */
+  /** Where to start without a valid committed offset; by_duration:PT1H starts one hour ago. Default: earliest with a group, and otherwise the end; Java has latest. */
   readonly autoOffsetReset?: 'earliest' | 'latest' | 'none' | `by_duration:${string}`
-  /** Where to start without a valid committed offset; by_duration:PT1H starts one hour ago. Default latest. */
+  /** Where to start without a valid committed offset; by_duration:PT1H starts one hour ago. Default: earliest with a group, and otherwise the end; Java has latest. */
   readonly 'auto.offset.reset'?: 'earliest' | 'latest' | 'none' | `by_duration:${string}`
   /** Target size of a batch of records for one partition, in bytes. Default 16384. */
   readonly batchSize?: number | `${number}`
@@ -140,9 +140,9 @@ export interface ClientSettings {
   readonly internalThrowOnFetchStableOffsetUnsupported?: boolean | 'true' | 'false'
   /** Without effect: it belongs to Kafka Streams. */
   readonly 'internal.throw.on.fetch.stable.offset.unsupported'?: boolean | 'true' | 'false'
-  /** Whether records of open and aborted transactions are read. Default read_uncommitted. */
+  /** Whether records of open and aborted transactions are read. Default: read_committed; Java has read_uncommitted. */
   readonly isolationLevel?: 'read_committed' | 'read_uncommitted' | 'READ_COMMITTED' | 'READ_UNCOMMITTED'
-  /** Whether records of open and aborted transactions are read. Default read_uncommitted. */
+  /** Whether records of open and aborted transactions are read. Default: read_committed; Java has read_uncommitted. */
   readonly 'isolation.level'?: 'read_committed' | 'read_uncommitted' | 'READ_COMMITTED' | 'READ_UNCOMMITTED'
   /** Key deserializer for untyped topics. */
   readonly keyDeserializer?: string

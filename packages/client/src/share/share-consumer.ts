@@ -52,6 +52,8 @@ import { ShareWorker } from './worker/worker.ts'
 export interface ShareConsumerInit {
   readonly cluster: Cluster
   readonly settings: ShareConsumerSettings
+  /** The names of the settings that the user has set. */
+  readonly given: ReadonlySet<string>
   readonly decompressedBytesMax?: number
   readonly deadLetters?: () => DeadLetterSender
   readonly createReader?: ParkingLotOptions['createReader']
@@ -99,7 +101,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   #closed: Promise<void> | undefined
   readonly #slot = new ReaderSlot({ isPolling: () => this.#isPolling, isClosed: () => this.#closed !== undefined })
 
-  constructor({ cluster, settings, decompressedBytesMax, deadLetters, createReader }: ShareConsumerInit) {
+  constructor({ cluster, settings, given, decompressedBytesMax, deadLetters, createReader }: ShareConsumerInit) {
     super(cluster)
     this.#cluster = cluster
     this.#metrics = shareMetrics(cluster)
@@ -142,7 +144,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     })
     this.#subscriber = new Subscriber({
       cluster,
-      allowsCreation: settings['allow.auto.create.topics'],
+      allowsCreation: given.has('allow.auto.create.topics') && settings['allow.auto.create.topics'],
       excludesInternal: settings['exclude.internal.topics'],
       metadataMaxAgeMs: settings['metadata.max.age.ms'],
       assignedTopics: () => this.#assignedTopics(),
@@ -329,7 +331,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       }
     }
     const topics = to as SubscribeTo | undefined
-    await this.#slot.hold(() => withRetryTopics(this.#cluster, this.#groupId, topics, options, start))
+    const setup = { ...options, allowsCreation: this.#settings['allow.auto.create.topics'] }
+    await this.#slot.hold(() => withRetryTopics(this.#cluster, this.#groupId, topics, setup, start))
   }
 
   /** Makes a waiting poll, or the next one, throw WAKEUP. Can be called at any time. */

@@ -118,6 +118,12 @@ scenario('a consumer waits for a missing topic, and then reads it from its start
   await assertRead(app, values, ['v0', 'v1'])
 })
 
+scenario('a share consumer creates no topic either', async ({ kafka, cluster }) => {
+  void kafka.shareConsumer({ groupId: 's' }).run('missing', () => {})
+  await cluster.sleep(3000)
+  assert.equal((await cluster.admin.listTopics()).has('missing'), false)
+})
+
 for (const allowAutoCreateTopics of [undefined, false])
   scenario(
     `brokers create the retry topics of a run unless that is forbidden (${allowAutoCreateTopics})`,

@@ -2,9 +2,10 @@
 export const clientDocs: Readonly<Record<string, string>> = {
   acks: 'Replicas that must have a record before it counts as sent: all in-sync ones (all), the leader (1), or none (0).',
   'allow.auto.create.topics':
-    'Whether a metadata request may create a missing topic, if the brokers enable automatic topic creation.',
+    'Whether a metadata request may create a missing topic, if the brokers enable automatic topic creation. Default: false; Java has true.',
   'auto.commit.interval.ms': 'Interval of automatic commits, ms.',
-  'auto.offset.reset': 'Where to start without a valid committed offset; by_duration:PT1H starts one hour ago.',
+  'auto.offset.reset':
+    'Where to start without a valid committed offset; by_duration:PT1H starts one hour ago. Default: earliest with a group, and otherwise the end; Java has latest.',
   'batch.size': 'Target size of a batch of records for one partition, in bytes.',
   'bootstrap.controllers': 'Controller addresses, for admin calls that controllers handle directly.',
   'bootstrap.resolve.timeout.ms':
@@ -40,7 +41,8 @@ export const clientDocs: Readonly<Record<string, string>> = {
   'heartbeat.interval.ms': 'Interval of the heartbeats of a member of a classic group, ms.',
   'interceptor.classes': 'Interceptors: objects whose methods see each record.',
   'internal.throw.on.fetch.stable.offset.unsupported': 'Without effect: it belongs to Kafka Streams.',
-  'isolation.level': 'Whether records of open and aborted transactions are read.',
+  'isolation.level':
+    'Whether records of open and aborted transactions are read. Default: read_committed; Java has read_uncommitted.',
   'key.deserializer': 'Key deserializer for untyped topics.',
   'key.serializer': 'Key serializer for untyped topics.',
   'linger.ms':

@@ -28,7 +28,7 @@ export interface RetryStage {
 
 interface RetrySetup extends Pick<RunOptions, 'retry' | 'replayTopics' | 'signal'> {
   /** True if brokers may create missing retry topics automatically. */
-  readonly allowsCreation?: boolean
+  readonly allowsCreation: boolean
 }
 
 const TOPICS_MAX = 100
@@ -105,7 +105,7 @@ export function withRetryTopics(
   cluster: Cluster,
   groupId: string,
   to: SubscribeTo | undefined,
-  { retry, replayTopics, signal, allowsCreation = false }: RetrySetup,
+  { retry, replayTopics, signal, allowsCreation }: RetrySetup,
   start: (retries: RetryTopicsRun) => Promise<void>
 ): Promise<void> {
   // A run without retry topics may still have to drain the retry topics of an earlier run.
