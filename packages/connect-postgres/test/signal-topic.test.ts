@@ -70,7 +70,9 @@ test('the consumer of signals gets no config providers, commits nothing, and nee
     consumers.calls.flatMap((call) => call.arguments),
     [
       {
+        'allow.auto.create.topics': true,
         'auto.offset.reset': 'earliest',
+        'isolation.level': 'read_uncommitted',
         'bootstrap.servers': '127.0.0.1:1',
         'group.id': 'g',
         'enable.auto.commit': false

@@ -102,7 +102,7 @@ export const clientConsumerMutants: readonly Mutant[] = [
     breaks: 'The records of a partition are delivered in order',
     file: 'packages/client/src/consumer/fetch/fetcher.ts',
     edits: [['hasRecords() && isFull() ? 0 : room - count', 'room - count']],
-    killedBy: { file: 'packages/client/test/consumer/run/large-records.sim.ts', title: 'run decodes about 32 MiB' }
+    killedBy: { file: 'packages/client/test/consumer/run/large-records.sim.ts', title: 'decodes about 32 MiB' }
   },
   {
     name: 'yields: a poll that yields counts its records as delivered',

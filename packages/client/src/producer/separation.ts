@@ -2,16 +2,13 @@
 // trip, and keep their order. The HTTP service and queues use it.
 import { ErrorCode, type KafkaRecord, RECORD_BATCH_OVERHEAD } from '@odradek/protocol'
 import type { Clock } from '@odradek/world'
-import { KafkaError } from '../errors.ts'
+import type { KafkaError } from '../errors.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { ProducerBatch } from './producer-batch.ts'
 import type { Sharing } from './sharing.ts'
 
 /** A topic's size limit can change, so a rejected size is remembered only for this long. */
 const REFUSED_SIZE_AGE_MS = 1000
-
-/** True if an earlier attempt, whose response was lost, may have stored the record. */
-export const isAfterRetry = (error: unknown): boolean => error instanceof KafkaError && error.outcome === 'unknown'
 
 export function createSeparation(clock: Clock): NonNullable<Sharing['separate']> {
   /** The last record that was too large by itself. Brokers report neither such records nor their limit. */

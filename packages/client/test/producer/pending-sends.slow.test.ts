@@ -17,7 +17,8 @@ const record: PreparedRecord = {
   headers: undefined,
   timestamp: 0,
   sizeMax: 100,
-  given: { value: null }
+  given: { value: null },
+  whenFinal: undefined
 }
 
 const roomOf = (
