@@ -39,7 +39,7 @@ import { createMembership } from './group/create-membership.ts'
 import { GroupWork } from './group/group-work.ts'
 import { Handover } from './group/handover.ts'
 import { HAS_LOST_PARTITIONS, type Membership, type MembershipHost } from './group/membership.ts'
-import { isFenced, OffsetStore } from './group/offsets.ts'
+import { OffsetStore } from './group/offsets.ts'
 import { PollTimer } from './group/poll-timer.ts'
 import { createRenewal } from './group/renewal.ts'
 import { Subscriber, type SubscribeTo } from './group/subscriber.ts'
@@ -716,12 +716,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       isClosing: () => this.#closed !== undefined,
       beginShutdown: (what, timeoutMs) => new ShutdownDeadline(this.#cluster, what, timeoutMs),
       commitFinished: async ({ signal }) => {
-        if (!this.commitsAutomatically || this.#closed !== undefined) return
-        await unlessAborted(this.#commits.finished({ signal, isAutomatic: true }), signal).catch((error) => {
-          if (signal.aborted) return
-          if (!isFenced(error)) throw error
-          this.#log('WARN', `The last commit came too late: ${error.message}`)
-        })
+        if (this.commitsAutomatically && this.#closed === undefined) await this.#commits.last(signal)
       },
       unsubscribe: (shutdown) => this.#closed ?? this.#unsubscribe(shutdown)
     }

@@ -214,11 +214,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       metrics
     })
 
-    this.#waiting = new PendingSends(
-      cluster.world,
-      { maxBlockMs: settings['max.block.ms'], memoryBytes: settings['buffer.memory'] },
-      (record, signal) => this.#appendWaiting(record, signal)
-    )
+    const limits = { maxBlockMs: settings['max.block.ms'], memoryBytes }
+    this.#waiting = new PendingSends(cluster.world, limits, (record, signal) => this.#appendWaiting(record, signal))
     this.#lists = new ListSender(cluster.world, this.#waiting)
 
     this.#topics = new TopicTable({

@@ -1,54 +1,9 @@
 // Single promises of kafka.queue, on a real broker in virtual time. model/model.sim.ts mixes them with faults.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { test } from 'node:test'
 import { findQueues } from '@odradek/client/internal'
-import {
-  backoff,
-  buffer,
-  type Job,
-  type Kafka,
-  PermanentError,
-  type Queue,
-  type Serde,
-  type SimulatedKafka,
-  simulateKafka
-} from 'odradek'
-import { writeParkedJobs } from '../support/parked-jobs.ts'
-
-interface Scene extends Pick<SimulatedKafka, 'sleep' | 'now' | 'brokers'> {
-  readonly kafka: Kafka
-  readonly queue: Queue<string>
-  readonly connect: () => Kafka
-  readonly warnings: readonly string[]
-}
-
-const EMPTY = { waiting: 0, active: 0, delayed: 0, failed: 0, isExact: true }
-const SMALL = {
-  'offsets.topic.num.partitions': 1,
-  'transaction.state.log.num.partitions': 1,
-  'share.coordinator.state.topic.num.partitions': 1
-}
-
-function scenario(name: string, body: (scene: Scene) => Promise<void>, config = {}, brokers = 1): void {
-  test(name, () =>
-    simulateKafka({ brokers, config: { ...SMALL, ...config } }, async (cluster) => {
-      const { sleep, now, brokers } = cluster
-      const warnings: string[] = []
-      const connect = () => cluster.kafka({ logger: { warn: (text: string) => warnings.push(text) } })
-      const kafka = connect()
-      await body({ kafka, queue: kafka.queue<string>('mail'), connect, warnings, sleep, now, brokers })
-      await kafka.close()
-    })
-  )
-}
-
-/** Starts a worker. The returned list grows with its jobs. */
-function collect<V>(queue: Queue<V, never>): V[] {
-  const values: V[] = []
-  void queue.work(({ value }) => values.push(value))
-  return values
-}
+import { backoff, buffer, type Job, PermanentError, type Serde } from 'odradek'
+import { collect, EMPTY, type Scene, scenario } from '../support/queue-scenario.ts'
 
 /** Runs a worker that fails every job, until there are `count` failed jobs. */
 async function failAll({ connect, sleep }: Scene, count: number): Promise<void> {
@@ -394,116 +349,6 @@ scenario('jobs that wait for a retry hold up no others, and are counted', async 
   assert.deepEqual(await queue.counts(), EMPTY)
 })
 
-/** Parks 80 jobs, the oldest last, and starts a worker that claims them and retries them in memory. */
-async function holdParkedJobs({ kafka, connect, queue, sleep, now }: Scene) {
-  await queue.setUp()
-  const jobs = Array.from({ length: 80 }, (_, at) => ({ value: `"old-${at}"`, timestamp: now() - at }))
-  await writeParkedJobs(kafka, { topic: 'mail.jobs', groupId: 'mail.jobs', jobs })
-
-  const worker = connect()
-  const runs: unknown[] = []
-  const fail = ({ value }: { value: unknown }) => runs.push(value) && Promise.reject(new Error('no database'))
-  void worker
-    .shareConsumer({ groupId: 'mail.jobs' })
-    .run('mail.jobs', fail, { concurrency: 80, retry: backoff(100, { initialMs: 10_000 }) })
-  await sleep(8000)
-  assert.equal(runs.length, 80)
-  return { worker, runs }
-}
-
-scenario('a queue that is deleted and created again has none of the old parked jobs', async (scene) => {
-  const { kafka, queue, sleep } = scene
-  const { worker } = await holdParkedJobs(scene)
-  await worker.close()
-  await kafka.admin().deleteTopics(['mail.jobs', 'mail.jobs.failed'])
-  await sleep(6000)
-
-  await queue.add('new')
-  assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 1 })
-  const done = collect(queue)
-  await sleep(15_000)
-  assert.deepEqual(done, ['new'])
-})
-
-scenario('a running worker gives up its parked jobs of a deleted topic', async (scene) => {
-  const { kafka, queue, sleep } = scene
-  const { runs } = await holdParkedJobs(scene)
-  await kafka.admin().deleteTopics(['mail.jobs'])
-  await queue.setUp()
-  await sleep(15_000)
-
-  runs.length = 0
-  await sleep(15_000)
-  assert.deepEqual(runs, [])
-})
-
-for (const stopsAfterMs of [0, 15_000]) {
-  scenario(`a worker that stops ${stopsAfterMs} ms after all topics were deleted leaves no old job`, async (scene) => {
-    const { kafka, queue, sleep } = scene
-    const { worker, runs } = await holdParkedJobs(scene)
-    await kafka.admin().deleteTopics(['mail.jobs', 'mail.jobs.failed', 'mail.jobs.set-aside'])
-    await queue.setUp()
-    await sleep(stopsAfterMs)
-
-    runs.length = 0
-    await sleep(stopsAfterMs)
-    await worker.close()
-    assert.deepEqual(await queue.counts(), EMPTY)
-    assert.deepEqual(runs, [])
-  })
-}
-
-for (const stopsAfterMs of [0, 15_000]) {
-  scenario(
-    `a worker keeps its jobs if it stops ${stopsAfterMs} ms after the deletion of their copies`,
-    async (scene) => {
-      const { kafka, queue, sleep } = scene
-      const { worker } = await holdParkedJobs(scene)
-      await kafka.admin().deleteTopics(['mail.jobs.set-aside'])
-      await sleep(stopsAfterMs)
-      if (stopsAfterMs > 0) assert.deepEqual(await queue.counts(), { ...EMPTY, active: 80 })
-
-      await worker.close()
-      assert.equal(await readAsidePolicy(kafka), 'compact')
-      assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 80 })
-
-      const done = collect(queue)
-      await sleep(15_000)
-      assert.deepEqual([done.length, new Set(done).size], [80, 80])
-      assert.deepEqual(await queue.counts(), EMPTY)
-    }
-  )
-}
-
-scenario('the end of a job does not create the deleted topic of parked jobs without compaction', async (scene) => {
-  const { kafka, queue, sleep } = scene
-  await (await holdParkedJobs(scene)).worker.close()
-  const { promise: mayEnd, resolve: end } = Promise.withResolvers<void>()
-  void queue.work(() => mayEnd, { concurrency: 80 })
-  await sleep(7000)
-
-  await kafka.admin().deleteTopics(['mail.jobs.set-aside'])
-  end()
-  await sleep(15_000)
-  assert.equal(await readAsidePolicy(kafka), 'compact')
-  assert.deepEqual(await queue.counts(), EMPTY)
-})
-
-async function readAsidePolicy(kafka: Kafka) {
-  const [{ entries }] = (await kafka.admin().describeConfigs([{ type: 'TOPIC', name: 'mail.jobs.set-aside' }])).values()
-  return entries.get('cleanup.policy')?.value
-}
-
-scenario('parked jobs are counted without their group, and listed by their age', async (scene) => {
-  const { kafka, queue } = scene
-  const { worker } = await holdParkedJobs(scene)
-  await worker.close()
-  await queue.trim()
-  await kafka.admin().deleteShareGroups(['mail.jobs'])
-  assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 80 })
-  assert.equal((await queue.listWaiting({ limit: 1 }))[0].value, 'old-79')
-})
-
 scenario('jobs are counted before the first worker, even without the settings of their group', async (scene) => {
   const { kafka, queue, sleep } = scene
   await queue.add('first')
@@ -779,21 +624,6 @@ for (const leadMs of [0, 2, 4, 6, 8, 12]) {
     }
   )
 }
-
-scenario('a close lets a running transaction finish, and warns of nothing', async (scene) => {
-  const { queue, sleep, warnings } = scene
-  const { worker } = await holdParkedJobs(scene)
-  await sleep(15_000)
-  const committing = worker.producer({ transactionalId: 'shop' }).transaction(async (transaction) => {
-    await sleep(3000)
-    await worker.queue('mail').add('last', { transaction })
-  })
-
-  const warnedBefore = warnings.length
-  await Promise.all([committing, worker.close({ timeoutMs: 25_000 })])
-  assert.deepEqual(warnings.slice(warnedBefore), [])
-  assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 81 })
-})
 
 scenario('an add with a transaction that has ended is refused', async ({ kafka, queue, sleep }) => {
   const transaction = await kafka.producer({ transactionalId: 'shop' }).transaction(async (tx) => tx)

@@ -5,13 +5,14 @@ import type { ConsumerSettings } from '@odradek/config'
 import { closedError, toKafkaError, withOutcome } from '../../errors.ts'
 import { warnAsConsumer } from '../../logging.ts'
 import type { Cluster } from '../../network/cluster.ts'
+import { unlessAborted } from '../../network/retry.ts'
 import { invalidConfig } from '../../options.ts'
 import { requireOffsets } from '../../partition-checks.ts'
 import { type Named, type TopicPartition, withNames } from '../../types.ts'
 import type { Assignment } from '../assignment.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
 import type { CommitCallback, OffsetAndMetadata, TopicPartitionOffset } from '../types.ts'
-import type { CommitOptions, OffsetStore } from './offsets.ts'
+import { type CommitOptions, isFenced, type OffsetStore } from './offsets.ts'
 import { RENEWAL_INTERVAL_MS, RenewalTimer } from './renewal-timer.ts'
 
 export interface CommitsOptions {
@@ -162,6 +163,15 @@ export class Commits {
     const offsets = this.isAutomatic ? assignment.finished(only, this.store.isInDoubt) : []
     if (offsets.length === 0) return await store?.settled()
     await this.commit(offsets, options)
+  }
+
+  /** The commit at the end of a `stream` or `run`. A member that has lost its partitions only warns. */
+  last(signal: AbortSignal): Promise<void> {
+    return unlessAborted(this.finished({ signal, isAutomatic: true }), signal).catch((error) => {
+      if (signal.aborted) return
+      if (!isFenced(error)) throw error
+      warnAsConsumer(this.#options.cluster, `The last commit came too late: ${error.message}`)
+    })
   }
 
   #startInterval(): void {
