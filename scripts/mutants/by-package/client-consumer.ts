@@ -27,14 +27,14 @@ export const clientConsumerMutants: readonly Mutant[] = [
     breaks: 'one deleted record costs no retained one',
     file: 'packages/client/src/consumer/fetch/positions.ts',
     edits: [["strategy.kind === 'latest' && this.resumesAtLogStart", 'false']],
-    killedBy: { file: 'packages/client/test/consumer/defaults.sim.ts', title: 'without a group, the position 1' }
+    killedBy: { file: 'packages/client/test/consumer/defaults.sim.ts', title: 'without a group, the position' }
   },
   {
     name: 'defaults: a transaction commits an abandoned loop',
     breaks: 'a commit skips no unhandled record',
     file: 'packages/client/src/consumer/run/transactional-work.ts',
     edits: [['if (records[HAS_UNFINISHED_LOOP])', 'if (false)']],
-    killedBy: { file: 'packages/client/test/consumer/defaults.sim.ts', title: 'break aborts a transaction' }
+    killedBy: { file: 'packages/client/test/consumer/defaults.sim.ts', title: 'aborts a transaction' }
   },
   {
     name: 'defaults: a pipeline reads ahead without manual acks',
