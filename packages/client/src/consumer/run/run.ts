@@ -273,6 +273,8 @@ class Runner<K, V> {
         until: () => (!hadIdleHandler && this.#hasIdleHandler) || [...this.#held].some((lane) => !this.#isHeld(lane))
       })
       for (const { state, from, to } of taken) this.#enqueue(state, records.slice(from, to))
+      // A handled record holds its deserialized value, so this array must not keep it alive during the wait below.
+      records.length = 0
       this.#signals.abortLost()
       this.#outages.interruptUnwanted()
       const rest = taken.length > 0 && this.#waitForDemand()
