@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { after, test } from 'node:test'
+import { forCopies } from '@odradek/client/internal'
 import { startConsole } from '@odradek/testkit/console'
 import { Kafka, startKafka } from 'odradek'
 
@@ -107,4 +108,14 @@ test('importing the unsent lines after a rejection stores every line once, in th
     const inOrder = (some: typeof all) => some.toSorted((a, b) => a.partition - b.partition).map(({ value }) => value)
     assert.deepEqual(inOrder(await records(topic)), inOrder(all))
   }
+})
+
+test("a dead letter with an application's own deliverAt header is replayed", async () => {
+  await create('parcels')
+  await create('parcels.dlq')
+  const headers = { deliverAt: String(Date.UTC(2100, 0)), 'dlq.original.topic': 'parcels' }
+  await forCopies(kafka.producer()).send('parcels.dlq', { value: 'parcel', headers })
+
+  await post('parcels.dlq/replay', {})
+  assert.equal((await records('parcels'))[0]?.value, 'parcel')
 })
