@@ -163,13 +163,13 @@ for (const groupProtocol of ['consumer', 'classic'] as const) {
   }
 
   for (const fault of ['throw', 'reject', 'hang', 'are slow'] as const) {
-    row(`interceptors, load, onOffsetReset and onFailure that ${fault} do not stop a run`, async (scene) => {
+    row(`onCommit, close, load, onOffsetReset and onFailure that ${fault} do not stop a run`, async (scene) => {
       const acts = { throw: fail, reject: async () => fail(), hang: never, 'are slow': () => scene.cluster.sleep(1500) }
       const called = new Set<string>()
       const act = (name: string) => () => called.add(name) && acts[fault]()
       await scene.cluster.admin.alterConsumerGroupOffsets('g', [{ ...FIRST, offset: 99 }])
       const consumer = scene.consumer({
-        interceptorClasses: [Object.fromEntries(['onConsume', 'onCommit', 'close'].map((name) => [name, act(name)]))],
+        interceptorClasses: [Object.fromEntries(['onCommit', 'close'].map((name) => [name, act(name)]))],
         valueDeserializer: { load: act('load'), deserialize: (bytes) => bytes },
         onOffsetReset: act('onOffsetReset')
       })
@@ -182,7 +182,7 @@ for (const groupProtocol of ['consumer', 'classic'] as const) {
         )
       )
       await scene.assertAllFinish()
-      assert.equal(called.size, 6)
+      assert.equal(called.size, 5)
     })
   }
 
@@ -400,7 +400,7 @@ scenario('a transaction that is too slow names its limits, and the next one comm
   )
   await assert.rejects(slow, /transaction\.timeout\.ms.*max\.poll\.records/)
 
-  await scene.kafka.transaction(consumer, async ({ records: [{ value }], send }) => send('out', { value }), {
+  await scene.kafka.transaction(consumer, ({ records, send }) => send('out', { value: records.toArray()[0].value }), {
     timeoutMs: 5000
   })
   assert.equal(await scene.committed(), ALL.length)

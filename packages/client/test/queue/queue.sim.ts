@@ -197,7 +197,7 @@ scenario(
   async ({ kafka, queue, now }) => {
     const ofBullMq = { key: 'k', delay: 5 }
     await assert.rejects(queue.add('a', ofBullMq), /no "delay": did you mean delayMs/)
-    await assert.rejects(kafka.queue('mail').add(Number.NaN), /JSON of the job NaN is null/)
+    await assert.rejects(kafka.queue('mail').add(Number.NaN), /the value is NaN, which would become null/)
     await assert.rejects(kafka.queue('mail').add(Promise.resolve('a')), /await it/)
     await assert.rejects(queue.add('a', { at: now() / 1000 }), /milliseconds since 1970/)
     await assert.rejects(queue.add('a', { at: now(), delayMs: 1 }), /not both/)
