@@ -51,7 +51,7 @@ scenario('a callback that throws, rejects, hangs or is slow affects at most its 
       const producer = kafka.producer(toOptions(() => (callCount++ === 0 ? fault() : undefined)))
       const value = `${name} ${how}`
       const sent = producer.send('t', { value })
-      if (/^(onAcknowledgement|close|onSend throws)/.test(value)) await sent.then(() => expected.push(value))
+      if (/^(onAcknowledgement|close)/.test(value)) await sent.then(() => expected.push(value))
       else if (how === 'throws') await assert.rejects(sent, /planned/)
       else await assert.rejects(sent, { ...NOT_DONE, message: /returned a promise/ })
 
