@@ -131,7 +131,7 @@ const ofBrokers = {
   'odradek.durability': {
     ...choice(
       ['page-cache', 'sync'],
-      'When a write can be acknowledged: page-cache (once the operating system has the data, as in Kafka) or sync (after a batched fdatasync).'
+      'When a write can be acknowledged: page-cache (once the operating system has the data, as in Kafka) or sync (after a batched fdatasync). If unset, odradek start and the image use sync for partitions whose replicas are all on one machine.'
     ),
     importance: 'HIGH' as const
   },
@@ -258,6 +258,10 @@ const ofBrokers = {
   },
   'odradek.services.listener.names': list(
     'The listeners whose users the console, the schema registry and the HTTP service accept. The first one with TLS provides the certificate. If unset, the node chooses them and logs its choice.'
+  ),
+  'odradek.single.machine.sync.enable': flag(
+    false,
+    'While odradek.durability is unset, uses sync for partitions whose replicas are all on one machine. odradek start and the image set it.'
   ),
   'odradek.socket.tuning.enable': flag(
     true,

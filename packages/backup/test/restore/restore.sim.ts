@@ -453,9 +453,15 @@ scenario('a cluster that synced each write needs brokers that do', SYNCING, asyn
   await site.create('stray')
   await site.assertRefused({}, /odradek.durability=sync/)
 
-  await site.replaceCluster(SYNCING)
-  await site.restore()
-  assert.deepEqual(await site.listTopics(), ['orders'])
+  const alone = { 'odradek.single.machine.sync.enable': 'true' }
+  await site.replaceCluster({ settings: { ...alone, 'odradek.durability': 'page-cache' } })
+  await site.assertRefused({}, /odradek.durability=sync/)
+
+  for (const target of [SYNCING, { settings: alone }]) {
+    await site.replaceCluster(target)
+    await site.restore()
+    assert.deepEqual(await site.listTopics(), ['orders'])
+  }
 })
 
 scenario('restored quotas do not throttle the restore', {}, async (site) => {

@@ -37,6 +37,7 @@ import {
   RECREATED_LOG_FILE
 } from '@odradek/storage'
 import type { World } from '@odradek/world'
+import { chooseDurability } from '../replica/durability.ts'
 import { DIRECTORY_DAMAGED } from './lost-replicas.ts'
 
 export interface PartitionLogsOptions {
@@ -90,10 +91,20 @@ export function logOwnersFrom(
   config: BrokerConfig,
   image: MetadataImage
 ): [(topic: string) => LogConfig | undefined, FindOwner] {
+  // Recovery rewrites the unsynced end of a log that syncs. `open` then gives each partition its own durability.
+  const syncing = new Set<string>()
+  for (const { name, partitions } of image.topics()) {
+    for (const [, registration] of partitions.entries()) {
+      const isLocal = registration.replicas.includes(config.nodeId)
+      if (isLocal && chooseDurability(config, image, registration) === 'sync') syncing.add(name)
+    }
+  }
+
   return [
     (topic) => {
       if (image.topic(topic) === undefined) return undefined
-      return logConfigFrom(topicConfigFrom(config, image, topic), config)
+      const logConfig = logConfigFrom(topicConfigFrom(config, image, topic), config)
+      return syncing.has(topic) ? { ...logConfig, durability: 'sync' } : logConfig
     },
     ({ topic, partition }) => {
       const known = image.topic(topic)
@@ -159,7 +170,8 @@ export class PartitionLogs {
     const { image, topic, index, registration, config, mayExist } = change
     const { logs, nodeId } = this.#options
     const topicPartition = { topic: topic.name, partition: index }
-    const logConfig = logConfigFrom(config, this.#options.config)
+    const durability = chooseDurability(this.#options.config, image, registration)
+    const logConfig = { ...logConfigFrom(config, this.#options.config), durability }
 
     const existing = logs.get(topicPartition)
     const isOfThisTopic = existing !== undefined && (existing.topicId === undefined || existing.topicId === topic.id)

@@ -90,7 +90,10 @@ export function planSettings(
   const { cluster, options, findings } = context
   if (options.topics !== undefined) return undefined
 
-  const isSyncing = cluster.brokers.values('odradek.durability').every((value) => value === 'sync')
+  const syncsAlone = cluster.brokers.values('odradek.single.machine.sync.enable')
+  const isSyncing = cluster.brokers
+    .values('odradek.durability')
+    .every((value, at) => (value === '' ? cluster.machineCount === 1 && syncsAlone[at] === 'true' : value === 'sync'))
   if (base.settings.defaults?.['odradek.durability'] === 'sync' && !isSyncing) {
     findings.push({ code: 'PROTECTION_MISSING', protection: 'sync' })
   }
