@@ -2,13 +2,15 @@
 //
 // Such a record holds its topic: it waits until the topic's setting has been read, and so do later records, to keep
 // their order. A refusal is never reused for a later send, so a send succeeds as soon as the topic is corrected.
+// All records of a `sendBatch` with such a record wait and are refused together, so a refused list writes nothing.
 import { errorText } from '@odradek/base'
 import { DELIVER_AT_HEADER, JOB_GUARD, parseDeliverAt } from '@odradek/protocol'
 import { findDelayObstacle } from '../admin/configs.ts'
 import { KafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { invalidConfig } from '../options.ts'
-import type { PreparedRecord } from './prepared-record.ts'
+import { type PreparedRecord, toHeaders } from './prepared-record.ts'
+import type { Headers } from './types.ts'
 
 /** A topic's setting can change, so it is read again after this time. */
 const CHECK_INTERVAL_MS = 60_000
@@ -34,9 +36,25 @@ export class DelayChecks {
     this.#isExempt = isExempt
   }
 
+  /** True if one of the records, which are not validated yet, has a future `deliverAt`. */
+  isDelayedList(records: readonly { readonly headers?: Headers | undefined }[]): boolean {
+    if (this.#isExempt()) return false
+    for (let index = 0; index < records.length; index++) {
+      const headers = records[index]?.headers
+      // An iterator can be read only once.
+      if (headers === undefined || typeof Object(headers).next === 'function') continue
+      try {
+        if (this.#classify(toHeaders(headers)) === 'future') return true
+      } catch {
+        // The record's own send reports its invalid headers.
+      }
+    }
+    return false
+  }
+
   /** Holds the record's topic if its setting must be read first. */
   request(record: PreparedRecord): void {
-    const header = this.#classify(record)
+    const header = record.isInDelayedList ? 'future' : this.#classify(record.headers)
     if (header === undefined) return
 
     const check = this.#topics.get(record.topic)
@@ -68,11 +86,11 @@ export class DelayChecks {
    * would also fail the other records in its batch.
    */
   inspect(record: PreparedRecord): 'alone' | 'batched' {
-    const header = this.#classify(record)
-    if (header === undefined) return 'batched'
+    const header = this.#classify(record.headers)
+    if (header === undefined && !record.isInDelayedList) return 'batched'
 
     const obstacle = this.#topics.get(record.topic)?.obstacle
-    if (header === 'future' && obstacle !== undefined)
+    if ((header === 'future' || record.isInDelayedList) && obstacle !== undefined)
       throw invalidConfig(`${obstacle}. If the header is only data for your application, rename it`)
     return header === 'invalid' && obstacle === undefined ? 'alone' : 'batched'
   }
@@ -87,7 +105,7 @@ export class DelayChecks {
   }
 
   /** Returns undefined if the topic's setting makes no difference to the record. */
-  #classify({ headers }: PreparedRecord): 'future' | 'invalid' | undefined {
+  #classify(headers: PreparedRecord['headers']): 'future' | 'invalid' | undefined {
     const header = headers?.findLast(({ key }) => key === DELIVER_AT_HEADER)
     // The queue has checked that the leader accepts its commands.
     if (header === undefined || header.value === JOB_GUARD) return undefined

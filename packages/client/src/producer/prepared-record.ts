@@ -27,8 +27,16 @@ export interface PreparedRecord {
   readonly sizeMax: number
   /** Set if the key or value is a `Draft`, which must not be written or partitioned before this resolves. */
   readonly whenFinal: Promise<unknown> | undefined
+  /** True if a record of the same `sendBatch` has a future `deliverAt` (delay-checks.ts). */
+  readonly isInDelayedList?: boolean
   /** Key and value as passed to send, for a custom partitioner. */
   readonly given: { readonly key?: unknown; readonly value: unknown }
+}
+
+/** What the records of one `sendBatch` share. */
+export interface ListInfo {
+  readonly nowMs: number
+  readonly isDelayed: boolean
 }
 
 type AnyRecord = ProducerRecord<unknown, unknown>
@@ -55,8 +63,8 @@ export class RecordPreparer {
     this.#valueSerializer = checkSerializer('value.serializer', settings['value.serializer'], raw as Serializer<never>)
   }
 
-  /** Throws for a record that is invalid or too large, and the errors of serializers. A list shares `nowMs`. */
-  prepare(target: TopicLike<unknown, unknown>, record: AnyRecord, nowMs?: number): PreparedRecord {
+  /** Throws for a record that is invalid or too large, and the errors of serializers. */
+  prepare(target: TopicLike<unknown, unknown>, record: AnyRecord, list?: ListInfo): PreparedRecord {
     const isNamed = typeof target === 'string'
     const topic = topicName(target)
     if (typeof topic !== 'string' || topic === '')
@@ -94,9 +102,10 @@ export class RecordPreparer {
       key,
       value,
       headers,
-      timestamp: timestamp ?? nowMs ?? this.#world.clock.now(),
+      timestamp: timestamp ?? list?.nowMs ?? this.#world.clock.now(),
       sizeMax,
       whenFinal: isDraft(key) || isDraft(value) ? awaitDrafts([key, value]) : undefined,
+      isInDelayedList: list?.isDelayed === true,
       given: record
     }
   }

@@ -36,7 +36,7 @@ import { ListSender } from './list-sender.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { partitionForKey } from './partitioner.ts'
 import { PendingSends } from './pending-sends.ts'
-import { type PreparedRecord, RecordPreparer, refusePromise, topicName } from './prepared-record.ts'
+import { type ListInfo, type PreparedRecord, RecordPreparer, refusePromise, topicName } from './prepared-record.ts'
 import type { Bytes } from './producer-batch.ts'
 import { ProducerMetrics } from './producer-metrics.ts'
 import { findSendWaits } from './send-waits.ts'
@@ -316,11 +316,13 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     if (stalled !== undefined) return this.#trackInTransaction(Promise.reject(stalled))
 
     const { signal, [DELIVERIES]: deliveries }: BatchOptions = options
-    const nowMs = this.#world.clock.now()
+    // An interceptor may change the headers or the topic of each record.
+    const isDelayed = this.#interceptors === undefined && this.#delays.isDelayedList(records as readonly AnyRecord[])
+    const list = { nowMs: this.#world.clock.now(), isDelayed }
 
     const send = (index: number) => {
       this.#accumulator.isInList = true
-      const sent = this.#send(target, records[index] as AnyRecord, options, nowMs)
+      const sent = this.#send(target, records[index] as AnyRecord, options, list)
       this.#accumulator.isInList = false
       return sent
     }
@@ -494,17 +496,22 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /** Serializes a record and sends it. Every error becomes a rejection. */
-  #send(topic: AnyTopic, record: AnyRecord, options: SendOptions | undefined, nowMs?: number): Promise<RecordMetadata> {
+  #send(
+    topic: AnyTopic,
+    record: AnyRecord,
+    options: SendOptions | undefined,
+    list?: ListInfo
+  ): Promise<RecordMetadata> {
     try {
-      // `sendBatch`, which passes `nowMs`, has checked its options once for all records.
-      if (options !== undefined && nowMs === undefined) rejectUnknownNames('send()', options, ['signal'])
+      // `sendBatch`, which passes `list`, has checked its options once for all records.
+      if (options !== undefined && list === undefined) rejectUnknownNames('send()', options, ['signal'])
       const signal = options?.signal
       const interceptors = this.#interceptors
-      if (interceptors === undefined) return this.#sendPrepared(this.#prepare(topic, record, nowMs), signal)
+      if (interceptors === undefined) return this.#sendPrepared(this.#prepare(topic, record, list), signal)
 
       return this.#trackInTransaction(
         interceptors.around(topic, record, (target, changed) =>
-          this.#sendPrepared(this.#prepare(target, changed, nowMs), signal)
+          this.#sendPrepared(this.#prepare(target, changed, list), signal)
         )
       )
     } catch (error) {
@@ -522,10 +529,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     return promise
   }
 
-  #prepare(target: AnyTopic, record: AnyRecord, nowMs: number | undefined): PreparedRecord {
+  #prepare(target: AnyTopic, record: AnyRecord, list: ListInfo | undefined): PreparedRecord {
     this.#throwIfUnusable()
     this.#transactions?.checkSend()
-    return this.#preparer.prepare(target, record, nowMs)
+    return this.#preparer.prepare(target, record, list)
   }
 
   /** Appends the record to a batch, or queues it to wait for its topic's metadata or for memory. */
@@ -537,7 +544,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
     // Earlier records that have waited for this topic go first.
     if (state !== undefined && waiting.isWaitingFor(topic)) this.#releaseWaiting(state)
-    if (record.headers !== undefined) this.#delays.request(record)
+    this.#delays.request(record)
     if (!hasPartitionOf(state, record) || this.#delays.holds(topic) || waiting.isBehindDraft(record)) {
       this.#refuseIfStalled(topic)
       this.#loader.declare(topic, record.topicConfig)
@@ -582,7 +589,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
     // A record with an invalid deliverAt gets a separate batch, because the broker rejects the entire batch. A shared
     // producer instead removes all such records after the rejection.
-    const isAlone = record.headers !== undefined && this.#delays.inspect(record) === 'alone' && !this[SHARING].separate
+    const isAlone = this.#delays.inspect(record) === 'alone' && !this[SHARING].separate
     const openBatch = isAlone ? undefined : this.#accumulator.findRoom(queue, record.sizeMax)
     const batch = openBatch ?? this.#accumulator.open(queue, this.#world.clock.monotonicMs(), record.sizeMax)
     if (batch === undefined) return undefined

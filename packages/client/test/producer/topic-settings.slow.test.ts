@@ -86,6 +86,19 @@ test('a future deliverAt is rejected until the topic delays records, and other r
   assert.deepEqual(warnings, [])
 })
 
+test('a list with a refused deliverAt writes none of its records', async (t) => {
+  const { kafka } = await start(t)
+  const producer = kafka.producer()
+  const now = { value: 'now' }
+  const listed = { value: 'later', headers: [{ key: 'deliverAt', value: Buffer.from(later.headers.deliverAt) }] }
+  await assert.rejects(producer.sendBatch('plain', [now, later, now]), REFUSED)
+  assert.equal((await producer.send('plain', now)).offset, 0)
+
+  const [refused, next] = [producer.sendBatch('plain', [now, listed]), producer.send('plain', now)]
+  await assert.rejects(refused, REFUSED)
+  assert.equal((await next).offset, 1)
+})
+
 test('without DescribeConfigs, a future deliverAt is sent with one warning', async (t) => {
   const { broker, kafka, warnings } = await start(t)
   broker.inject('DescribeConfigs', { ...DENIED })
