@@ -1,5 +1,5 @@
 // Provides the sources of one side: a folder after `npm ci`, or a commit of this repository.
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {
   cpSync,
@@ -39,7 +39,11 @@ export function openCheckout(name: string): Checkout {
   return { name, folder }
 }
 
-export const isLatestRelease = ({ folder }: Checkout): boolean => basename(folder).startsWith(LATEST_RELEASE)
+/** True for the extracted release, and for a clone of this repository whose sources are those of the release. */
+export function isLatestRelease({ folder }: Checkout): boolean {
+  if (!existsSync(join(folder, '.git'))) return basename(folder).startsWith(LATEST_RELEASE)
+  return spawnSync('git', ['diff', '--quiet', LATEST_RELEASE, '--', ...SOURCES], { cwd: folder }).status === 0
+}
 
 /** The folder is kept, because Node's compile cache depends on its path. */
 function extractCommit(name: string): string {

@@ -57,6 +57,8 @@ async function main(): Promise<void> {
     shiftsSchedules: values.noise
   }
   using comparison = new Comparison(options)
+  if (!comparison.usesEntries && !values.noise)
+    console.log(`${values.old} is not the latest release, so differences.ts and known-failures.ts do not apply.`)
   let [count, worseCount] = [0, 0]
   const summarize = () =>
     `${worseCount} of ${count} scenarios are worse (${comparison.cpuSeconds.toFixed(0)} CPU seconds)`

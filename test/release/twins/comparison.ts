@@ -29,12 +29,15 @@ interface SearchOptions {
 
 export class Comparison implements Disposable {
   readonly options: ComparisonOptions
+  /** The entries describe the latest release, so they excuse nothing in a comparison with other code. */
+  readonly usesEntries: boolean
   readonly #old: Side
   readonly #new: Side
 
   constructor(options: ComparisonOptions) {
     const { old: oldCheckout, usesCache } = options
     this.options = options
+    this.usesEntries = isLatestRelease(oldCheckout) && !options.shiftsSchedules
     this.#old = new Side({ checkout: oldCheckout, oldCheckout, isOld: true, usesCache })
     this.#new = new Side({ checkout: options.new, oldCheckout, isOld: false, usesCache })
   }
@@ -70,9 +73,8 @@ export class Comparison implements Disposable {
     }
   }
 
-  /** The entries describe the latest release, so they excuse nothing in a comparison with other code. */
   #listEntries({ mode }: Scenario): readonly Entry[] {
-    if (!isLatestRelease(this.options.old) || this.options.shiftsSchedules) return []
+    if (!this.usesEntries) return []
     return mode === 'recommended' ? [...DIFFERENCES, ...KNOWN_FAILURES] : DIFFERENCES
   }
 

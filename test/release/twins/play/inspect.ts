@@ -61,6 +61,8 @@ export async function inspectOffsets(stage: Stage): Promise<void> {
 }
 
 export function inspectDeliveries({ ledger, recorder }: Stage): void {
+  const unhandled = ledger.listUnhandled().map(([id]) => id)
+  recorder.trace?.(`never handled: ${unhandled.filter((id) => !id.includes('/backlog/')).join(' ') || 'none'}`)
   // A program that starts at the end of a topic never gets its history.
   for (const [id, { topic }] of ledger.listUnhandled())
     recorder.add(`missing ${id.includes('/backlog/') ? 'history' : 'records'} of ${topic}`)
