@@ -1,7 +1,7 @@
 // Where an outcome is deliberately worse than that of the latest release, or differs from it. An entry for a changed
 // default has the old value as its remedy, which is also the upgrade step in the changelog.
 import type { Entry } from './entry.ts'
-import { hasTransactions, type Outcome, type Scenario, SECOND } from './scenario.ts'
+import { DAY, hasStep, hasTransactions, type Outcome, type Scenario, SECOND } from './scenario.ts'
 
 /** Whether the program leaves the setting to the default on both sides. */
 const usesDefault = ({ mode, program }: Scenario, name: string): boolean =>
@@ -52,6 +52,50 @@ export const DIFFERENCES: readonly Entry[] = [
       scenario.program.kind === 'streams' && usesDefault(scenario, 'processingGuarantee') && hasTransactions(scenario),
     remedy: { isolationLevel: 'read_uncommitted' },
     example: { program: { kind: 'streams', counts: true }, topics: { a: {} }, steps: [{ do: 'transact' }] }
+  },
+  {
+    reason: 'Records behind an open transaction are not read yet, so they are lost if their topic is deleted.',
+    names: /^missing records of/,
+    applies: (scenario) =>
+      scenario.program.kind === 'streams' &&
+      usesDefault(scenario, 'processingGuarantee') &&
+      hasStep(scenario, 'transact') &&
+      hasStep(scenario, 'recreateTopic'),
+    remedy: { isolationLevel: 'read_uncommitted' },
+    example: {
+      program: { kind: 'streams' },
+      topics: { a: { recordsPerStep: 10 } },
+      steps: [{ do: 'transact', to: 'crash' }, { do: 'recreateTopic' }]
+    }
+  },
+  {
+    reason: 'A consumer does not create a deleted topic, so the topic returns with its own settings and records.',
+    names: /^(ms |repeated records|result: log start|offsets absent|lag in)/,
+    applies: (scenario) =>
+      scenario.program.kind === 'consumer' &&
+      scenario.brokerSettings?.['auto.create.topics.enable'] === 'true' &&
+      hasStep(scenario, 'recreateTopic'),
+    remedy: { allowAutoCreateTopics: true },
+    example: {
+      program: { kind: 'consumer', style: 'assign', settings: { autoOffsetReset: 'earliest' } },
+      topics: { a: { backlog: 10 } },
+      steps: [{ do: 'recreateTopic' }, { do: 'age', ms: 8 * DAY }],
+      brokerSettings: { 'auto.create.topics.enable': 'true' }
+    }
+  },
+  {
+    reason: 'The kafkajs adapter waits for a running handler when it disconnects, as kafkajs does.',
+    names:
+      /^(ms of the longest stop|warning of program: (programN is still waiting for the application: handler|The group app waits for another))/,
+    applies: (scenario) =>
+      scenario.program.kind === 'kafkajs' &&
+      (hasStep(scenario, 'blockHandlers') ||
+        (scenario.program.forwards === true && hasStep(scenario, 'killBroker', 'restartBroker'))),
+    example: {
+      program: { kind: 'kafkajs' },
+      topics: { a: { recordsPerStep: 2 } },
+      steps: [{ do: 'blockHandlers' }, { do: 'deploy' }, { do: 'wait', ms: 120 * SECOND }]
+    }
   },
   {
     reason: 'A consumer warns when the log no longer has the offsets from which it resumes.',

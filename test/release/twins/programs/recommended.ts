@@ -14,7 +14,8 @@ export function applyRecommendations(program: Program, { isOld }: Release): Prog
         retry: 'backoff',
         timeoutMs: 30 * SECOND,
         ...program,
-        runOptions: { isOutage, ...(isOld && { replayTopics: true }) },
+        // No scenario replays dead letters, so `replayTopics` would only give the old side more partitions to assign.
+        runOptions: { isOutage },
         settings: {
           ...(isOld && { autoOffsetReset: 'earliest', isolationLevel: 'read_committed' }),
           ...program.settings
