@@ -1,5 +1,6 @@
 // node bench/outbox.ts [orders] [delay] [drain] [--alone]: the outbox of odradek/postgres beside pg-boss and Graphile
 // Worker, which it installs, or alone. Each party has its own PostgreSQL server and service process.
+// PostgreSQL waits for the disk, and the broker does not.
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'

@@ -3,6 +3,7 @@
 // The client, Streams, queues and Connect beside their peers, in CPU seconds per million records. Each measurement has
 // a new process, and the parties of a row alternate. `--package` is a built `odradek` package (default: dist/odradek),
 // `--old` adds another one as a party, and `--alone` leaves out the peers. `--scale` multiplies the size of each load.
+// No server waits for the disk; durable.ts measures that.
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'

@@ -1,6 +1,7 @@
 // What the Node programs of bench/peers.ts share: their input, their library, and the measurement of their own CPU time.
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import type { Redis } from './redis.ts'
 import type { Party } from './row.ts'
 
 export interface Load {
@@ -12,7 +13,7 @@ export interface Load {
   readonly records: number
   /** The CPU time of the warm-up and of the measurement, if the row has no backlog. */
   readonly phaseSeconds?: number
-  readonly redis?: { readonly port: number; readonly clientFolder: string }
+  readonly redis?: Redis
   readonly stateDir?: string
 }
 

@@ -41,7 +41,7 @@ export interface BrokerOptions {
   listeners?: Record<string, { port: number; protocol: string }>
   /** The class path of Java, with plugins: default kafkaClassPath(). */
   classPath?: string
-  /** The folder of Odradek's package. Default: ODRADEK_PACKAGE, or else the checkout. */
+  /** The folder of Odradek's package, or of a checkout. Default: ODRADEK_PACKAGE, or else the checkout. */
   builtPackage?: string
   /** The flags of Java: the default ones reduce the start time and the speed. */
   javaFlags?: readonly string[]
@@ -115,7 +115,8 @@ function serverProperties(
 
 /** A command of the checkout, or of the built package that ODRADEK_PACKAGE names. */
 function command(name: string, args: string[], built = process.env.ODRADEK_PACKAGE): Launch {
-  if (built === undefined) return { program: join(repositoryRoot, 'node_modules/.bin', name), args }
+  const isCheckout = built === undefined || existsSync(join(built, 'packages'))
+  if (isCheckout) return { program: join(built ?? repositoryRoot, 'node_modules/.bin', name), args }
   return { program: process.execPath, args: [join(built, 'lib/bin', `${name}.mjs`), ...args] }
 }
 
