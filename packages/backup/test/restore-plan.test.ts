@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { partial } from '@odradek/testkit/partial'
 import { type SavedLog, savedLogs } from '../src/archive/manifest.ts'
-import type { Finding } from '../src/findings/findings.ts'
+import { type Finding, hasSeverity } from '../src/findings/findings.ts'
 import { listSettings } from '../src/findings/restore.ts'
 import type { RestoreOptions } from '../src/restore/options.ts'
 import { Brokers } from '../src/restore/plan/brokers.ts'
@@ -84,6 +84,11 @@ test('a plan has exactly the findings of its situation', () => {
   ]
   for (const [options, situation, expected] of rows)
     assert.equal(codes(plan(options, situation).findings), expected, JSON.stringify([options, situation]))
+})
+
+test('a topic whose records would all expire is a gap', () => {
+  const isGap = (expired: number) => plan({}, { expired }).findings.some((finding) => hasSeverity(finding, 'gap'))
+  assert.deepEqual([isGap(9), isGap(10)], [false, true])
 })
 
 test('a plan writes the offsets, settings and group state of its situation', () => {

@@ -118,9 +118,9 @@ export interface RestoreFindings {
   OFFSETS_MISSING: { group?: string; problem?: string }
   PROTECTION_MISSING: { protection: 'authorizer' | 'sync' }
   SETTING_DELETES_RECORDS: { topic: string; setting: string; value: string }
+  ALL_RECORDS_EXPIRE: Expiry
 
   TRANSACTION_UNCERTAIN: { topic: string; backup?: number }
-  ALL_RECORDS_EXPIRE: Expiry
   RETENTION_REDUCED: { topic: string; configs: Configs }
   OLDER_BACKUP_HAS_MORE: { topic: string; backup: number; cause: keyof typeof OLDER_DATA }
   SETTINGS_WITHHELD: { items: readonly string[]; cause: keyof typeof WITHHELD }
@@ -271,6 +271,13 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
       `${topic} could immediately lose records with ${setting}=${value}. Restore it separately with --topic, and choose the value with --config ${setting}=VALUE.`,
     fix: ({ setting }) => (setting === 'cleanup.policy' ? undefined : { configs: { [setting]: '-1' } })
   },
+  ALL_RECORDS_EXPIRE: {
+    severity: 'gap',
+    when: "All of a topic's restored records are past its retention.",
+    override: '`--config retention.ms=-1` or `--partial`',
+    message: expiry,
+    fix: ({ setting }) => ({ configs: { [setting]: '-1' } })
+  },
 
   TRANSACTION_UNCERTAIN: {
     severity: 'warning',
@@ -278,12 +285,6 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
     override: '`--backup` instead of `--as-of`',
     message: ({ topic, backup }) =>
       `${topic}: if a commit was stalled at that time, its transaction may be restored in part. No backup has that part of __transaction_state, and the records' timestamps do not separate the transactions.${earlierState(backup)}`
-  },
-  ALL_RECORDS_EXPIRE: {
-    severity: 'warning',
-    when: "All of a topic's restored records are past its retention.",
-    override: '`--config retention.ms=-1`',
-    message: expiry
   },
   RETENTION_REDUCED: {
     severity: 'warning',

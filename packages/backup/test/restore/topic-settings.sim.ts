@@ -16,7 +16,8 @@ scenario("a retention for all topics does not shorten a topic's own", {}, async 
   await site.restore({ configs, skippedTopics: ['orders'] })
   assert.deepEqual(await site.listTopics(), ['inheriting'])
 
-  await site.restore({ configs, topics: ['orders'] })
+  await site.assertRefused({ configs, topics: ['orders'] }, { code: 'ALL_RECORDS_EXPIRE', topic: 'orders' })
+  await site.restore({ configs, topics: ['orders'], isPartial: true })
   assert.match(site.story.join(), /orders: 1 of 1 record will expire/)
 })
 
