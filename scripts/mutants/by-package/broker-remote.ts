@@ -362,5 +362,15 @@ export const brokerRemoteMutants: readonly Mutant[] = [
       file: 'packages/broker/test/remote/verify/store-ownership.sim.ts',
       title: 'a clone copies, deletes nothing'
     }
+  },
+  {
+    name: 'irreversible steps: a copy of a stopped broker takes the store',
+    breaks: 'a clone deletes no remote segment',
+    file: 'packages/broker/src/remote/verify/store-mark.ts',
+    edits: [['(isForeign || hasMoved)', 'isForeign']],
+    killedBy: {
+      file: 'packages/broker/test/remote/verify/store-ownership.sim.ts',
+      title: 'leaves the mark alone until the move is confirmed'
+    }
   }
 ]

@@ -388,7 +388,7 @@ tieredIncident('a running broker takes its mark back, and one that has just star
 
 for (const isOriginalBack of [true, false])
   tieredIncident(
-    `a copy of a stopped broker deletes ${isOriginalBack ? 'nothing' : 'after a day alone'}`,
+    `a copy of a stopped broker deletes ${isOriginalBack ? 'nothing' : 'only after the move is confirmed'}`,
     {},
     async (steps) => {
       const { marks, calls } = steps.store
@@ -410,7 +410,10 @@ for (const isOriginalBack of [true, false])
       const now = clock.now.bind(clock)
       clock.now = () => now() + 86_400_000
       await steps.advance(3_000)
-      assert.deepEqual(steps.stored(), isOriginalBack ? [0, 10, 20] : [20])
+      assert.deepEqual(steps.stored(), [0, 10, 20])
+      if (isOriginalBack) return
+      marks.delete(name)
+      await steps.until(() => steps.stored().length === 1)
     }
   )
 

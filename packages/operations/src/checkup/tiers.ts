@@ -39,9 +39,9 @@ function lostFindings(troubled: readonly TieredPartition[]): Finding[] {
 
 function cloneFindings(examples: readonly string[]): Finding[] {
   return createFinding('remote-store-of-another-cluster', 'warning', examples, () => ({
-    what: 'This cluster is restored or cloned, so it removes nothing from tiered storage',
+    what: 'This cluster has moved, or is restored or cloned, so it removes nothing from tiered storage',
     advice:
-      'If the original cluster no longer exists or uses a different store, remove the listed objects from this store.'
+      'If it has only moved, or the original cluster no longer exists or uses a different store, remove the listed objects from this store.'
   }))
 }
 

@@ -242,7 +242,7 @@ export class StoreCheck {
     if (mark?.isCloned && !wasCloned)
       this.#log(
         'ERROR',
-        `was used by a later state of this cluster, so this one is restored or cloned, and deletes nothing there. If the other is permanently lost, delete the objects ${mark.objectName('*')}`
+        `was last used from another host or another copy of this broker's files. This cluster may be restored or cloned, so it deletes nothing there. If it has only moved, or the original is permanently lost, delete the objects ${mark.objectName('*')}`
       )
     return isOwner
   }

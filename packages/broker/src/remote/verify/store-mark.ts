@@ -7,7 +7,7 @@
 // replaced mark grants permission to delete only after it has survived a probation period.
 //
 // A copy of a stopped broker also has the current mark, and differs only in its "home": its host, path or inode. So
-// does a broker that has moved. Both leave the mark unchanged for a day, during which a restarted original replaces it.
+// does a broker that has moved. Both count as clones until an operator confirms the move by deleting the mark.
 //
 // A broker with a new disk cannot detect a clone by itself. It relies on its "elders": the brokers that it has known
 // since its first startup.
@@ -25,8 +25,8 @@ const UNKNOWN = '?'
 const MARKS_MAX = 256
 /** A running broker reads its mark once in each task interval. */
 const PROBATION_INTERVALS = 2.5
-const MOVED_WAIT_MS = 86_400_000
 const HOME = 'home '
+/** Up to 0.11, a broker that had moved saved its new home, and this line. */
 const MOVED = 'moved '
 const ELDERS = 'elders '
 /** A disk timeout, because this directory may hang while the others work. */
@@ -54,9 +54,8 @@ export class StoreMark {
   #unwritten: string | undefined
   #isOwner = false
   #home = ''
-  /** The time of the first startup in a different home. Cleared when the mark is replaced. */
-  #movedMs: number | undefined
-  #isMoveSaved = false
+  /** The saved lines that show that this broker has moved. They stay in the file until the mark is replaced. */
+  #movedLines: (string | undefined)[] | undefined
   /** Undefined once the cluster has been proven not to be a clone. */
   #elderIds: Set<number> | undefined
   #savedEldersLine: string | undefined
@@ -142,11 +141,11 @@ export class StoreMark {
     this.seen = found === UNKNOWN ? undefined : found
     if (own === undefined) return
     // A new disk has no marks to compare, and an owner that has been running all along is not a clone.
-    this.isCloned = found !== undefined && own.length > 0 && !own.includes(found) && !this.#isOwner
+    const isForeign = found !== undefined && own.length > 0 && !own.includes(found)
+    const hasMoved = found !== undefined && this.#movedLines !== undefined
+    this.isCloned = (isForeign || hasMoved) && !this.#isOwner
     if (this.#claim !== undefined && found === this.#claim.mark) this.#isOwner = checkedMs >= this.#claim.validFromMs
     else if (this.isCloned) return
-    else if (found !== undefined && world.clock.now() < (this.#movedMs ?? -Infinity) + MOVED_WAIT_MS)
-      await this.#recordMove(own)
     else if (own.length === 0 && this.seen !== undefined) await this.#takeOver()
     else await this.#replace(own, found === undefined)
   }
@@ -164,18 +163,9 @@ export class StoreMark {
     return randomUuid((size) => this.#services.world.random.bytes(size))
   }
 
-  async #recordMove(own: string[]): Promise<void> {
-    if (this.#isMoveSaved) return
-    this.#isMoveSaved = await this.#save(own)
-    const what =
-      'This broker is on a different host or runs on copied files, so it may be a clone and deletes no remote segment for a day'
-    const advice = `If it has only moved, deleting the object ${this.objectName(this.#services.config.nodeId)} ends the wait`
-    this.#services.log.log('WARN', 'moved', `${what}. ${advice}`)
-  }
-
   async #replace(own: readonly string[], isUncontested: boolean): Promise<void> {
     const { world, config, storage, closing } = this.#services
-    this.#movedMs = undefined
+    this.#movedLines = undefined
     this.#unwritten ??= this.#createMark()
     const mark = this.#unwritten
     const marks = [...new Set([...own, mark])].slice(-MARKS_MAX)
@@ -203,8 +193,7 @@ export class StoreMark {
       const [topicId, ...lines] = String(await this.#inTime(world.disk.readFile(this.#path))).split('\n')
       if (topicId !== this.#topicId) return this.#beginAsNew()
       const [home, moved, elders] = [HOME, MOVED, ELDERS].map((start) => lines.find((line) => line.startsWith(start)))
-      if (moved !== undefined) this.#movedMs = Number(moved.slice(MOVED.length))
-      else if (home !== undefined && home !== this.#home) this.#movedMs = world.clock.now()
+      if (moved !== undefined || (home !== undefined && home !== this.#home)) this.#movedLines = [home, moved]
       if (elders !== undefined) this.#elderIds = new Set(elders.match(/\d+/g)?.map(Number))
       this.#savedEldersLine = elders
       return lines.filter((line) => line !== home && line !== moved && line !== elders)
@@ -223,9 +212,8 @@ export class StoreMark {
   }
 
   async #save(marks: string[]): Promise<boolean> {
-    const moved = this.#movedMs === undefined ? undefined : MOVED + this.#movedMs
     const elders = this.#eldersLine
-    const lines = [this.#topicId, this.#home, moved, elders, ...marks]
+    const lines = [this.#topicId, ...(this.#movedLines ?? [this.#home]), elders, ...marks]
     const bytes = Buffer.from(lines.filter((line) => line !== undefined).join('\n'))
     try {
       await this.#inTime(this.#services.world.disk.writeFileAtomic(this.#path, bytes))

@@ -47,24 +47,33 @@ replicaTest('of a running broker and its snapshot only the first may delete', ''
   assert.equal(await original.renew(), false)
 })
 
-replicaTest('a broker on another host leaves the mark alone for a day, even across a restart', '', async (replica) => {
+replicaTest('a broker on another host leaves the mark alone until the move is confirmed', '', async (replica) => {
   await format(replica)
   await openMark(replica).renew()
   const first = replica.store.marks.get(MARK)
   Object.assign(replica.services.config.advertisedListeners[0], { host: 'there' })
-  const moved = openMark(replica)
-  before(replica.world.disk, 'writeFileAtomic', away)
-  for (let looks = 0; looks < 3; looks++) assert.equal(await moved.renew(), false)
-  assert.deepEqual(replica.warnings, ['mark', 'moved', 'moved'])
-  for (const [ms, isKept] of [
-    [86_000_000, true],
-    [800_000, false]
-  ] as const) {
-    await replica.sleep(ms)
-    await openMark(replica).renew()
-    assert.equal(replica.store.marks.get(MARK) === first, isKept)
+  for (let starts = 0; starts < 2; starts++) {
+    const moved = openMark(replica)
+    assert.equal(await moved.renew(), false)
+    assert.equal(moved.isCloned, true)
+    assert.equal(replica.store.marks.get(MARK), first)
+    if (starts === 0) await replica.sleep(90_000_000)
   }
-  assert.doesNotMatch(String(replica.node.storage.peek(FILE)), /moved/)
+
+  replica.store.marks.delete(MARK)
+  assert.equal(await openMark(replica).renew(), true)
+  const restarted = openMark(replica)
+  await restarted.renew()
+  assert.equal(restarted.isCloned, false)
+})
+
+replicaTest('a move that 0.11 has recorded needs confirmation too', '', async (replica) => {
+  await format(replica)
+  await openMark(replica).renew()
+  await replica.world.disk.writeFileAtomic(FILE, Buffer.from(`${replica.node.storage.peek(FILE)}\nmoved 0`))
+  const moved = openMark(replica)
+  await moved.renew()
+  assert.equal(moved.isCloned, true)
 })
 
 replicaTest('failed writes of a mark repeat it, and make no clone of the broker', '', async (replica) => {
