@@ -36,6 +36,7 @@ export {
 } from './client-definitions.ts'
 export { defaultBackupAgeMsMax } from './cluster/backup-age.ts'
 export { findWeakenedSettings } from './cluster/durability.ts'
+export { followsMachines, type GrowingSetting, growthProperties } from './cluster/growth.ts'
 export {
   inherit,
   isInheritanceCurrent,
@@ -48,6 +49,7 @@ export {
   parseInheritance,
   type SettingTexts
 } from './cluster/inheritance.ts'
+export { findOmittedRetention, ownRetention } from './cluster/omitted-retention.ts'
 export { createPins, dropNeedlessPins } from './cluster/pins.ts'
 export { safetySettings } from './cluster/safety.ts'
 export { clusterSettingNames, settingScope } from './cluster/scope.ts'

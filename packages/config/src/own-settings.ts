@@ -109,6 +109,9 @@ const ofBrokers = {
     { default: 32, min: 1 },
     'Limits the decompressed size of a batch to this multiple of max.message.bytes or of 1 MiB, whichever is larger. Larger batches are rejected.'
   ),
+  'odradek.default.growing.settings': list(
+    'The replication factors and minimum ISRs that follow the number of machines while their value is 1. Without --config, odradek start lists those that you have not set.'
+  ),
   'odradek.default.replication.factor': {
     ...int(
       { default: 0, min: 0 },

@@ -3,13 +3,14 @@ import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { OdradekError, randomUuid } from '@odradek/base'
-import { type BrokerConfig, developmentProperties, settingsFromEnvironment } from '@odradek/config'
+import { type BrokerConfig, developmentProperties, growthProperties, settingsFromEnvironment } from '@odradek/config'
 import { isHalfFormatted } from '@odradek/metadata'
 import { createMemoryDisk, nodeDisk } from '@odradek/world/node'
 import { clientAddressOf } from './console/node-console.ts'
 import { formatNewDirectories } from './format.ts'
 import { readProperties } from './properties-file.ts'
 import { makePrivateFolder, type RunServerOptions, runServer } from './run-server.ts'
+import { checkRetention, saveRetention } from './saved-retention.ts'
 import type { Started, StartOptions } from './start-options.ts'
 
 export interface StartBrokerOptions extends StartOptions {
@@ -19,8 +20,11 @@ export interface StartBrokerOptions extends StartOptions {
 
 export async function startBroker(options: StartBrokerOptions): Promise<number> {
   const { data, port, isEphemeral, overrides, logLevel } = options
+  const explicit = new Map([...settingsFromEnvironment(process.env), ...overrides])
   const properties =
-    options.config === undefined ? developmentProperties({ port, dataDir: data }) : readProperties(options.config)
+    options.config === undefined
+      ? { ...developmentProperties({ port, dataDir: data }), ...growthProperties(explicit) }
+      : readProperties(options.config)
 
   const isElsewhere = !overrides.has('log.dirs') && settingsFromEnvironment(process.env).has('log.dirs')
   const staysAbsent = options.join?.isDryRun === true && !existsSync(data)
@@ -32,11 +36,15 @@ export async function startBroker(options: StartBrokerOptions): Promise<number> 
     logLevel,
     isDevelopment: options.config === undefined && options.join === undefined && !options.isVoter,
     disk: isEphemeral ? createMemoryDisk() : undefined,
-    prepare: (world, config) =>
-      formatNewDirectories(world, config, newClusterIdFor(config, options.config, properties)),
+    prepare: async (world, config) => {
+      if (!isEphemeral) await checkRetention(config)
+      if (options.join === undefined)
+        await formatNewDirectories(world, config, newClusterIdFor(config, options.config, properties))
+    },
     console: options.defaultConsole,
     registry: options.defaultRegistry,
-    onServing: ({ address, config, cores, services }) =>
+    onServing: async ({ address, config, cores, services }) => {
+      if (!isEphemeral) await saveRetention(config)
       options.onStarted({
         bootstrap: clientAddressOf({ host: options.host ?? address.host, port: address.port }),
         directories: config.logDirs,
@@ -49,6 +57,7 @@ export async function startBroker(options: StartBrokerOptions): Promise<number> 
         registry: services?.registry?.text,
         followed: services?.followed
       })
+    }
   }
 
   if (options.join === undefined) return runServer(server)

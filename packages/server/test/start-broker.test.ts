@@ -4,10 +4,15 @@ import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { signalStop } from '@odradek/world/node'
 import { startBroker } from '../src/start-broker.ts'
 import { temporaryFolder } from './fakes.ts'
 
-const start = (data: string, overrides = new Map<string, string>()) =>
+const start = (
+  data: string,
+  overrides = new Map<string, string>(),
+  onStarted = (): void => assert.fail('the node has started')
+) =>
   startBroker({
     config: undefined,
     overrides,
@@ -19,7 +24,7 @@ const start = (data: string, overrides = new Map<string, string>()) =>
     isSecure: false,
     logLevel: 'OFF',
     defaultConsole: { host: '127.0.0.1', port: 0 },
-    onStarted: () => assert.fail('the node has started')
+    onStarted
   })
 
 test('a foreign folder is refused, and stays unchanged', async (t) => {
@@ -31,6 +36,16 @@ test('a foreign folder is refused, and stays unchanged', async (t) => {
   mkdirSync(join(data, 'node-1'))
   await assert.rejects(start(data), /holds a cluster/)
   assert.deepEqual(readdirSync(data), ['node-1', 'photo'])
+})
+
+test('a node that omits the retention of its last run is refused', async (t) => {
+  const data = temporaryFolder(t)
+  const run = (overrides: Record<string, string>) => start(data, new Map(Object.entries(overrides)), signalStop)
+
+  assert.equal(await run({ 'log.retention.hours': '-1' }), 0)
+  await assert.rejects(run({}), /add --override log.retention.hours=-1\. .* --override log.retention.ms=604800000$/)
+  assert.equal(await run({ 'log.retention.ms': '604800000' }), 0)
+  assert.equal(await run({}), 0)
 })
 
 test('a node that names another quorum starts no cluster of its own', async (t) => {

@@ -151,7 +151,8 @@ function expectTopic(
 
   state[key('partitions')] = String(partitions ?? before[key('partitions')] ?? 1)
   state[key('replicas')] = String(replicas ?? before[key('replicas')] ?? 1)
-  if (isComplete) remove(state, new RegExp(`^topic ${name} (?!partitions$|replicas$)`))
+  const kept = minIsr(state, name) === 2 ? `|${MIN_ISR}$` : ''
+  if (isComplete) remove(state, new RegExp(`^topic ${name} (?!partitions$|replicas$${kept})`))
   setAll(state, `topic ${name}`, configs)
   result.isWrong ||= 'retention.hours' in configs || configs['compression.type'] === 'zip'
   if (!hasTopic(before, name)) return

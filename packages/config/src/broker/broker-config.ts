@@ -75,6 +75,11 @@ export class BrokerConfig {
     return this.#staticTexts
   }
 
+  /** The node's static settings, without the inherited ones. */
+  get ownTexts(): ConfigTexts {
+    return this.#ownTexts
+  }
+
   /** The stored dynamic settings, including unusable ones. */
   get dynamic(): DynamicConfigs {
     return this.#dynamic

@@ -27,6 +27,7 @@ import { hasCollisionCharacters, topicNameProblem, unifyCollisionCharacters } fr
 import { type ApiError, apiError, NO_ERROR } from './api-error.ts'
 import { changedConfigRecords } from './configs.ts'
 import { type ControllerOutcome, type ControllerState, MAX_RECORDS_PER_OPERATION } from './controller-state.ts'
+import { grownMinIsr, placeOnMachines } from './growth.ts'
 import { internalDeletionProblem, internalPartitionsProblem } from './internal-topics.ts'
 import { defaultDirectory } from './leadership.ts'
 import { queuePartitionsProblem } from './queue-settings.ts'
@@ -98,14 +99,17 @@ function createTopic(state: ControllerState, topic: NewTopic, records: MetadataR
   }
 
   const given = new Map(topic.configs.map((config) => [config.name, config.value as string]))
-  const configs = state.options.configRules.newTopicOverrides(topic.name, given, state.image)
+  const grown = grownPartitions(state, topic)
+  const minIsr = grown === undefined ? [] : grownMinIsr(state, grown, { replicas: grown[0].replicas.length })
+  const configs = state.options.configRules.newTopicOverrides(topic.name, new Map([...minIsr, ...given]), state.image)
   const changes = new Map<string, string | null>(configs)
   const configRecords = changedConfigRecords(state, { type: CONFIG_RESOURCE_TOPIC, name: topic.name }, changes, {
     isNewResource: true
   })
   if ('errorCode' in configRecords) return failedTopic(topic.name, configRecords)
 
-  const partitions = topic.assignments.length > 0 ? manualPartitions(state, topic) : placedPartitions(state, topic)
+  const partitions =
+    topic.assignments.length > 0 ? manualPartitions(state, topic) : (grown ?? placedPartitions(state, topic))
   if ('errorCode' in partitions) return failedTopic(topic.name, partitions)
 
   const shape = { name: topic.name, partitions: partitions.length }
@@ -220,6 +224,14 @@ export function assignmentError(
     )
   }
   return undefined
+}
+
+/** Undefined unless the topic's replication factor follows the number of machines. */
+function grownPartitions(state: ControllerState, topic: NewTopic): PartitionRegistration[] | undefined {
+  const count = topic.numPartitions === -1 ? state.options.defaultPartitions : topic.numPartitions
+  if (topic.assignments.length > 0 || topic.replicationFactor !== -1 || count < 1) return undefined
+  const partitions = placeOnMachines(state, count)?.map((replicas) => newPartition(state, replicas))
+  return partitions?.every((partition) => partition !== undefined) ? partitions : undefined
 }
 
 function placedPartitions(state: ControllerState, topic: NewTopic): PartitionRegistration[] | ApiError {

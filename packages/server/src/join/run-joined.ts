@@ -21,7 +21,7 @@ export async function runJoined(
   }
 
   try {
-    return await runServer({ ...server, ...settings, prepare: undefined, onServing })
+    return await runServer({ ...server, ...settings, onServing })
   } finally {
     ended.abort()
   }

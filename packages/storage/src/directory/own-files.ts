@@ -16,6 +16,7 @@ export const coreMarkerName = (core: number | string): string => `core-${core}.m
 export const HAS_RUN_FILE = 'odradek-controller'
 export const JOINED_FILE = 'joined.json'
 export const INHERITED_FILE = 'inherited.json'
+export const RETENTION_FILE = 'odradek-retention.properties'
 export const ZOOKEEPER_MEMBER_FILE = 'zookeeper-member.json'
 export const MIGRATED_META_PROPERTIES = `${META_PROPERTIES}.zookeeper`
 export const MIGRATED_TOPIC_IDS = 'topic-ids.zookeeper'
@@ -131,6 +132,15 @@ export const OWN_FILES: readonly OwnFile[] = [
     writer: 'a joined broker, when they change',
     reader: 'startup',
     loss: 'retention and compaction wait until the settings are read from the cluster',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: RETENTION_FILE,
+    folder: 'directory',
+    content: 'the retention and cleanup settings that the node was last given',
+    writer: '`odradek start`',
+    reader: 'the next `odradek start`',
+    loss: 'a startup that omits one of them is not refused',
     apacheKafka: 'ignores it'
   },
   {

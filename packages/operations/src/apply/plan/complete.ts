@@ -24,6 +24,8 @@ function isManagedElsewhere({ name }: DeclaredTopic, setting: string, facts: Top
   if (isBeingRestored || holdsBrokerState(name) || setting.endsWith('.throttled.replicas')) return true
   if (PAUSE_SETTINGS.includes(setting)) return true
 
+  // A growing cluster gives this minimum to each new topic with three replicas.
+  if (setting === 'min.insync.replicas') return overrides.get(setting)?.value === '2'
   // A cluster can enable tiering for each new topic, and disabling it deletes the remote segments.
   if (setting === REMOTE_STORAGE) return overrides.get(setting)?.value?.toLowerCase() === 'true'
   if (setting === 'odradek.deliver.at.enable' || setting === 'segment.bytes') return belongsToQueue

@@ -1,0 +1,30 @@
+// The settings that follow the number of machines in a cluster that began with `odradek start`.
+//
+// The first node sets the internal topics' factors to 1, and joined nodes inherit that, so that nodes of any release
+// can create those topics. A separate setting therefore lists the values that are only defaults.
+import type { BrokerConfig } from '../broker/broker-config.ts'
+
+const GROWING_SETTINGS = 'odradek.default.growing.settings'
+/** `odradek start` gives these no value, so any static value is explicit. */
+const OF_ALL_TOPICS = ['default.replication.factor', 'min.insync.replicas'] as const
+const OF_INTERNAL_TOPICS = [
+  'offsets.topic.replication.factor',
+  'transaction.state.log.replication.factor',
+  'transaction.state.log.min.isr',
+  'share.coordinator.state.topic.replication.factor',
+  'share.coordinator.state.topic.min.isr'
+] as const
+
+export type GrowingSetting = (typeof OF_ALL_TOPICS)[number] | (typeof OF_INTERNAL_TOPICS)[number]
+
+/** The properties that let every setting grow which is not among the `explicit` ones. */
+export function growthProperties(explicit: ReadonlyMap<string, string>): Record<string, string> {
+  return { [GROWING_SETTINGS]: [...OF_ALL_TOPICS, ...OF_INTERNAL_TOPICS].filter((name) => !explicit.has(name)).join() }
+}
+
+export function followsMachines(config: BrokerConfig, name: GrowingSetting): boolean {
+  if (!config.get(GROWING_SETTINGS).includes(name) || config.get('odradek.default.replication.factor') > 0) return false
+  if (OF_ALL_TOPICS.some((each) => each === name) && config.staticTexts.has(name)) return false
+  // A dynamic minimum ISR of 1 is not explicit: the controller stores it when it enables eligible leader replicas.
+  return config.get(name) === 1
+}
