@@ -15,8 +15,8 @@ export function settingsInUse(): { broker: string[]; topic: string[]; group: str
   const files = globSync('packages/*/src/**/*.ts', { cwd: root }).filter(
     (file) => !file.startsWith('packages/config/') && !file.includes('generated')
   )
-  // The broker asks the functions of this file, instead of reading their settings itself.
-  files.push('packages/config/src/broker/remote-settings.ts')
+  // The broker asks the functions of these files, instead of reading their settings itself.
+  files.push('packages/config/src/broker/remote-settings.ts', 'packages/config/src/cluster/growth.ts')
   let text = files.map((file) => readFileSync(join(root, file), 'utf8')).join('\n')
   for (const [key, name] of Object.entries(CommandSetting)) text = text.replaceAll(`CommandSetting.${key}`, `'${name}'`)
   for (const [key, name] of Object.entries(QueueSetting)) text = text.replaceAll(`QueueSetting.${key}`, `'${name}'`)

@@ -17,8 +17,8 @@ scenario("a retention for all topics does not shorten a topic's own", {}, async 
   assert.deepEqual(await site.listTopics(), ['inheriting'])
 
   await site.assertRefused({ configs, topics: ['orders'] }, { code: 'ALL_RECORDS_EXPIRE', topic: 'orders' })
-  await site.restore({ configs, topics: ['orders'], isPartial: true })
-  assert.match(site.story.join(), /orders: 1 of 1 record will expire/)
+  const result = await site.restore({ configs, topics: ['orders'], isPartial: true })
+  assert.match(JSON.stringify(result), /orders: 1 of 1 record will expire/)
 })
 
 const OPEN = { 'super.users': '', 'allow.everyone.if.no.acl.found': 'true' }

@@ -4,7 +4,6 @@
 // can create those topics. A separate setting therefore lists the values that are only defaults.
 import type { BrokerConfig } from '../broker/broker-config.ts'
 
-const GROWING_SETTINGS = 'odradek.default.growing.settings'
 /** `odradek start` gives these no value, so any static value is explicit. */
 const OF_ALL_TOPICS = ['default.replication.factor', 'min.insync.replicas'] as const
 const OF_INTERNAL_TOPICS = [
@@ -19,11 +18,19 @@ export type GrowingSetting = (typeof OF_ALL_TOPICS)[number] | (typeof OF_INTERNA
 
 /** The properties that let every setting grow which is not among the `explicit` ones. */
 export function growthProperties(explicit: ReadonlyMap<string, string>): Record<string, string> {
-  return { [GROWING_SETTINGS]: [...OF_ALL_TOPICS, ...OF_INTERNAL_TOPICS].filter((name) => !explicit.has(name)).join() }
+  return {
+    'odradek.default.growing.settings': [...OF_ALL_TOPICS, ...OF_INTERNAL_TOPICS]
+      .filter((name) => !explicit.has(name))
+      .join()
+  }
 }
 
 export function followsMachines(config: BrokerConfig, name: GrowingSetting): boolean {
-  if (!config.get(GROWING_SETTINGS).includes(name) || config.get('odradek.default.replication.factor') > 0) return false
+  if (
+    !config.get('odradek.default.growing.settings').includes(name) ||
+    config.get('odradek.default.replication.factor') > 0
+  )
+    return false
   if (OF_ALL_TOPICS.some((each) => each === name) && config.staticTexts.has(name)) return false
   // A dynamic minimum ISR of 1 is not explicit: the controller stores it when it enables eligible leader replicas.
   return config.get(name) === 1
