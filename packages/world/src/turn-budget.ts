@@ -82,8 +82,13 @@ export class SlicedTurnBudget implements TurnBudget {
 
   readonly #resumeNext = (): void => {
     if (this.#waiting.length === 0 || this.isSpent()) return
-    const { resume, owedMs } = this.#waiting.shift() as WaitingLoop
-    this.#endMs = Math.max(this.#endMs, this.#beginMs + Math.min(owedMs, SLICE_MS_MAX))
+    const { resume, owedMs } = this.#waiting[0]
+    const endMs = this.#beginMs + Math.min(Math.max(owedMs, SLICE_MS), SLICE_MS_MAX)
+    // The rest of another loop's long slice would give a slow handler a second step before any I/O.
+    if (endMs < this.#endMs && this.#clock.monotonicMs() >= endMs) return
+
+    this.#waiting.shift()
+    this.#endMs = endMs
     // This loop may be slow, although the records before it were fast.
     this.#sampledChecks = 0
     resume()

@@ -55,6 +55,11 @@ test('a slow loop lengthens the slices of the other loops, but not its own', asy
   assert.deepEqual(turns, ['s', 's', a, b, 's', a, b, 's'])
 })
 
+test('a slow loop does not get the rest of a slice that another loop has earned', async () => {
+  const turns = await runLoops({ s: 4, a: 1 }, { stepMs: { s: 40, a: 10 } })
+  assert.deepEqual(turns, ['s', 's', 'a', 's', 's'])
+})
+
 test('loops do not keep long slices by waiting for each other', async () => {
   assert.deepEqual(lengths(await runLoops({ a: 35, b: 30 }, { otherMs: [20] })), [5, 20, 20, 5, 5, 5, 5])
 })
