@@ -17,6 +17,7 @@ import {
   writeRecoveryPoints
 } from './directory-files.ts'
 import { isDiskFull } from './disk-full.ts'
+import { Journal } from './journal.ts'
 import { CHECKPOINTS, partitionName, type TopicPartition } from './layout.ts'
 import { SharedRun } from './shared-run.ts'
 import type { StorageNode } from './storage-node.ts'
@@ -46,6 +47,7 @@ export type DirectoryState = 'online' | 'readOnly' | 'offline'
 export class LogDirectory {
   readonly path: string
   readonly node: StorageNode
+  readonly journal: Journal = new Journal(this)
   readonly syncs: SyncGroup
   readonly folders: NamedFolders
   directoryId: Uuid | undefined
@@ -96,7 +98,7 @@ export class LogDirectory {
     this.node = node
     this.directoryId = directoryId
     this.folders = new NamedFolders(node.world.disk, path)
-    this.syncs = new SyncGroup(node.world)
+    this.syncs = new SyncGroup(node.world, this.journal)
   }
 
   /** Syncs the log directory, so that the entries of its partition directories survive a power loss. */

@@ -8,6 +8,7 @@ import { DELETED_SUFFIX, LOG_START_OFFSET_CHECKPOINT, META_PROPERTIES } from './
 export const LOG_START_OFFSET_COPY = `${LOG_START_OFFSET_CHECKPOINT}.copy`
 export const SCRUB_PROGRESS_FILE = '.odradek_scrub'
 export const PROBE_FILE = '.odradek_probe'
+export const journalName = (salt: number | string): string => `odradek-${salt}.journal`
 export const REMOTE_MARKS_FILE = 'odradek-remote-marks'
 export const remoteMetadataSnapshotName = (partition: number | string): string =>
   `odradek-remote-metadata-${partition}.snapshot`
@@ -27,6 +28,7 @@ export const DAMAGED_SUFFIX = '.damaged'
 /** Not `.cleaned`, because a leftover file with that suffix would invalidate the swaps of later segments. */
 export const REPAIR_SUFFIX = `.repair${DELETED_SUFFIX}`
 export const PREFIX_COPY_SUFFIX = `.prefix${DELETED_SUFFIX}`
+export const JOURNALED_FILE = `odradek-journaled${DELETED_SUFFIX}`
 export const MOVED_FILE = 'odradek-moved'
 export const RECREATED_LOG_FILE = 'odradek-recreated'
 export const TIERED_LOG_FILE = 'odradek-tiered'
@@ -77,6 +79,15 @@ export const OWN_FILES: readonly OwnFile[] = [
     writer: 'a full directory, before it accepts records again',
     reader: 'none',
     loss: 'nothing',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: journalName('<salt>'),
+    folder: 'directory',
+    content: 'copies of acknowledged records whose segments are not synced yet. A clean stop removes it',
+    writer: 'a sync for several partitions',
+    reader: 'startup, which writes the records to their segments',
+    loss: 'after a power loss, those records can be missing',
     apacheKafka: 'ignores it'
   },
   {
@@ -214,6 +225,15 @@ export const OWN_FILES: readonly OwnFile[] = [
     writer: 'a truncation',
     reader: 'none: it is removed at startup',
     loss: 'the truncation is repeated',
+    apacheKafka: 'removes it at startup'
+  },
+  {
+    name: JOURNALED_FILE,
+    folder: 'partition',
+    content: 'empty: no other program has opened this log since its records went to the journal',
+    writer: 'the first sync that the log shares with other partitions',
+    reader: 'startup',
+    loss: 'the journal is not replayed for this log, and missing records are reported as a gap',
     apacheKafka: 'removes it at startup'
   },
   {

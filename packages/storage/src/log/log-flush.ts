@@ -44,7 +44,7 @@ export async function flushLog(log: OpenLog, wanted: number): Promise<void> {
   // Sync the directory entries of new files, and then the entry of a new partition directory.
   if (isFolderNew || segments.some((segment) => !segment.isNameSynced)) {
     // Writing the epoch checkpoint has already synced the directory.
-    if (!hasNewEpochs) await synced(log, disk.syncDir(log.path))
+    if (!hasNewEpochs) await syncFolder(log)
     for (const segment of segments) segment.isNameSynced = true
   }
   if (isFolderNew) {
@@ -69,11 +69,31 @@ function isFinished(segment: Segment): boolean {
   return !segment.isSealed || segment.areIndexesSynced
 }
 
+/** True if `flushLog` would sync nothing but the `.log` file of the active segment. */
+export function needsOnlySegmentSync({ state, files, damage }: OpenLog): boolean {
+  return (
+    files.isFolderSynced &&
+    files.syncedEpochsVersion === state.epochs.version &&
+    state.activeSegment.isNameSynced &&
+    firstUnfinished(state) === state.segments.length - 1 &&
+    !damage.skips?.unsaved.length
+  )
+}
+
+/** Syncs of one file never overlap, because the kernel would report a failure to only one of them. */
 export async function syncSegment(log: OpenLog, segment: Segment): Promise<void> {
+  while (segment.syncing !== undefined) await segment.syncing
   const { writtenSize } = segment
   if (segment.syncedSize === writtenSize) return
-  await synced(log, segment.file.sync())
+
+  segment.syncing = synced(log, segment.file.sync())
+  await segment.syncing
+  segment.syncing = undefined
   segment.syncedSize = writtenSize
+}
+
+export function syncFolder(log: OpenLog): Promise<void> {
+  return synced(log, log.node.world.disk.syncDir(log.path))
 }
 
 /** After any failed sync earlier writes may be lost, and no later sync would report it: the directory goes offline. */

@@ -142,10 +142,15 @@ export class LogState {
     assert(offset <= this.logEndOffset, 'a log wrote more than was appended')
   }
 
-  /** Everything below `offset` is durable, as far as the log still has it. */
+  /** Everything below `offset` is durable, as far as the log still has it. Some of it may be only in the journal. */
+  synced(offset: number): void {
+    this.syncedOffset = Math.max(this.syncedOffset, Math.min(offset, this.writtenOffset))
+  }
+
+  /** Like `synced`, but the log's own files have everything. */
   flushed(offset: number): void {
+    this.synced(offset)
     this.recoveryPoint = Math.max(this.recoveryPoint, Math.min(offset, this.writtenOffset))
-    this.syncedOffset = Math.max(this.syncedOffset, this.recoveryPoint)
   }
 
   /** Sets the high watermark, limited to the log. Returns whether it changed. */

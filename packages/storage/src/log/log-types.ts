@@ -14,6 +14,8 @@ import type { RecordsLoan } from './records-loan.ts'
 export interface LogListener {
   /** Everything below `offset` may be acknowledged: it is written or, with `odradek.durability=sync`, on disk. */
   onWritten(offset: number): void
+  /** Everything below `offset` is in the file and can be read, but waits for a sync. */
+  onUnsynced?(offset: number): void
   /**
    * Records appended at or above `writtenOffset` are lost. After a full disk (`isDiskFull`) the log continues from
    * there when its directory has space; after any other error the directory is offline.

@@ -27,6 +27,8 @@ export interface SmallFiles {
   hasStartMoved: boolean
   /** True when the folder and its partition.metadata are durable. */
   isFolderSynced: boolean
+  /** True when the marker that permits a replay of the journal is durable. */
+  hasJournalMarker: boolean
   /** When the log was flushed last, by the monotonic clock. */
   flushedMs: number
 }
@@ -61,5 +63,6 @@ export interface OpenLog {
   hasMovedSince(generation: number): Promise<boolean>
   newSegment(baseOffset: number, now: number): Segment
   prependEpochs(earlier: readonly EpochEntry[]): void
+  onSynced(offset: number): void
   onFlushed(offset: number): void
 }

@@ -10,6 +10,7 @@ import type { RecordBatch, RecordError, RecordsConfig, ValidatedRecords } from '
 import { ErrorCode } from '@odradek/protocol'
 import { LogDamage } from '../damage/log-damage.ts'
 import type { EpochEntry } from '../directory/checkpoints.ts'
+import type { UnsyncedRecords } from '../directory/journal.ts'
 import type { TopicPartition } from '../directory/layout.ts'
 import { LOG_SUFFIX, offsetName, partitionName } from '../directory/layout.ts'
 import type { CheckpointedOffsets, DirectoryLog, LogDirectory, LogStatus } from '../directory/log-directory.ts'
@@ -22,6 +23,7 @@ import { checkProducer } from './check-producer.ts'
 import type { LogConfig } from './log-config.ts'
 import { toRecordsConfig } from './log-config.ts'
 import { closeLog, completeActiveFiles, flushLog, saveEpochs, saveProducerSnapshot, syncSegment } from './log-flush.ts'
+import { addJournalMarker, copyUnsynced, JOURNALED_BYTES_MAX, removeJournalMarker, usesJournal } from './log-journal.ts'
 import { abortedTransactions, findOffsetForTimestamp, findOffsetOfMaxTimestamp } from './log-lookup.ts'
 import { LogReader } from './log-reader.ts'
 import type { LogStateView } from './log-state.ts'
@@ -83,6 +85,8 @@ export class PartitionLog implements OpenLog, DirectoryLog {
   #unfinishedTruncation: (() => Promise<void>) | undefined
   status: LogStatus = 'open'
   readonly #tasks = new SerialQueue()
+  /** The unfinished calls of `runTask`. The log does not use the journal during them. */
+  #taskCount = 0
 
   constructor(loaded: PartitionLogState) {
     const { directory } = loaded
@@ -104,6 +108,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
       syncedEpochsVersion: loaded.epochs.version,
       hasStartMoved: false,
       isFolderSynced: loaded.isFolderSynced,
+      hasJournalMarker: false,
       flushedMs: world.clock.monotonicMs()
     }
 
@@ -301,8 +306,10 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     if (newProducers > 0) this.node.producerMemory?.onAdded(newProducers, now)
     if (state.epochs.version !== epochsVersion) this.#saveEpochsSoon()
 
-    // Lent bytes bypass the tail cache, except while a move pauses the writer and takes the last records from there.
-    const isLent = loan !== undefined && !this.writer.isPaused && this.tail.skips(this.node.world.clock)
+    // Lent bytes bypass the tail cache, unless the journal or the last step of a move takes them from there.
+    const isNeeded =
+      this.writer.isPaused || (this.files.hasJournalMarker && validated.records.length <= JOURNALED_BYTES_MAX)
+    const isLent = loan !== undefined && !isNeeded && this.tail.skips(this.node.world.clock)
     const bytes = isLent
       ? validated.records
       : this.tail.push(validated.records, batches[0].baseOffset, state.logEndOffset)
@@ -381,6 +388,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     this.writer = future.writer
     this.writer.owner = this
     this.files.isFolderSynced = future.files.isFolderSynced
+    this.files.hasJournalMarker = false
     this.files.epochsVersion = -1
     this.files.syncedEpochsVersion = -1
     future.status = 'closed'
@@ -491,12 +499,16 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     if (config.tier === undefined && this.logStartOffset < this.localLogStartOffset)
       this.moveLogStart(this.localLogStartOffset)
     this.state.setTiered(config.tier !== undefined)
+
+    // The durability may have changed.
+    this.#announced = Math.min(this.#announced, this.ackOffset)
+    this.#acknowledgeWritten()
   }
 
   /** Resolves when everything appended so far is on disk, with the recovery point after it. */
   flush(): Promise<void> {
     const offset = this.logEndOffset
-    return this.runTask(() => flushLog(this, offset))
+    return this.#runBesideJournal(() => flushLog(this, offset))
   }
 
   /** Drops everything at or after `offset`. Appends are refused until it resolves. */
@@ -591,7 +603,9 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     if (!(areIndexFilesBehind || wantsSpill) || !this.isWritable) return
     this.#completion ??= this.directory.enqueue(() => {
       this.#completion = undefined
-      return this.isAboutToMove || !this.isWritable ? Promise.resolve() : this.runTask(() => completeActiveFiles(this))
+      return this.isAboutToMove || !this.isWritable
+        ? Promise.resolve()
+        : this.#runBesideJournal(() => completeActiveFiles(this))
     })
     await this.#completion
   }
@@ -600,7 +614,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
   async complete(): Promise<void> {
     if (this.status === 'truncating') await this.whenIdle()
     if (this.status !== 'open') throw this.#unusable()
-    await this.runTask(() => closeLog(this))
+    await this.runTask(() => closeLog(this).then(() => removeJournalMarker(this)))
   }
 
   /** Completes the files and closes them. */
@@ -615,6 +629,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     this.directory.logs.delete(this)
     await this.writer.stop(new Error('the log is closed'))
     await this.#tasks.whenIdle()
+    await this.directory.journal.release(this)
     this.tail.clear()
     this.#reader.close()
     for (const segment of this.state.segments) {
@@ -624,9 +639,19 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     }
   }
 
-  /** Runs `task` after the previous ones. A failed disk operation takes the directory offline. */
+  /**
+   * Runs `task` after the previous ones, when the journal has no entry of this log, so it may change any file. A failed
+   * disk operation takes the directory offline.
+   */
   runTask(task: () => Promise<void>): Promise<void> {
+    this.#taskCount++
+    return this.#runBesideJournal(task, this.directory.journal.release(this)).finally(() => this.#taskCount--)
+  }
+
+  /** Like `runTask`, for the frequent tasks that leave the bytes and names of segments unchanged. */
+  #runBesideJournal(task: () => Promise<void>, ready?: Promise<void>): Promise<void> {
     return this.#tasks.run(async () => {
+      if (ready !== undefined) await ready
       if (this.status === 'failed' || this.status === 'closed') throw this.#unusable()
       try {
         await task()
@@ -675,29 +700,47 @@ export class PartitionLog implements OpenLog, DirectoryLog {
   onChunkWritten(endOffset: number): void {
     this.state.written(endOffset)
     if (!this.state.activeSegment.hasIndexFiles) void this.completeActiveFiles()
-    if (this.acksAfterSync) this.directory.syncs.request(this)
-    else this.#announce(endOffset)
+    this.#acknowledgeWritten()
+    if (this.acksAfterSync) this.#listener?.onUnsynced?.(endOffset)
     if (endOffset - this.state.recoveryPoint >= this.config.flushMessages) this.#flushSoon()
+  }
+
+  #acknowledgeWritten(): void {
+    if (this.ackOffset < this.state.writtenOffset) this.directory.syncs.request(this)
+    else this.#announce(this.ackOffset)
   }
 
   #flushSoon(): void {
     if (this.#isFlushQueued) return
     this.#isFlushQueued = true
-    this.#inBackground(async () => {
+    this.#runBesideJournal(async () => {
       this.#isFlushQueued = false
       await flushLog(this, this.state.writtenOffset)
-    })
+    }).catch(() => undefined)
   }
 
   /** For SyncGroup */
   async syncWritten(): Promise<void> {
     const offset = this.state.writtenOffset
-    await this.runTask(() => flushLog(this, offset)).catch(() => undefined)
+    await this.#runBesideJournal(() => flushLog(this, offset)).catch(() => undefined)
+  }
+
+  /** For SyncGroup */
+  copyUnsynced(bytesMax: number): UnsyncedRecords | undefined {
+    if (!this.isWritable || this.#taskCount > 0 || !usesJournal(this)) return undefined
+    if (this.files.hasJournalMarker) return copyUnsynced(this, bytesMax)
+    this.#inBackground(() => addJournalMarker(this))
+    return undefined
+  }
+
+  onSynced(offset: number): void {
+    this.state.synced(offset)
+    if (this.acksAfterSync) this.#announce(this.state.syncedOffset)
   }
 
   onFlushed(offset: number): void {
     this.state.flushed(offset)
-    if (this.acksAfterSync) this.#announce(this.state.syncedOffset)
+    this.onSynced(offset)
   }
 
   #announce(offset: number): void {

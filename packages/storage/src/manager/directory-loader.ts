@@ -7,6 +7,7 @@ import { METADATA_TOPIC, parsePartitionDirectory, partitionName, type TopicParti
 import type { LogDirectory } from '../directory/log-directory.ts'
 import type { LogConfig } from '../log/log-config.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
+import { replayJournal } from './journal-replay.ts'
 import { openLog } from './log-loader.ts'
 
 const LOGGER = 'kafka.log.LogManager'
@@ -50,6 +51,10 @@ export async function loadDirectory(directory: LogDirectory, load: DirectoryLoad
     const message = `Attempting recovery for all logs in ${directory.path} since no clean shutdown file was found`
     logger.log('INFO', LOGGER, message)
   }
+
+  // A journal that this or a killed process has removed must not return after the logs have changed.
+  await replayJournal(directory, names, checkpoints)
+  await directory.syncNames()
 
   await atMost(load.concurrency, names, async (entry) => {
     const folder = parsePartitionDirectory(entry)

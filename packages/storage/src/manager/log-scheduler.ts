@@ -50,7 +50,7 @@ export class LogScheduler {
     this.#every(
       () => settings.recoveryPointCheckpointMs,
       initialTaskDelayMs,
-      () => this.#perDirectory(writeRecoveryPoints)
+      () => this.#perDirectory((directory) => directory.journal.drain().then(() => writeRecoveryPoints(directory)))
     )
     this.#every(
       () => settings.startOffsetCheckpointMs,

@@ -65,7 +65,7 @@ export async function repairLeaderEpoch(
 }
 
 /** The timestamp in the name avoids overwriting the files of an earlier recovery. */
-export function damagedPath(home: SegmentHome, offset: number): string {
+export function damagedPath(home: Pick<SegmentHome, 'node' | 'path'>, offset: number): string {
   return `${home.path}/${offsetName(offset)}.${Math.floor(home.node.world.clock.now())}${DAMAGED_SUFFIX}`
 }
 

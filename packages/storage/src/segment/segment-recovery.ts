@@ -273,7 +273,8 @@ async function finishFiles(
     // The removed data must not reappear after a power loss, between new records with the same offsets.
     await segment.file.sync()
   }
-  if (home.mustRewrite) await rewrite(segment.file, node.buffers, validBytes)
+  if (home.mustRewrite)
+    await rewrite(segment.file, node.buffers, segment.offsets.lookup(home.recoveryPoint), validBytes)
   if (segment.isSealed) {
     segment.addLastTimestamp()
     await segment.saveIndexes(node.world.disk, home.path, { sync: found.isTrusted })
@@ -281,13 +282,13 @@ async function finishFiles(
 }
 
 /**
- * Writes the bytes of a file again in place. After a failed sync the kernel still shows data that it could not write
+ * Writes the unsynced bytes of a file again in place. After a failed sync the kernel still shows data that it could not write
  * and regards it as clean; the next sync then succeeds without an error. The process that saw the failure no longer
  * exists.
  */
-async function rewrite(file: LogFile, buffers: BufferPool, size: number): Promise<void> {
-  for (let position = 0; position < size; position += CHUNK_BYTES) {
-    const length = Math.min(CHUNK_BYTES, size - position)
+async function rewrite(file: LogFile, buffers: BufferPool, from: number, to: number): Promise<void> {
+  for (let position = from; position < to; position += CHUNK_BYTES) {
+    const length = Math.min(CHUNK_BYTES, to - position)
     const buffer = buffers.take(length)
     const read = await file.read(position, buffer, 0, length)
     await file.write(position, [buffer.subarray(0, read)])

@@ -59,6 +59,8 @@ export class Segment {
   writtenSize = 0
   /** The number of bytes that are known to be durable. */
   syncedSize = 0
+  /** The running sync of the file. */
+  syncing: Promise<void> | undefined
   maxTimestamp = -1
   offsetOfMaxTimestamp = -1
   /** True if `maxTimestamp` comes only from the time index, which has no checksum. */
