@@ -1,14 +1,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SyncGroup } from '../../src/directory/sync-group.ts'
+import { LogDirectory } from '../../src/directory/log-directory.ts'
+import { StorageNode } from '../../src/directory/storage-node.ts'
 import { memoryWorld } from '../support.ts'
 
 test('thousands of logs are synced a few at a time, each once, and later requests in the next round', async () => {
-  const group = new SyncGroup(memoryWorld())
+  const group = new LogDirectory('/data', new StorageNode(memoryWorld())).syncs
   let atOnce = 0
   let most = 0
   const synced: number[] = []
   const logs = Array.from({ length: 3000 }, (_, index) => ({
+    copyUnsynced: () => undefined,
     async syncWritten() {
       most = Math.max(most, ++atOnce)
       await new Promise(setImmediate)
