@@ -38,6 +38,7 @@ import { securityMutants } from './by-package/security.ts'
 import { serverMutants } from './by-package/server.ts'
 import { storageMutants } from './by-package/storage.ts'
 import { storageDamageMutants } from './by-package/storage-damage.ts'
+import { storageJournalMutants } from './by-package/storage-journal.ts'
 import { storageLogMutants } from './by-package/storage-log.ts'
 import { storageManagerMutants } from './by-package/storage-manager.ts'
 import { streamsMutants } from './by-package/streams.ts'
@@ -87,6 +88,7 @@ export const allMutants: readonly Mutant[] = [
   ...securityMutants,
   ...serverMutants,
   ...storageDamageMutants,
+  ...storageJournalMutants,
   ...storageLogMutants,
   ...storageManagerMutants,
   ...storageMutants,

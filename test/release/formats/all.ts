@@ -27,6 +27,7 @@ import { queues } from './queue/queues.ts'
 import { removals } from './removals.ts'
 import { retries } from './retries.ts'
 import { schemas } from './schemas.ts'
+import { journal } from './storage/journal.ts'
 import { successors } from './successors.ts'
 import { tables } from './tables.ts'
 import { tieredStorage } from './tiered-storage.ts'
@@ -58,6 +59,7 @@ export const dataFormats = [
   queueLimits,
   jobResults,
   queueRates,
+  journal,
   schemas,
   changelogs,
   successors,
