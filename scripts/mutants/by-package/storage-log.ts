@@ -388,5 +388,35 @@ export const storageLogMutants: readonly Mutant[] = [
       file: 'test/cluster/tiered/tiered-pauses.sim.ts',
       title: 'a copy from a month ago is read again before its local segment is deleted'
     }
+  },
+  {
+    name: 'restart: the producers of deleted records are forgotten',
+    breaks: 'P1',
+    file: 'packages/storage/src/producers/producer-rebuild.ts',
+    edits: [['offset > logStartOffset || offset >= segments[0].baseOffset', 'offset > logStartOffset']],
+    killedBy: {
+      file: 'packages/storage/test/producers/restart.test.ts',
+      title: 'a producer is known after its segments were deleted'
+    }
+  },
+  {
+    name: 'restart: a log that has seen all batches accepts a sequence gap',
+    breaks: 'P1',
+    file: 'packages/storage/src/producers/producer-state.ts',
+    edits: [['this.undatedEndOffset, this.gapEndOffset)', 'this.undatedEndOffset)']],
+    killedBy: {
+      file: 'packages/storage/test/producers/restart.test.ts',
+      title: 'a log that has seen all batches of a producer rejects a gap in its sequence'
+    }
+  },
+  {
+    name: 'restart: deleted batches are not replayed',
+    breaks: 'P1',
+    file: 'packages/storage/src/producers/producer-rebuild.ts',
+    edits: [['Math.min(firstOffset, logStartOffset)', 'logStartOffset']],
+    killedBy: {
+      file: 'packages/storage/test/producers/restart.test.ts',
+      title: 'the retry of a deleted batch is recognized'
+    }
   }
 ]

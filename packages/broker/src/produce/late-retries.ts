@@ -37,7 +37,7 @@ export async function findOriginal(
 
 /** The control batch with the held records directly precedes the client's batch. */
 async function readHeld(log: PartitionLog, { baseOffset }: RecordBatch): Promise<Omit<StoredRecords, 'batch'>> {
-  const options = { maxBytes: 1, minOneBatch: true, endOffset: baseOffset, checksCrcs: true }
+  const options = { maxBytes: 1, minOneBatch: true, endOffset: baseOffset, checksCrcs: true, includesDeleted: true }
   const read = await log.read(baseOffset - 1, options)
   const records = iterateBatches(Buffer.concat(read.buffers)).flatMap(decodeDelivery)
   read.release?.()

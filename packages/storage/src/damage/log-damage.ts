@@ -436,7 +436,10 @@ export class LogDamage {
       hasUnverifiedGaps,
       damaged: state.segments.filter(({ damage }) => damage.length > 0).map(({ baseOffset }) => baseOffset),
       removals,
-      successors
+      successors,
+      // A copy stores its leader's successors before it appends the gaps that they explain.
+      producerGapEndOffset:
+        successors.endOffset > state.logEndOffset ? successors.endOffset : state.producers.gapEndOffset
     })
     await node.world.disk.writeFileAtomic(`${path}/${SEGMENT_NOTES}`, notes, { sync })
     this.#notedCleanedOffset = notedCleanedOffset

@@ -26,6 +26,8 @@ export interface SegmentNotes {
   readonly removals?: Removals | undefined
   /** Releases up to 0.9 drop this field when they write the notes, so it is never out of date. */
   readonly successors?: Successors | undefined
+  /** At least `ProducerState.gapEndOffset`, which no snapshot stores. Releases up to 0.11 drop this field. */
+  readonly producerGapEndOffset?: number | undefined
 }
 
 /** The file stores `hasUnverifiedGaps` as `hasDoubts`. */
@@ -41,9 +43,18 @@ export function formatSegmentNotes({
   hasUnverifiedGaps,
   damaged,
   removals,
-  successors
+  successors,
+  producerGapEndOffset
 }: SegmentNotes): Buffer {
-  const stored: StoredNotes = { cleanedOffset, gaps, hasDoubts: hasUnverifiedGaps, damaged, removals, successors }
+  const stored: StoredNotes = {
+    cleanedOffset,
+    gaps,
+    hasDoubts: hasUnverifiedGaps,
+    damaged,
+    removals,
+    successors,
+    producerGapEndOffset
+  }
   const line = JSON.stringify(stored)
   return Buffer.from(`${line}\n${line}\n${formatTrailer(line)}\n`)
 }

@@ -67,7 +67,7 @@ export class LogReader {
   read(offset: number, options: ReadOptions): ReadResult | Promise<ReadResult> {
     const log = this.#log
     if (log.directory.isOffline || log.isClosed) return emptyRead(offset, ErrorCode.KAFKA_STORAGE_ERROR)
-    if (offset < log.localLogStartOffset || offset > log.logEndOffset) return this.#notLocal(offset)
+    if (!this.#isLocal(offset, options)) return this.#notLocal(offset)
     const endOffset = Math.min(options.endOffset ?? log.state.writtenOffset, log.state.writtenOffset)
     if (offset >= endOffset) return emptyRead(offset)
     const isInTail = offset >= log.tail.firstOffset
@@ -93,6 +93,12 @@ export class LogReader {
     if (isStuck) this.#seeks = this.#seeks.filter((seek) => seek !== offset)
     else if (this.#seeks.push(offset) > POSITIONS_MAX + 1) this.#seeks.shift()
     return isStuck
+  }
+
+  #isLocal(offset: number, { includesDeleted }: ReadOptions): boolean {
+    const { state } = this.#log
+    const startOffset = includesDeleted ? state.segments[0].baseOffset : state.localLogStartOffset
+    return offset >= startOffset && offset <= state.logEndOffset
   }
 
   #notLocal(offset: number): ReadResult {
@@ -183,7 +189,7 @@ export class LogReader {
       } catch (error) {
         if (!(await log.hasMovedSince(generation))) return this.#failedRead(offset, error)
       }
-      if (offset < log.localLogStartOffset || offset > log.logEndOffset) return this.#notLocal(offset)
+      if (!this.#isLocal(offset, options)) return this.#notLocal(offset)
       if (offset >= Math.min(endOffset, log.state.writtenOffset)) return emptyRead(offset)
     }
   }

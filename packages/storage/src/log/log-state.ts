@@ -127,13 +127,13 @@ export class LogState {
     for (const batch of batches) {
       segment.addBatch(batch.lastOffset, batch.maxTimestamp, batch.sizeInBytes, indexIntervalBytes)
       if (batch.partitionLeaderEpoch > epochs.latestEpoch) epochs.assign(batch.partitionLeaderEpoch, batch.baseOffset)
+      producers.advance(batch)
       if (batch.producerId < 0) continue
       const completed = producers.apply(batch, now)
       if (completed?.isAborted) segment.abortedTxns!.push(completed)
     }
     segment.lastModifiedMs = now
     this.logEndOffset = batches[batches.length - 1].nextOffset
-    producers.mapEndOffset = this.logEndOffset
   }
 
   /** Everything below `offset` is written to the file. */

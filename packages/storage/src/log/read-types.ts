@@ -17,6 +17,8 @@ export interface ReadOptions {
   takesRegion?: boolean
   /** Verifies batches that come from a file. Clients do that themselves. */
   checksCrcs?: boolean
+  /** Also reads below the log start, while a segment has those batches. They must not reach a client. */
+  includesDeleted?: boolean
 }
 
 export interface ReadResult {

@@ -32,12 +32,12 @@ import { NOT_SAVED, saveEpochs } from '../log/log-flush.ts'
 import { PartitionLog } from '../log/partition-log.ts'
 import { addSuccessors, NO_SUCCESSORS } from '../log/removals.ts'
 import { removeTieredFile } from '../log/tiered-file.ts'
-import { loadProducers, recallUncommitted } from '../producers/producer-rebuild.ts'
+import { isUsableSnapshot, loadProducers, recallUncommitted } from '../producers/producer-rebuild.ts'
 import { ProducerState } from '../producers/producer-state.ts'
 import { LogFile } from '../segment/file-pool.ts'
 import { Segment } from '../segment/segment.ts'
 import {
-  buildIndexes,
+  IndexBuilder,
   loadIndexes,
   rebuildIndexes,
   removeFiles,
@@ -135,8 +135,7 @@ class Loader {
     await this.#findSegments(names)
     const present = new Set(names)
     const unfinished = await this.#dropUnfinishedIndexes(present)
-    await restoreTxnIndexes(this, this.#trustedWithoutIndexes(present))
-    if (unfinished !== undefined) await this.#finishIndexes(unfinished)
+    await this.#restoreIndexes(this.#trustedWithoutIndexes(present), unfinished)
     const savedSkips = new Set(this.skipped)
 
     // Find the end of the log.
@@ -199,6 +198,11 @@ class Loader {
       log.state.setSuccessors(addSuccessors(NO_SUCCESSORS, endOffset, log.state.epochs))
     }
 
+    if (notes !== undefined) {
+      const noted = Math.min(notes.producerGapEndOffset ?? log.state.successors.endOffset, log.logEndOffset)
+      this.producers.gapEndOffset = Math.max(this.producers.gapEndOffset, noted)
+    }
+
     if (notes?.removals !== undefined) {
       log.state.setRemovals(notes.removals)
     } else if ((config.isCompact || cleanerOffset > 0) && log.logEndOffset > 0) {
@@ -247,7 +251,9 @@ class Loader {
     this.#logLoss(logEndOffset)
 
     await this.#dropStraySnapshots(logEndOffset)
-    if (isClean || this.producers.mapEndOffset !== logEndOffset) await loadProducers(this, this, logEndOffset)
+    const isRecovered =
+      this.producers.mapEndOffset === logEndOffset && !this.producers.mayLackMarker(this.logStartOffset)
+    if (isClean || !isRecovered) await loadProducers(this, this, logEndOffset)
     if (this.highWatermark > 0 && !this.isOnlyReplica) await recallUncommitted(this, this, this.highWatermark)
 
     const log = new PartitionLog({
@@ -379,8 +385,13 @@ class Loader {
   }
 
   /** Startup replaces every index that it drops, because a later read or scrub reports missing files as damage. */
-  async #finishIndexes(segment: Segment): Promise<void> {
-    await buildIndexes(this, segment)
+  async #restoreIndexes(withoutTxnIndex: readonly Segment[], unfinished: Segment | undefined): Promise<void> {
+    if (unfinished === undefined) return restoreTxnIndexes(this, withoutTxnIndex)
+
+    // One read of the segment serves all three indexes.
+    const indexes = new IndexBuilder(this, unfinished)
+    await restoreTxnIndexes(this, withoutTxnIndex, (batch, segment) => segment === unfinished && indexes.add(batch))
+    await indexes.finish()
     await this.node.world.disk.syncDir(this.path)
   }
 
@@ -506,7 +517,7 @@ class Loader {
   /** Keeps the snapshots of segments and the newest one; others are useful only if these are lost. */
   async #dropStraySnapshots(logEndOffset: number): Promise<void> {
     const bases = new Set(this.segments.map((segment) => segment.baseOffset))
-    const inRange = this.snapshots.filter((offset) => offset <= logEndOffset && offset > this.logStartOffset)
+    const inRange = this.snapshots.filter((offset) => offset <= logEndOffset && isUsableSnapshot(this, offset))
     const newest = inRange[inRange.length - 1]
     const kept = inRange.filter((offset) => offset === newest || bases.has(offset))
     for (const offset of this.snapshots) {

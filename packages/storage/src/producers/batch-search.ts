@@ -10,19 +10,25 @@ const READ_BYTES = 256 * 1024
 const SEARCH_BYTES_MAX = 32 * 1024 * 1024
 
 interface SearchedLog {
-  readonly localLogStartOffset: number
+  readonly state: { readonly segments: readonly { readonly baseOffset: number }[] }
   read(offset: number, options: ReadOptions): ReadResult | Promise<ReadResult>
 }
 
 /** The log must be committed up to `wanted.endOffset`, so that no truncation can invalidate the result. */
 export async function findStoredBatch(log: SearchedLog, wanted: ForgottenBatch): Promise<RecordBatch | undefined> {
   const { endOffset } = wanted
-  const startOffset = Math.max(log.localLogStartOffset, endOffset - RETRY_DISTANCE_MAX)
+  const startOffset = Math.max(log.state.segments[0].baseOffset, endOffset - RETRY_DISTANCE_MAX)
   let bytesLeft = SEARCH_BYTES_MAX
 
   for (let to = wanted.lastOffsetMax + 1, span = 1; to > startOffset; to -= span, span *= 2) {
     for (let offset = Math.max(startOffset, to - span); offset < to; ) {
-      const read = await log.read(offset, { maxBytes: READ_BYTES, minOneBatch: true, endOffset, checksCrcs: true })
+      const read = await log.read(offset, {
+        maxBytes: READ_BYTES,
+        minOneBatch: true,
+        endOffset,
+        checksCrcs: true,
+        includesDeleted: true
+      })
       const found = findInRecords(Buffer.concat(read.buffers), wanted)
       read.release?.()
       bytesLeft -= Math.max(READ_BYTES, read.sizeInBytes)

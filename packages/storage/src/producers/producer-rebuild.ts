@@ -20,22 +20,47 @@ export interface ProducerSource {
   forgetSnapshots(isForgotten: (offset: number) => boolean): void
 }
 
-/** The producer state below `offset`. Unreadable snapshots are removed. */
+/**
+ * The producer state below `offset`. It includes the producers of deleted records, as the state of a running log does.
+ * Unreadable snapshots are removed.
+ */
 export async function loadProducers(home: SegmentHome, log: ProducerSource, offset: number): Promise<void> {
   const { logStartOffset } = log
+  const [{ baseOffset: firstOffset }] = log.segments
   // Build a separate state: consumers keep reading, and a partial state would expose open transactions.
+  let producers = await buildState(home, log, { from: Math.min(firstOffset, logStartOffset), to: offset })
+
+  // No repair restores batches below the log start, so a marker that is lost there would keep its transaction open.
+  const hasReadDeleted = Math.max(firstOffset, producers.loadedSnapshotOffset) < logStartOffset
+  if (hasReadDeleted && (producers.misreadSegments.length > 0 || producers.mayLackMarker(logStartOffset))) {
+    producers = await buildState(home, log, { from: logStartOffset, to: offset })
+  }
+
+  producers.markLoaded(log.segments)
+  log.producers.replace(producers)
+}
+
+/** A snapshot contains the producers below its offset, so one at the first segment makes up for deleted segments. */
+export function isUsableSnapshot({ segments, logStartOffset }: ProducerSource, offset: number): boolean {
+  return offset > logStartOffset || offset >= segments[0].baseOffset
+}
+
+async function buildState(
+  home: SegmentHome,
+  log: ProducerSource,
+  { from, to }: { from: number; to: number }
+): Promise<ProducerState> {
   const producers = new ProducerState()
-  producers.clear(logStartOffset)
-  for (const at of log.snapshots.filter((snapshot) => snapshot <= offset && snapshot > logStartOffset).reverse()) {
+  producers.clear(from)
+  for (const at of log.snapshots.filter((at) => at >= from && at <= to && isUsableSnapshot(log, at)).reverse()) {
     const entries = await readSnapshot(home, log, at)
     if (entries === undefined) continue
     producers.load(entries, at)
     break
   }
-  await replayProducers(home, { producers, segments: log.segments }, producers.mapEndOffset, offset)
-  producers.mapEndOffset = offset
-  producers.markLoaded(log.segments)
-  log.producers.replace(producers)
+  await replayProducers(home, { producers, segments: log.segments }, producers.mapEndOffset, to)
+  producers.advance({ baseOffset: to, nextOffset: to })
+  return producers
 }
 
 /**
@@ -110,7 +135,9 @@ async function replayProducers(
         // Apply the headers of damaged batches too, which is the best option for a log without other replicas.
         isIntact &&= batch.nextOffset > nextOffset && batch.isValid()
         nextOffset = batch.nextOffset
-        if (batch.producerId >= 0 && batch.lastOffset >= from) producers.apply(batch)
+        if (batch.lastOffset < from) return
+        producers.advance(batch)
+        if (batch.producerId >= 0) producers.apply(batch)
       }
     )
     if (!isIntact || (problem !== undefined && nextOffset < to))

@@ -72,6 +72,8 @@ export class ProducerState {
   #unreplicated: { firstOffset: number; lastOffset: number }[] = []
   /** The batches below this offset were loaded or copied late, so they may be much older than their `writtenMs`. */
   undatedEndOffset = 0
+  /** The end of the last offsets that were already missing when the state was built, so their batches are unknown. */
+  gapEndOffset = 0
   /** All batches below this offset are in the state. */
   mapEndOffset = 0
   /** The offset of the newest snapshot file, or of the log's start. */
@@ -134,6 +136,7 @@ export class ProducerState {
   /**
    * True if compaction below `compactedOffset` may have removed all batches between the producer's last known batch and
    * this one. That happens only after the producer has expired on some replica, so not to batches after `expiredMs`.
+   * A state that has seen those batches before their removal is not outdated.
    */
   mayFollowRemoved(batch: SequencedBatch, log: { compactedOffset: number; expiredMs: number }): boolean {
     const entry = this.#producers.get(batch.producerId)
@@ -143,7 +146,12 @@ export class ProducerState {
     const isSameEpoch = last !== undefined && batch.producerEpoch === entry.producerEpoch
     const skipped = isSameEpoch ? decrementSequence(batch.baseSequence, last.lastSequence) - 1 : batch.baseSequence
     // Each skipped sequence number had an offset of its own.
-    return skipped < Math.min(log.compactedOffset, this.undatedEndOffset) - (last?.lastOffset ?? -1)
+    return skipped < Math.min(log.compactedOffset, this.undatedEndOffset, this.gapEndOffset) - (last?.lastOffset ?? -1)
+  }
+
+  /** True if a transaction from before `offset` seems to be open, and its marker may have been in a gap. */
+  mayLackMarker(offset: number): boolean {
+    return this.#ongoing.length > 0 && this.#ongoing[0].firstOffset < Math.min(offset, this.gapEndOffset)
   }
 
   /** The reason to refuse a client's batch; undefined when it may be appended. */
@@ -190,6 +198,12 @@ export class ProducerState {
       return { errorCode: ErrorCode.TRANSACTION_COORDINATOR_FENCED, message }
     }
     return undefined
+  }
+
+  /** Call it for each batch of the log in order, with or without a producer. */
+  advance({ baseOffset, nextOffset }: Pick<RecordBatch, 'baseOffset' | 'nextOffset'>): void {
+    if (baseOffset > this.mapEndOffset) this.gapEndOffset = baseOffset
+    this.mapEndOffset = nextOffset
   }
 
   /** Applies a batch that has a producer id and its final offsets. Returns the transaction that it ends. */
@@ -330,6 +344,7 @@ export class ProducerState {
     this.#ongoing = loaded.#ongoing
     this.#unreplicated = loaded.#unreplicated
     this.undatedEndOffset = loaded.mapEndOffset
+    this.gapEndOffset = Math.max(Math.min(this.gapEndOffset, loaded.mapEndOffset), loaded.gapEndOffset)
     this.mapEndOffset = loaded.mapEndOffset
     this.snapshotOffset = loaded.snapshotOffset
     this.loadedSnapshotOffset = loaded.loadedSnapshotOffset
@@ -378,6 +393,7 @@ export class ProducerState {
     this.#ongoing = []
     this.#unreplicated = []
     this.undatedEndOffset = 0
+    this.gapEndOffset = 0
     this.loadedSnapshotOffset = 0
     this.mapEndOffset = offset
     this.snapshotOffset = offset

@@ -1,6 +1,7 @@
 // The file operations of a segment other than appends: loading evicted indexes (and rebuilding damaged ones), reopening
 // the segment for appends, and renaming and removing its files.
 
+import type { RecordBatch } from '@odradek/protocol'
 import { isDiskFull } from '../directory/disk-full.ts'
 import { INDEX_SUFFIX, SEGMENT_SUFFIXES, TIME_INDEX_SUFFIX } from '../directory/layout.ts'
 import type { StorageNode } from '../directory/storage-node.ts'
@@ -104,25 +105,47 @@ export async function rebuildIndexes(home: SegmentHome, segment: Segment): Promi
 }
 
 /** Builds both indexes from the batches and saves those of a sealed segment. */
-export async function buildIndexes(home: SegmentHome, segment: Segment): Promise<void> {
-  const { node, path, indexIntervalBytes } = home
+async function buildIndexes(home: SegmentHome, segment: Segment): Promise<void> {
   await removeFiles(home, segment, [INDEX_SUFFIX, TIME_INDEX_SUFFIX])
-  const rebuilt = new Segment(segment.baseOffset, segment.file, segment.createdMs)
-  let nextOffset = segment.baseOffset
-  await scanSegment(segment.file, node.buffers, { from: 0, to: segment.size, checkCrc: false }, (batch) => {
-    // An index cannot hold a damaged offset.
-    if (batch.lastOffset < nextOffset || batch.lastOffset - segment.baseOffset >= 2 ** 31) return false
-    nextOffset = batch.nextOffset
-    rebuilt.addBatch(batch.lastOffset, batch.maxTimestamp, batch.sizeInBytes, indexIntervalBytes)
-  })
-  if (segment.isSealed) rebuilt.addLastTimestamp()
-  segment.adoptIndexes(rebuilt)
-  if (!segment.isSealed) return
-  // The files are synced, because retention takes the age of the segment from the end of its time index.
-  await segment.saveIndexes(node.world.disk, path, { sync: true }).catch((error: unknown) => {
-    // Unsaved entries stay in memory, where reads find them.
-    if (!isDiskFull(error)) throw error
-  })
+  const indexes = new IndexBuilder(home, segment)
+  const range = { from: 0, to: segment.size, checkCrc: false }
+  await scanSegment(segment.file, home.node.buffers, range, (batch) => indexes.add(batch))
+  await indexes.finish()
+}
+
+/** Builds the offset and time indexes of a segment without index files, from its batches in order. */
+export class IndexBuilder {
+  readonly #home: SegmentHome
+  readonly #segment: Segment
+  readonly #rebuilt: Segment
+  #nextOffset: number
+
+  constructor(home: SegmentHome, segment: Segment) {
+    this.#home = home
+    this.#segment = segment
+    this.#rebuilt = new Segment(segment.baseOffset, segment.file, segment.createdMs)
+    this.#nextOffset = segment.baseOffset
+  }
+
+  /** Returns false from the first damaged offset on, which an index cannot hold. */
+  add({ lastOffset, maxTimestamp, sizeInBytes }: RecordBatch): boolean {
+    const isValid = lastOffset >= this.#nextOffset && lastOffset - this.#segment.baseOffset < 2 ** 31
+    this.#nextOffset = isValid ? lastOffset + 1 : Infinity
+    if (isValid) this.#rebuilt.addBatch(lastOffset, maxTimestamp, sizeInBytes, this.#home.indexIntervalBytes)
+    return isValid
+  }
+
+  async finish(): Promise<void> {
+    const segment = this.#segment
+    if (segment.isSealed) this.#rebuilt.addLastTimestamp()
+    segment.adoptIndexes(this.#rebuilt)
+    if (!segment.isSealed) return
+    // The files are synced, because retention takes the age of the segment from the end of its time index.
+    await segment.saveIndexes(this.#home.node.world.disk, this.#home.path, { sync: true }).catch((error: unknown) => {
+      // Unsaved entries stay in memory, where reads find them.
+      if (!isDiskFull(error)) throw error
+    })
+  }
 }
 
 /**

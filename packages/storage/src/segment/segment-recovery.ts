@@ -209,7 +209,7 @@ async function rebuildFromBatches(
       if (completed?.isAborted) segment.abortedTxns!.push(completed)
     }
     nextOffset = lastOffset + 1
-    producers.mapEndOffset = nextOffset
+    producers.advance(batch)
   }
 
   const scan = (from: number, to = size) => scanSegment(segment.file, node.buffers, { from, to, checkCrc: true }, visit)

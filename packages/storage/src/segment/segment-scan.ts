@@ -50,12 +50,18 @@ export async function scanSegment(
   const { chunkBytes, sliceBytes } = timers ? BACKGROUND : { chunkBytes: CHUNK_BYTES, sliceBytes: Infinity }
   let position = options.from
   let want = FIRST_CHUNK_BYTES
+  let chunk: Buffer | undefined
+  /** The incomplete batch at the end of `chunk`. It starts the next chunk, so that no byte is read twice. */
+  let rest: Buffer | undefined
 
-  while (position < to) {
-    const length = Math.min(want, to - position)
-    const chunk = buffers.take(length)
-    try {
-      const read = await file.read(position, chunk, 0, length)
+  try {
+    while (position < to) {
+      const length = Math.min(want, to - position)
+      const previous = chunk
+      chunk = buffers.take(length)
+      const kept = rest?.copy(chunk) ?? 0
+      if (previous !== undefined) buffers.release(previous)
+      const read = kept + (kept < length ? await file.read(position + kept, chunk, kept, length - kept) : 0)
 
       // Visit the batches of the chunk. In the background other work gets a turn after each slice.
       const start = position
@@ -73,9 +79,10 @@ export async function scanSegment(
       if (position === start && isLastChunk) return { validBytes: position, problem: 'the last batch is truncated' }
 
       want = Math.max(walked.needed, Math.min(want * 2, chunkBytes))
-    } finally {
-      buffers.release(chunk)
+      rest = chunk.subarray(position - start, read)
     }
+  } finally {
+    if (chunk !== undefined) buffers.release(chunk)
   }
   return { validBytes: position, problem: undefined }
 }

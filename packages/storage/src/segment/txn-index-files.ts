@@ -1,5 +1,6 @@
 // The transaction index file of a segment: it is read on request, and built again from the batches if it is damaged.
 
+import type { RecordBatch } from '@odradek/protocol'
 import { TXN_INDEX_SUFFIX } from '../directory/layout.ts'
 import type { ProducerSource } from '../producers/producer-rebuild.ts'
 import { loadProducers } from '../producers/producer-rebuild.ts'
@@ -98,11 +99,12 @@ export async function loadAbortedTxns(home: SegmentHome, log: ProducerSource, se
 /** Rebuilds transaction indexes, which are usually deleted along with the offset index. `segments` must ascend. */
 export async function restoreTxnIndexes(
   home: SegmentHome & ProducerSource,
-  segments: readonly Segment[]
+  segments: readonly Segment[],
+  onBatch?: (batch: RecordBatch, segment: Segment) => unknown
 ): Promise<void> {
   const producers = new ProducerState()
   for (const segment of segments) {
-    const txns = await findAbortedTxns(home, home, segment, producers)
+    const txns = await findAbortedTxns(home, home, segment, producers, (batch) => onBatch?.(batch, segment))
     if (txns.length === 0) continue
     await home.node.world.disk.writeFileAtomic(segment.path(home.path, TXN_INDEX_SUFFIX), formatAbortedTxns(txns))
     segment.abortedTxns = undefined
@@ -119,13 +121,20 @@ async function rebuild(home: SegmentHome, log: ProducerSource, segment: Segment)
 }
 
 /** Loads `producers` at the segment's base offset if necessary, and then applies the segment's batches. */
-async function findAbortedTxns(home: SegmentHome, log: ProducerSource, segment: Segment, producers: ProducerState) {
+async function findAbortedTxns(
+  home: SegmentHome,
+  log: ProducerSource,
+  segment: Segment,
+  producers: ProducerState,
+  onBatch?: (batch: RecordBatch) => unknown
+) {
   const { segments, snapshots, logStartOffset } = log
   const forgetSnapshots = (isForgotten: (offset: number) => boolean): void => log.forgetSnapshots(isForgotten)
   if (producers.mapEndOffset !== segment.baseOffset)
     await loadProducers(home, { producers, segments, snapshots, logStartOffset, forgetSnapshots }, segment.baseOffset)
   const txns: AbortedTxn[] = []
   await scanSegment(segment.file, home.node.buffers, { from: 0, to: segment.writtenSize, checkCrc: false }, (batch) => {
+    onBatch?.(batch)
     const completed = batch.producerId >= 0 ? producers.apply(batch) : undefined
     if (completed !== undefined) producers.onHighWatermark(batch.nextOffset)
     if (completed?.isAborted) txns.push(completed)
