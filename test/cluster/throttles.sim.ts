@@ -47,3 +47,23 @@ for (const [side, brokerId] of [
     }
   )
 }
+
+incident('writes continue and are kept while a single replica gets slow copies', { brokers: 4 }, async (steps) => {
+  await steps.create([[4]], { 'min.insync.replicas': '2' })
+  await steps.commit(['a'])
+  await steps.stop(3)
+  await steps.reassign([4, 1, 3])
+  await steps.until(() => steps.state().isr.includes(1))
+  await steps.commit(['b'])
+
+  await steps.stop(1)
+  await steps.commit(['c'])
+  await steps.stop(4)
+  await steps.start(1)
+  await steps.cluster.sim.advance(5000)
+  assert.equal(steps.state().leader, -1, 'broker 1 lacks a committed record')
+
+  await steps.start(4)
+  await steps.start(3)
+  await steps.assertInSync([1, 3, 4], 3)
+})

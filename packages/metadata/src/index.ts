@@ -74,7 +74,8 @@ export {
   type PartitionRegistration,
   RECOVERED,
   RECOVERING,
-  replicaDirectory
+  replicaDirectory,
+  requiredIsrSize
 } from './image/partition-registration.ts'
 export type { MetadataPublisher } from './metadata-images.ts'
 export { MetadataNode, type MetadataNodeOptions } from './metadata-node.ts'

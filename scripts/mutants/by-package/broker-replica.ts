@@ -555,5 +555,25 @@ export const brokerReplicaMutants: readonly Mutant[] = [
       title: 'a follower truncates its log to the end of the last common epoch'
     },
     simulation: 'test/cluster/replication.sim.ts'
+  },
+  {
+    name: 'growing: a leader commits without an eligible replica',
+    breaks: 'L2',
+    file: 'packages/broker/src/replica/partition.ts',
+    edits: [['elr?.length ? { replicas } : this.#state', 'this.#state']],
+    killedBy: {
+      file: 'packages/broker/test/replica/partition.test.ts',
+      title: 'nothing is committed without an added replica that the controller may keep eligible'
+    }
+  },
+  {
+    name: 'growing: a leader commits before it knows the eligible replicas',
+    breaks: 'L2',
+    file: 'packages/broker/src/replica/partition.ts',
+    edits: [['partitionEpoch, isr, elr })', 'partitionEpoch, isr })']],
+    killedBy: {
+      file: 'packages/broker/test/replica/partition.test.ts',
+      title: 'nothing is committed without an added replica that the controller may keep eligible'
+    }
   }
 ]

@@ -151,7 +151,12 @@ export const metadataMutants: readonly Mutant[] = [
     name: 'a replica that leaves enough in-sync replicas behind stays eligible',
     breaks: 'L2',
     file: 'packages/metadata/src/controller/partition-change.ts',
-    edits: [['if (targets.isr.length >= change.minIsr) {', 'if (targets.isr.length >= targets.replicas.length) {']],
+    edits: [
+      [
+        'if (targets.isr.length >= commitSize(change, targets)) {',
+        'if (targets.isr.length >= targets.replicas.length) {'
+      ]
+    ],
     killedBy: {
       file: 'packages/metadata/test/controller/replication.test.ts',
       title: 'replicas that leave an ISR below the minimum stay eligible, and lead when no other replica can'
@@ -381,6 +386,16 @@ export const metadataMutants: readonly Mutant[] = [
     killedBy: {
       file: 'packages/metadata/test/node/metadata-files.test.ts',
       title: 'the log is deleted only beyond its limit'
+    }
+  },
+  {
+    name: 'growing: an added replica stays eligible beside an ISR that can commit',
+    breaks: 'L2',
+    file: 'packages/metadata/src/controller/partition-change.ts',
+    edits: [['{ replicas, addingReplicas: adding }', '{ replicas }']],
+    killedBy: {
+      file: 'packages/metadata/test/controller/replication.test.ts',
+      title: 'an added replica is not eligible once it leaves an ISR that can commit without it'
     }
   }
 ]

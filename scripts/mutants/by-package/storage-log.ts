@@ -416,7 +416,7 @@ export const storageLogMutants: readonly Mutant[] = [
     edits: [['Math.min(firstOffset, logStartOffset)', 'logStartOffset']],
     killedBy: {
       file: 'packages/storage/test/producers/restart.test.ts',
-      title: 'the retry of a deleted batch is recognized'
+      title: 'a truncation keeps the producers of deleted batches'
     }
   }
 ]

@@ -10,7 +10,7 @@
 // Only a leader confirms a write or a deletion (L8). A follower's offsets describe the records of another leader.
 
 import { assert, assertDeletable, type DeletionGrounds, type Uuid } from '@odradek/base'
-import { DIRECTORY_LOST } from '@odradek/metadata'
+import { DIRECTORY_LOST, requiredIsrSize } from '@odradek/metadata'
 import { ErrorCode, errorByCode } from '@odradek/protocol'
 import {
   type AppendOptions,
@@ -43,6 +43,8 @@ export interface PartitionState {
   readonly isr: readonly number[]
   readonly replicas: readonly number[]
   readonly addingReplicas?: readonly number[]
+  /** The replicas outside the ISR that the controller may elect (KIP-966). */
+  readonly elr?: readonly number[]
   readonly directories?: readonly Uuid[]
 }
 
@@ -211,9 +213,13 @@ export class Partition implements RestingSource {
     return this.#state.replicas
   }
 
-  /** min.insync.replicas, limited to the number of replicas. */
+  /**
+   * The in-sync replicas that a commit needs. The controllers of Apache Kafka and of 0.11 count added replicas, so their
+   * higher minimum applies while they keep a replica eligible: it must not miss a committed record.
+   */
   get effectiveMinIsr(): number {
-    return Math.min(this.minInsyncReplicas, this.#state.replicas.length)
+    const { replicas, elr } = this.#state
+    return requiredIsrSize(this.minInsyncReplicas, elr?.length ? { replicas } : this.#state)
   }
 
   get isUnderMinIsr(): boolean {
@@ -455,7 +461,9 @@ export class Partition implements RestingSource {
   onIsrDecided(change: IsrChange, { leaderEpoch, partitionEpoch, isr }: IsrDecision): void {
     if (!this.wantsIsr(change) || leaderEpoch !== this.#state.leaderEpoch) return
     this.#leader?.decide(isr, this.#host.nowMs())
-    this.setState({ ...this.#state, partitionEpoch, isr })
+    // The response omits the eligible replicas, so every former member counts as one until the metadata arrives.
+    const elr = [...(this.#state.elr ?? []), ...this.isr].filter((id) => !isr.includes(id))
+    this.setState({ ...this.#state, partitionEpoch, isr, elr })
   }
 
   onIsrRefused(change: IsrChange): void {

@@ -476,3 +476,35 @@ test('below min.insync.replicas a lagging follower rejoins, which commits its re
   partition.onIsrDecided(host.changes[1], { leaderEpoch: 3, partitionEpoch: 7, isr: [1] })
   assert.equal(partition.highWatermark, 1)
 })
+
+const GROWING = { ...ALONE, replicas: [1, 2, 3], addingReplicas: [2, 3] }
+
+test('replicas that are being added do not raise the number of in-sync replicas that a write needs', async () => {
+  await using partitions = await openPartitions()
+  const partition = await partitions.open(GROWING, { minInsyncReplicas: 2 })
+  await written(partition, appendTo(partition, 'a'))
+  assert.equal(partition.highWatermark, 1)
+
+  partition.setState({ ...GROWING, partitionEpoch: 6, addingReplicas: [3] })
+  assert.equal(partition.isUnderMinIsr, true, 'an original replica is missing')
+})
+
+test('nothing is committed without an added replica that the controller may keep eligible', async () => {
+  await using partitions = await openPartitions()
+  const partition = await partitions.open({ ...GROWING, isr: [1, 2] }, { minInsyncReplicas: 2 })
+
+  partition.shrinkIsr([2], 'it lags')
+  const change = { leaderEpoch: 3, partitionEpoch: 5, isr: [] }
+  partition.onIsrDecided(change, { leaderEpoch: 3, partitionEpoch: 6, isr: [1] })
+  assert.deepEqual(
+    [partition.isr, partition.isUnderMinIsr],
+    [[1], true],
+    'the response does not list eligible replicas'
+  )
+
+  partition.setState({ ...GROWING, partitionEpoch: 6, elr: [2] })
+  assert.equal(partition.isUnderMinIsr, true, 'as with a controller of Apache Kafka')
+
+  partition.setState({ ...GROWING, partitionEpoch: 6, elr: [] })
+  assert.equal(partition.isUnderMinIsr, false)
+})

@@ -9,7 +9,8 @@ import {
   NO_LEADER,
   type PartitionRegistration,
   RECOVERING,
-  replicaDirectory
+  replicaDirectory,
+  requiredIsrSize
 } from '../image/partition-registration.ts'
 import { type MetadataRecord, metadataRecord } from '../records.ts'
 
@@ -27,10 +28,7 @@ export interface PartitionChange {
   readonly partition: PartitionRegistration
   readonly metadataVersion: MetadataVersionLevel
   readonly isElrEnabled: boolean
-  /**
-   * min.insync.replicas of the topic. It may exceed the number of replicas: a complete ISR leaves no replica for the
-   * ELR.
-   */
+  /** min.insync.replicas of the topic. It may exceed the number of replicas. */
   readonly minIsr: number
   readonly election?: Election
   isAcceptableLeader(replica: number): boolean
@@ -119,10 +117,14 @@ function completeReassignment(targets: Targets): void {
   targets.adding = []
 }
 
+function commitSize({ minIsr }: PartitionChange, { replicas, adding }: Targets): number {
+  return requiredIsrSize(minIsr, { replicas, addingReplicas: adding })
+}
+
 /** Replicas that leave an ISR below the minimum have all committed records, and stay eligible. */
 function populateElr(change: PartitionChange, targets: Targets): void {
   if (!change.isElrEnabled) return
-  if (targets.isr.length >= change.minIsr) {
+  if (targets.isr.length >= commitSize(change, targets)) {
     targets.elr = []
     return
   }
@@ -142,7 +144,7 @@ function elect(change: PartitionChange, targets: Targets, fields: ChangeFields):
   if (targets.elr.includes(leader)) {
     targets.isr = [leader]
     // If the leader can commit alone, the other eligible replicas would fall behind, so the ELR is cleared.
-    targets.elr = change.minIsr > 1 ? targets.elr.filter((replica) => replica !== leader) : []
+    targets.elr = commitSize(change, targets) > 1 ? targets.elr.filter((replica) => replica !== leader) : []
   }
 
   fields.leader = leader
@@ -228,8 +230,12 @@ export function reassignmentTo(
   partition: PartitionRegistration,
   target: readonly number[]
 ): { replicas: readonly number[]; adding: readonly number[]; removing: readonly number[] } {
-  // A second reassignment starts from the replicas that the first one has added so far.
-  const removing = partition.replicas.filter((replica) => !target.includes(replica)).sort((a, b) => a - b)
+  // A second reassignment drops the unfinished copies that it does not need. As leaving replicas, they would count
+  // towards the minimum ISR. Without a leader, they may hold the last remaining records.
+  const isUnfinished = (replica: number): boolean =>
+    partition.addingReplicas.includes(replica) && !partition.isr.includes(replica) && !partition.elr.includes(replica)
+  const kept = partition.replicas.filter((replica) => partition.leader === NO_LEADER || !isUnfinished(replica))
+  const removing = kept.filter((replica) => !target.includes(replica)).sort((a, b) => a - b)
   const isNew = (replica: number): boolean =>
     !partition.replicas.includes(replica) || partition.addingReplicas.includes(replica)
   const adding = target.filter(isNew).sort((a, b) => a - b)

@@ -134,6 +134,17 @@ export function isReassigning(partition: PartitionRegistration): boolean {
   return partition.removingReplicas.length > 0 || partition.addingReplicas.length > 0
 }
 
+/**
+ * The in-sync replicas that a commit needs: min.insync.replicas, limited to the replicas that the partition had before
+ * its reassignment. The leader and the controller's choice of eligible leader replicas must both follow this number.
+ */
+export function requiredIsrSize(
+  minIsr: number,
+  { replicas, addingReplicas = [] }: { replicas: readonly number[]; addingReplicas?: readonly number[] }
+): number {
+  return Math.min(minIsr, Math.max(replicas.length - addingReplicas.length, 1))
+}
+
 export function hasPreferredLeader(partition: PartitionRegistration): boolean {
   return partition.leader === partition.replicas[0]
 }

@@ -339,3 +339,29 @@ test('a broker reports the directories of its replicas, with one result for each
     ['NONE', 'NOT_LEADER_OR_FOLLOWER', 'UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID']
   )
 })
+
+test('an added replica is not eligible once it leaves an ISR that can commit without it', () => {
+  const controller = new TestController({ brokers: [1, 2, 3, 4] })
+  controller.createTopic('t', { assignments: [[1, 2]], configs: { 'min.insync.replicas': '3' } })
+  reassign(controller, [1, 2, 3, 4])
+  const shrinkTo = (isr: number[]) => {
+    assert.equal(alterPartition(controller, 't', { isr }).error, 'NONE')
+    return controller.partition('t').elr
+  }
+  shrinkTo([1, 2, 3])
+  assert.deepEqual(shrinkTo([1, 2]), [])
+  assert.deepEqual(shrinkTo([1]), [2])
+  assert.deepEqual(shrinkTo([1, 3]), [])
+  controller.checkLaw()
+})
+
+test('a second reassignment drops the unfinished copies that it does not need', () => {
+  const controller = new TestController({ brokers: [1, 2, 3, 4] })
+  controller.createTopic('t', { assignments: [[1]], configs: { 'min.insync.replicas': '2' } })
+  reassign(controller, [1, 2, 3])
+  alterPartition(controller, 't', { isr: [1, 2] })
+  reassign(controller, [1, 4])
+  const { replicas, addingReplicas, removingReplicas } = controller.partition('t')
+  assert.deepEqual([replicas, addingReplicas, removingReplicas], [[1, 4, 2], [4], [2]])
+  controller.checkLaw()
+})

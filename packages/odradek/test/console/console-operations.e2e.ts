@@ -182,7 +182,11 @@ test(
     const clock = { now: () => now, monotonicMs: () => now }
     await using large = await startConsole(client, {
       admin: withoutClusterMetrics(client.admin()),
-      catalog: new Catalog({ metadata: Object.assign(metadata, { listTopics }), world: { ...world, clock } })
+      catalog: new Catalog({
+        admin: client.admin(),
+        metadata: Object.assign(metadata, { listTopics }),
+        world: { ...world, clock }
+      })
     })
     const view = async (path = '/') => [(await large.page(path)).includes('partitions as of'), listings]
     assert.deepEqual(
@@ -225,7 +229,11 @@ for (const wasOffline of [true, false])
     const clock = { now: () => now, monotonicMs: () => now }
     await using large = await startConsole(client, {
       admin: withoutClusterMetrics(client.admin()),
-      catalog: new Catalog({ metadata: Object.assign(metadata, { listTopics }), world: { ...world, clock, timers } })
+      catalog: new Catalog({
+        admin: client.admin(),
+        metadata: Object.assign(metadata, { listTopics }),
+        world: { ...world, clock, timers }
+      })
     })
     const view = async () => {
       const response = await fetch(large.url)

@@ -91,13 +91,14 @@ export async function partitionFindings(clients: Clients, partitions: readonly P
   const reduced = partitions.filter(
     ({ leader, inSyncReplicas, replicas }) => leader !== undefined && inSyncReplicas.length < replicas.length
   )
-  const copying = await findMoves(clients, reduced)
+  const moves = await findMoves(clients, reduced)
+  const copying = new Map(moves)
   const secondCopies = await findSecondCopies(admin, reduced)
   for (const { key, brokerId } of secondCopies) copying.set(key, [...(copying.get(key) ?? []), brokerId])
   return [
     ...replicaFindings(partitions, copying),
     ...secondCopyFindings(secondCopies),
-    ...(await underMinIsrFindings(admin, reduced, secondCopies)),
+    ...(await underMinIsrFindings(admin, reduced, secondCopies, moves)),
     ...(await replicasBelowMinIsrFindings(admin, partitions)),
     ...unreplicatedInternalTopicFindings(partitions),
     ...(await resizedInternalTopicFindings(admin, partitions))
@@ -168,13 +169,15 @@ function secondCopyFindings(copies: readonly SecondCopy[]): Finding[] {
 async function underMinIsrFindings(
   admin: Clients['admin'],
   reduced: readonly PartitionInfo[],
-  secondCopies: readonly SecondCopy[]
+  secondCopies: readonly SecondCopy[],
+  moves: ReadonlyMap<string, readonly number[]>
 ): Promise<Finding[]> {
   const topics = [...new Set(reduced.map(({ topic }) => topic))].slice(0, TOPICS_MAX)
   const { values } = await admin.describeConfigs(topics.map((name) => ({ type: 'TOPIC', name }))).outcomes()
-  const found = reduced.filter(({ topic, inSyncReplicas, replicas }) => {
+  const found = reduced.filter(({ topic, partition, inSyncReplicas, replicas }) => {
     const least = Number(values.get(`TOPIC:${topic}`)?.entries.get('min.insync.replicas')?.value ?? 1)
-    return inSyncReplicas.length < Math.min(least, replicas.length)
+    const added = moves.get(topicPartitionKey({ topic, partition })) ?? []
+    return inSyncReplicas.length < Math.min(least, replicas.length - added.length)
   })
   const hasStoppedBroker = found.some(({ replicas }) => replicas.some(({ host }) => host === ''))
   const copied = new Set(secondCopies.map(({ key }) => key))

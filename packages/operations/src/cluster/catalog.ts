@@ -4,7 +4,7 @@
 import type { PartitionInfo } from '@odradek/client'
 import type { Finding } from '../checkup/finding.ts'
 import { replicaFindings } from '../checkup/partitions.ts'
-import type { Clients } from './clients.ts'
+import { BRIEFLY, type Clients } from './clients.ts'
 
 export interface TopicSummary {
   readonly name: string
@@ -44,12 +44,12 @@ const REFRESH_AGE_MS = 30_000
 const REFRESH_DELAY_MS = 1000
 
 export class Catalog {
-  readonly #clients: Pick<Clients, 'metadata' | 'world'>
+  readonly #clients: Pick<Clients, 'admin' | 'metadata' | 'world'>
   #last: (Summary & { readonly listedAtMs: number }) | undefined
   #isRefreshing = false
   #changes = 0
 
-  constructor(clients: Pick<Clients, 'metadata' | 'world'>) {
+  constructor(clients: Pick<Clients, 'admin' | 'metadata' | 'world'>) {
     this.#clients = clients
   }
 
@@ -59,11 +59,21 @@ export class Catalog {
     const listedAtMs = this.#clients.world.clock.now()
     const topics = await this.#clients.metadata.listTopics()
     const partitions = [...topics.values()].flat()
-    const summary = summarize(topics, partitions)
+    const summary = summarize(topics, partitions, await this.#findAddedReplicas(partitions))
     // A listing that started before a change may not include it.
     if (changes === this.#changes)
       this.#last = partitions.length < LARGE_PARTITIONS ? undefined : { ...summary, listedAtMs }
     return { partitions, summary }
+  }
+
+  /** Asks the controller only if a running broker is out of sync. Without a response, added replicas count as lagging. */
+  async #findAddedReplicas(partitions: readonly PartitionInfo[]): Promise<Map<string, readonly number[]>> {
+    const mayBeCopied = ({ replicas, inSyncReplicas }: PartitionInfo): boolean =>
+      replicas.some(({ id, host }) => host !== '' && !inSyncReplicas.some((member) => member.id === id))
+    if (!partitions.some(mayBeCopied)) return new Map()
+
+    const running = await this.#clients.admin.listPartitionReassignments(undefined, BRIEFLY).catch(() => [])
+    return new Map([...running].map(([key, { addingReplicas }]) => [key, addingReplicas]))
   }
 
   async read({ isFresh, mayBeOutdated = false }: SummaryQuery): Promise<Summary> {
@@ -91,7 +101,8 @@ export class Catalog {
 
 function summarize(
   topics: ReadonlyMap<string, readonly PartitionInfo[]>,
-  partitions: readonly PartitionInfo[]
+  partitions: readonly PartitionInfo[],
+  addedReplicas: ReadonlyMap<string, readonly number[]>
 ): Summary {
   const [leaders, replicas] = [new Map<number, number>(), new Map<number, number>()]
   for (const { leader, replicas: nodes } of partitions) {
@@ -106,5 +117,11 @@ function summarize(
     offline: own.filter(({ leader }) => leader === undefined).length
   }))
   rows.sort((a, b) => (a.name < b.name ? -1 : 1))
-  return { topics: rows, partitions: partitions.length, leaders, replicas, problems: replicaFindings(partitions) }
+  return {
+    topics: rows,
+    partitions: partitions.length,
+    leaders,
+    replicas,
+    problems: replicaFindings(partitions, addedReplicas)
+  }
 }

@@ -325,3 +325,28 @@ scenario('the remedy for groups that cannot be listed', { brokers: 2 }, async (s
   await site.stop(1)
   await follow(overview, 'groups-unlisted', /still loading.*in a moment/, () => site.pass(20_000))
 })
+
+scenario('a slow copy of a single replica is not reported as an outage', { brokers: 3 }, async (site) => {
+  const { admin } = site.clients
+  const configs = { 'min.insync.replicas': 2, 'leader.replication.throttled.replicas': '*' }
+  await admin.createTopics([{ name: 'thin', replicasAssignments: { 0: [1] }, configs }])
+  const leader = () => site.cluster.brokers[0].server?.replicas.topic('thin')?.partitions[0]
+  await site.pass(1000)
+  for (let count = 0; count < 8; count++) {
+    const batch = encodeBatch({
+      records: [{ value: Buffer.alloc(900_000) }],
+      timestamp: site.clients.world.clock.now()
+    })
+    assert.equal(leader()?.append(batch, { origin: 'client', now: site.clients.world.clock.now() }).errorCode, 0)
+  }
+  const ops = [{ name: 'leader.replication.throttled.rate', value: 1000 }]
+  await admin.incrementalAlterConfigs([{ type: 'BROKER', name: '1', ops }])
+  await site.pass(1000)
+  await admin.alterPartitionReassignments([{ topic: 'thin', partition: 0, targetReplicas: [1, 2, 3] }])
+  await site.pass(3000)
+
+  assert.deepEqual(leader()?.isr, [1])
+  assert.deepEqual((await site.clients.catalog.list()).summary.problems, [])
+  const { findings } = await examineCluster(site.clients)
+  assert.doesNotMatch(JSON.stringify(findings), /partitions-under/)
+})

@@ -65,7 +65,7 @@ export class Site {
       metadata,
       admin: kafka.admin(),
       producer: kafka.producer(),
-      catalog: new Catalog({ metadata, world }),
+      catalog: new Catalog({ admin: kafka.admin(), metadata, world }),
       lags: new LagWatch(),
       task: new TaskSlot(),
       openAdmin: (address) => kafka.admin({ 'bootstrap.servers': address }),

@@ -51,7 +51,7 @@ export function clientsOf(
   return {
     admin,
     metadata,
-    catalog: new Catalog({ metadata, world }),
+    catalog: new Catalog({ admin, metadata, world }),
     lags: new LagWatch(),
     task: new TaskSlot(),
     openConsumer,

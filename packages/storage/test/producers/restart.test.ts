@@ -122,6 +122,18 @@ for (const stop of STOPS) {
   })
 }
 
+test('a truncation keeps the producers of deleted batches', async () => {
+  await using node = await open(logConfig())
+  append(node.log, sequenced(0))
+  await settle(node.log)
+  node.log.advanceLogStartOffset(1)
+  append(node.log, batchOf(['uncommitted'], { timestamp: LONG_AGO }))
+  await node.log.flush()
+  await node.log.truncateTo(1)
+
+  assert.partialDeepStrictEqual(send(node.log, sequenced(0)), { duplicate: true, baseOffset: 0 })
+})
+
 test('a transaction whose marker may be missing below the log start is not reopened', async () => {
   await using node = await open(logConfig({ isCompact: true }))
   append(node.log, sequenced(0, { isTransactional: true }))
