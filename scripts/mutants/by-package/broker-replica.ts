@@ -340,10 +340,20 @@ export const brokerReplicaMutants: readonly Mutant[] = [
     }
   },
   {
+    name: "replica: the high watermark does not wait for the leader's sync",
+    breaks: 'D2',
+    file: 'packages/broker/src/replica/partition.ts',
+    edits: [['const { ackOffset } = this.log', 'const ackOffset = this.log.state.writtenOffset']],
+    killedBy: {
+      file: 'packages/broker/test/produce/durability.test.ts',
+      title: 'with durability=sync records are neither acknowledged nor read before they are on disk'
+    }
+  },
+  {
     name: 'log: read_committed reads an open transaction',
     breaks: 'R1',
     file: 'packages/broker/src/replica/partition.ts',
-    edits: [['? this.log.lastStableOffset : this.log.ackOffset', '? this.log.highWatermark : this.log.ackOffset']],
+    edits: [['? this.log.lastStableOffset : this.log.state', '? this.log.highWatermark : this.log.state']],
     killedBy: {
       file: 'packages/broker/test/transactions/transactions.test.ts',
       title: 'is readable once it is committed, and skipped when it is aborted'

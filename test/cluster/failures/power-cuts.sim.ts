@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { AlterPartitionReassignmentsRequest } from '@odradek/protocol'
 import { sweepSeeds } from '@odradek/testkit'
+import type { Simulation } from '@odradek/world/sim'
 import { SimCluster, type SimServer, TOPIC } from '../sim-cluster.ts'
 import { Producer, Reader } from '../workload.ts'
 
@@ -39,6 +40,7 @@ function cutPower(servers: readonly SimServer[]): void {
 async function reassign(cluster: SimCluster, replicas: number[]): Promise<void> {
   const topics = [{ name: TOPIC, partitions: [{ partitionIndex: 0, replicas }] }]
   const request = AlterPartitionReassignmentsRequest.create({ topics, timeoutMs: 5000 })
+  await cluster.sim.run({ until: () => cluster.servers.every(({ isUp }) => isUp), maxVirtualMs: 60_000 })
   void cluster.brokers[0].server?.callController('alterPartitionReassignments', request)
   await cluster.sim.run({
     until: () => cluster.registration().replicas.join() === replicas.join(),
@@ -66,3 +68,60 @@ sweepSeeds('a partition syncs while it is on one machine', { seeds: 3, simulatio
   cutPower(cluster.servers)
   await load.finish()
 })
+
+const SYNC_MS = 40
+
+/** Three replicas with explicit `sync`, whose disks take the same time for each sync. */
+async function startSyncing(sim: Simulation): Promise<SimCluster> {
+  const cluster = await SimCluster.start(sim, {
+    brokers: 3,
+    topicConfigs: { 'min.insync.replicas': '2' },
+    settings: { 'odradek.durability': 'sync', 'odradek.unclean.recovery.timeout.ms': '2000' }
+  })
+  for (const { node } of cluster.brokers) node.storage.conditions.syncLatencyMs = [SYNC_MS, SYNC_MS]
+  return cluster
+}
+
+const steady = () => ({ ...simulation(), network: { slowChance: 0 }, disk: { slowChance: 0 } })
+
+sweepSeeds('three replicas sync a record at the same time', { seeds: 1, simulation: steady }, async (sim) => {
+  const cluster = await startSyncing(sim)
+  const load = startLoad(cluster)
+  await load.nextAck()
+  const log = cluster.replica(cluster.registration().leader)?.log
+  assert.ok(log !== undefined)
+
+  const commitsMs: number[] = []
+  while (commitsMs.length < 9) {
+    await sim.run({ until: () => log.logEndOffset > log.highWatermark, maxVirtualMs: 10_000 })
+    const [startMs, endOffset] = [sim.nowMs, log.logEndOffset]
+    await sim.run({ until: () => log.highWatermark >= endOffset, maxVirtualMs: 10_000 })
+    commitsMs.push(sim.nowMs - startMs)
+  }
+
+  commitsMs.sort((a, b) => a - b)
+  assert.ok(commitsMs[0] >= SYNC_MS && commitsMs[4] < 1.5 * SYNC_MS, `the commits took ${commitsMs.join(', ')} ms`)
+})
+
+for (const victims of ['the leader', 'all nodes']) {
+  sweepSeeds(`${victims} can lose power while followers are ahead`, { seeds: 2, simulation }, async (sim) => {
+    const cluster = await startSyncing(sim)
+    const load = startLoad(cluster)
+    await load.nextAck()
+
+    const { leader, replicas } = cluster.registration()
+    const server = cluster.brokers[leader - 1]
+    const log = cluster.replica(leader)?.log
+    assert.ok(log !== undefined)
+    server.node.storage.conditions.syncLatencyMs = [10 * SYNC_MS, 10 * SYNC_MS]
+    const isAhead = (id: number) =>
+      id === leader || Number(cluster.replica(leader)?.replicaProgress(id)?.endOffset) > log.ackOffset
+    await sim.run({ until: () => replicas.every(isAhead), maxVirtualMs: 30_000 })
+    assert.ok(log.highWatermark <= log.state.syncedOffset, "the high watermark waits for the leader's disk")
+
+    server.node.storage.conditions.syncLatencyMs = [SYNC_MS, SYNC_MS]
+    cutPower(victims === 'the leader' ? [server] : cluster.servers)
+    await load.nextAck()
+    await load.finish()
+  })
+}

@@ -317,9 +317,10 @@ function checkReader(
 function needsFetches(partition: Partition, replicaId: number | undefined): boolean {
   if (replicaId === undefined) return false
   const { log, isr, replicas } = partition
+  const endOffset = partition.endFor('logEnd')
   // Only a fetch advances the high watermark after a replica outside the ISR has held it back.
-  if (log.highWatermark < log.ackOffset && isr.length < replicas.length) return true
-  return !isr.includes(replicaId) || partition.replicaProgress(replicaId)?.endOffset !== log.ackOffset
+  if (log.highWatermark < endOffset && isr.length < replicas.length) return true
+  return !isr.includes(replicaId) || partition.replicaProgress(replicaId)?.endOffset !== endOffset
 }
 
 function closerReplica(

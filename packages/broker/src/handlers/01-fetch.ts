@@ -408,7 +408,7 @@ function followerBacklogs({ replicas }: BrokerContext, replicaId: number): Backl
   return {
     bytes({ topic, partition, fetchOffset }) {
       const log = replicas.get(topic, partition)?.log
-      return log === undefined || fetchOffset >= log.ackOffset
+      return log === undefined || fetchOffset >= log.state.writtenOffset
         ? 0
         : log.tail.bytesFrom(fetchOffset, SMALL_BACKLOG_BYTES)
     },

@@ -173,6 +173,7 @@ export class Partition implements RestingSource {
 
     this.log.setListener({
       onWritten: (offset) => this.#onWritten(offset),
+      onUnsynced: () => this.#offerToFollowers(),
       onFailed: (error) => this.#onFailed(error),
       onTruncate: () => this.#onTruncated()
     })
@@ -246,12 +247,12 @@ export class Partition implements RestingSource {
   }
 
   /**
-   * The end of the readable records. Followers see only what the log has acknowledged: later records could still be
-   * lost, and be replaced by different ones in the same epoch.
+   * The end of the readable records. Followers see what is in the file, so that all replicas sync at the same time. A
+   * full disk could still replace later records in the same epoch, whereas a crash or a failed sync ends the epoch.
    */
   endFor(end: ReadableEnd): number {
     if (end === 'highWatermark') return this.log.highWatermark
-    return end === 'lastStableOffset' ? this.log.lastStableOffset : this.log.ackOffset
+    return end === 'lastStableOffset' ? this.log.lastStableOffset : this.log.state.writtenOffset
   }
 
   /** The topic's settings have changed. */
@@ -391,7 +392,7 @@ export class Partition implements RestingSource {
     const nowMs = this.#host.nowMs()
     const isCopying = fetchOffset < this.log.state.activeSegment.baseOffset && !leader.isRequired(replicaId)
     if (isCopying && fetchOffset !== leader.replicaProgress(replicaId)?.endOffset) this.#copyAdvancedMs = nowMs
-    leader.onFetch(fetch, this.log.ackOffset, nowMs)
+    leader.onFetch(fetch, this.endFor('logEnd'), nowMs)
 
     // A replica that still has deleted records would show them again as the next leader.
     const hasDeleted = fetch.logStartOffset >= this.log.logStartOffset
@@ -422,10 +423,11 @@ export class Partition implements RestingSource {
     if (leader === undefined || this.#errorCode !== ErrorCode.NONE) return
 
     const { nowMs, lagMaxMs } = this.#rules()
-    const isr = leader.isChangingIsr ? undefined : leader.shrunkIsr(this.log.ackOffset, nowMs - lagMaxMs)
+    const endOffset = this.endFor('logEnd')
+    const isr = leader.isChangingIsr ? undefined : leader.shrunkIsr(endOffset, nowMs - lagMaxMs)
     if (isr !== undefined) {
       const lagging = this.#state.isr.filter((id) => !isr.includes(id)).map((id) => leader.describeLag(id, nowMs))
-      this.#requestIsr(leader, isr, `${lagging.join(' and ')}, while the leader is at offset ${this.log.ackOffset}`)
+      this.#requestIsr(leader, isr, `${lagging.join(' and ')}, while the leader is at offset ${endOffset}`)
     }
 
     this.#advanceHighWatermark()
@@ -784,15 +786,16 @@ export class Partition implements RestingSource {
   // ---- changes of the end offsets
 
   #onWritten(offset: number): void {
-    this.restingReaders.wakeFollowers()
     this.#writeWaiters.reach(offset)
     this.#leaderAckWaiters.reach(offset)
-    if (this.#leader === undefined) {
-      this.#followOffsets()
-      return
-    }
-    this.#advanceHighWatermark()
-    if (this.fetchWaiters.size > 0) this.#wakeFollowers()
+    if (this.#leader === undefined) this.#followOffsets()
+    else this.#advanceHighWatermark()
+    if (!this.log.acksAfterSync) this.#offerToFollowers()
+  }
+
+  #offerToFollowers(): void {
+    this.restingReaders.wakeFollowers()
+    if (this.isLeader && this.fetchWaiters.size > 0) this.#wakeFollowers()
   }
 
   /** Commits the records that all in-sync replicas have, but only while there are enough such replicas (KIP-966). */
