@@ -99,7 +99,7 @@ export class Commits {
       else if (error !== undefined) this.#warn('Offsets were not committed', error)
     }
     // An error in the callback becomes an unhandled rejection and affects nothing else.
-    void this.commit(offsets, { tries: 1 }).then(
+    void this.commit(offsets, { tries: 1, isReplaceable: true }).then(
       () => report(undefined),
       (error) => report(error instanceof Error ? error : new Error(String(error)))
     )

@@ -39,6 +39,15 @@ export interface CommitOptions extends CallOptions {
   readonly tries?: number
   /** True for an auto-commit, which omits the partitions of deleted topics. */
   readonly isAutomatic?: boolean
+  /** While it waits, the next such commit of the same partitions replaces its offsets. Both get the same result. */
+  readonly isReplaceable?: boolean
+}
+
+interface QueuedCommit {
+  /** Everything but the offsets that a replacement must share. Undefined if the commit is not replaceable. */
+  readonly key: string | undefined
+  readonly result: Promise<void>
+  owned: readonly OwnedOffset[]
 }
 
 const unknownTopic: ReadonlySet<number> = new Set([
@@ -71,6 +80,11 @@ function isRefused({ topics }: OffsetCommitResponse): boolean {
   return topics.every(({ partitions }) => partitions.every(({ errorCode }) => !possiblyStored.has(errorCode)))
 }
 
+function replacementKey(owned: readonly OwnedOffset[], { memberId, generationId }: ConsumerGroupMetadata): string {
+  const partitions = owned.map(({ topic, topicId, partition, metadata }) => [topic, topicId, partition, metadata])
+  return JSON.stringify([memberId, generationId, partitions])
+}
+
 /** True if the group has rebalanced without this commit, so that other members will repeat the work. */
 export function isFenced(error: unknown): boolean {
   return error instanceof KafkaError && fenced.has(error.errorCode)
@@ -83,6 +97,8 @@ export class OffsetStore {
   fetchesByTopicId = false
   readonly #options: OffsetStoreOptions
   #last: Promise<unknown> = Promise.resolve()
+  /** The last commit in the queue, until it starts. */
+  #queued: QueuedCommit | undefined
   #inDoubtUntilMs = -Infinity
   /** The partitions of the running `renew` for which no commit has been requested since it began. */
   #renewing = new Set<string>()
@@ -117,9 +133,18 @@ export class OffsetStore {
     for (const { topic, partition } of offsets) this.#renewing.delete(partitionKey(topic, partition))
     const asked = this.#options.identity()
     const owned = offsets.map((each) => ({ ...each, topicId: findTopicId(each) }))
-    const commit = this.#last
-      .then(() => this.#commit(owned, asked, options))
-      .then(() => this.#options.onCommitted(offsets))
+    const key = options.isReplaceable ? replacementKey(owned, asked) : undefined
+    if (key !== undefined && this.#queued?.key === key) this.#queued.owned = owned
+    else {
+      const result = this.#last.then(() => {
+        if (this.#queued === queued) this.#queued = undefined
+        return this.#commit(queued.owned, asked, options)
+      })
+      const queued: QueuedCommit = { key, result, owned }
+      this.#queued = queued
+    }
+
+    const commit = this.#queued.result.then(() => this.#options.onCommitted(offsets))
     this.#last = commit.catch(() => {})
     return commit
   }

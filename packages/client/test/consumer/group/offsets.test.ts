@@ -194,6 +194,37 @@ test('close waits for a commit in the background, whose callback gets the first 
   assert.throws(() => consumer.commitAsync(OFFSETS), { code: 'CLIENT_CLOSED' })
 })
 
+for (const code of ['NONE', 'NOT_COORDINATOR'] as const)
+  test(`waiting background commits of the same partitions share one request, and its result ${code}`, async (t) => {
+    const { brokers, consumer, commits } = await assigned(t, { enableAutoCommit: false })
+    delete brokers.handlers.OffsetCommit
+    const results: string[] = []
+    for (const offset of [1, 2, 3, 4]) {
+      consumer.commitAsync([{ ...A0, offset }], (error) => results.push(`${offset} ${error?.name ?? 'NONE'}`))
+      await brokers.advance(0)
+    }
+    await brokers.respond('OffsetCommit')
+    await brokers.respond('OffsetCommit', refused(code))
+    assert.deepEqual(commits(), ['0@1', '0@4'])
+    assert.deepEqual(results, ['1 NONE', `2 ${code}`, `3 ${code}`, `4 ${code}`])
+  })
+
+test('a background commit replaces none of other partitions, metadata or generations, and overtakes none', async (t) => {
+  const { brokers, store, identity } = await start(t)
+  brokers.handlers.OffsetCommit = () => ({})
+  const inBackground = (offset: (typeof OFFSETS)[0]) => store.commit([offset], { isReplaceable: true })
+  const [first] = OFFSETS
+  const last = { ...first, ...A1, metadata: 'other' }
+  const all = [first, { ...first, ...A1 }, last].map(inBackground)
+  all.push(store.commit([last]), inBackground(last))
+  identity.generationId++
+  all.push(inBackground(last))
+
+  const done = watch(Promise.all(all))
+  await brokers.advance(1000)
+  assert.deepEqual([done.state, brokers.count('OffsetCommit')], ['done', 6])
+})
+
 test('close fails a commit in the background that finds no coordinator', async (t) => {
   const { brokers, consumer } = scriptedConsumer(t, { enableAutoCommit: false })
   delete brokers.handlers.FindCoordinator
