@@ -142,7 +142,7 @@ export const storageLogMutants: readonly Mutant[] = [
     name: 'the recovery point passes unsynced records',
     breaks: 'D2',
     file: 'packages/storage/src/log/log-flush.ts',
-    edits: [['  await synced(log, segment.file.sync())\n', '']],
+    edits: [['synced(log, segment.file.sync())', 'undefined']],
     killedBy: {
       file: 'packages/storage/test/recovery/crash.sim.ts',
       title: 'after any crash a log opens with a valid prefix that has every acknowledged record'
