@@ -22,9 +22,13 @@ const SYNC = logConfig({ durability: 'sync', fileDeleteDelayMs: 0 })
 interface Expected {
   /** The value at each offset. */
   values: string[]
+  /** Records that only a crash has removed. A power cut can undo the truncation that a kill has interrupted. */
+  readonly mayReturn: string[]
   /** The records from `start` up to `acked` must exist. */
   start: number
   acked: number
+  /** Different records at one offset always have different epochs. */
+  leaderEpoch: number
   isBusy: boolean
 }
 
@@ -51,8 +55,10 @@ sweepSeeds(
     const options = { config, logDirs: random.pick([['/a'], ['/a'], ['/a', '/b']]) }
     const partitions = Array.from({ length: random.between(2, 5) }, () => ({
       values: [],
+      mayReturn: [],
       start: 0,
       acked: 0,
+      leaderEpoch: 0,
       isBusy: false
     }))
     const run: Run = { sim, node: sim.node('a'), random, options, partitions, count: 0 }
@@ -96,8 +102,10 @@ async function verify({ node, options, partitions }: Run, manager: LogManager): 
     await manager.whenMoved({ topic: 'topic', partition })
     const log = manager.get({ topic: 'topic', partition })
     const found = new Map((log ? await readAll(log) : []).map(({ offset, value }) => [offset, String(value)]))
-    for (const [offset, value] of found)
+    for (const [offset, value] of found) {
+      if (offset >= expected.acked && expected.mayReturn.includes(value)) expected.values[offset] = value
       assert.equal(value, expected.values[offset], `${partition}@${offset} is revived`)
+    }
 
     for (let offset = expected.start; offset < expected.acked; offset++) {
       const key = keyOf(expected.values[offset])
@@ -105,8 +113,9 @@ async function verify({ node, options, partitions }: Run, manager: LogManager): 
         options.config.isCompact && found.entries().some(([at, value]) => at > offset && keyOf(value) === key)
       assert.ok(found.has(offset) || isReplaced, `${partition}@${offset} is lost`)
     }
-    expected.values.length = log?.logEndOffset ?? 0
+    expected.mayReturn.push(...expected.values.splice(log?.logEndOffset ?? 0))
     expected.start = Math.min(expected.start, expected.values.length)
+    expected.leaderEpoch++
     expected.isBusy = false
   }
   assert.deepEqual(journals(node), [])
@@ -147,7 +156,7 @@ async function openPartition({ options, partitions }: Run, manager: LogManager, 
   const expected = partitions[partition]
   log.setListener({
     onWritten: (offset) => {
-      if (log.status === 'open') expected.acked = Math.max(expected.acked, offset)
+      if (!expected.isBusy) expected.acked = Math.max(expected.acked, offset)
       log.updateHighWatermark(offset)
     },
     onFailed: () => (expected.isBusy = true)
@@ -158,7 +167,8 @@ async function openPartition({ options, partitions }: Run, manager: LogManager, 
 function appendTo(run: Run, log: PartitionLog, expected: Expected): void {
   const { random } = run
   const value = `${random.below(4)} ${run.count++} ${'x'.repeat(random.pick([0, 100, 900]))}`
-  const leaderEpoch = Math.max(log.latestEpoch, 0) + Number(random.chance(0.01))
+  if (random.chance(0.01)) expected.leaderEpoch++
+  const { leaderEpoch } = expected
   const batch = batchOf([{ key: keyOf(value), value }])
   const { errorCode, baseOffset } = log.append(batch, { origin: 'client', leaderEpoch, now: NOW })
   if (errorCode === 0) expected.values[baseOffset] = value
@@ -173,15 +183,16 @@ async function change(run: Run, manager: LogManager, logs: PartitionLog[], parti
   if (action === 'truncate' && !options.config.isCompact) {
     const offset = Math.max(log.logEndOffset - random.between(1, 8), expected.start)
     expected.isBusy = true
+    expected.leaderEpoch++
     expected.acked = Math.min(expected.acked, offset)
     await log.truncateTo(offset)
     expected.values.length = log.logEndOffset
     expected.isBusy = log.status !== 'open'
   } else if (action === 'recreate') {
-    Object.assign(expected, { isBusy: true, start: 0, acked: 0 })
+    Object.assign(expected, { isBusy: true, acked: 0 })
     await manager.delete(log.topicPartition)
     if (log.directory.state !== 'online') return
-    expected.values = []
+    Object.assign(expected, { values: [], start: 0 })
     logs[partition] = await openPartition(run, manager, partition)
     expected.isBusy = false
   } else if (action === 'move') {
