@@ -1,4 +1,5 @@
-// The format of a journal file. It is a sequence of frames, one for each round of syncs. Numbers are big-endian.
+// The format of a journal file. It is a sequence of frames, one for each round of syncs, and then zeros.
+// Numbers are big-endian.
 //
 // frame: size of its entries (4), their CRC-32C (4), entries
 // entry: segment base offset (8), position (4), size of the folder name (2), size of the records (4), name, records

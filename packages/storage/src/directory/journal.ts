@@ -16,6 +16,8 @@ import type { StorageNode } from './storage-node.ts'
 export const JOURNAL_FILE_BYTES = 32 * 1024 * 1024
 /** The limit for all files of a directory, including those that are being drained. */
 const JOURNAL_BYTES_MAX = 2 * JOURNAL_FILE_BYTES
+/** A file grows by these zeros at a time, because a sync that changes its size takes twice as long. */
+const PADDING = Buffer.alloc(256 * 1024)
 /** A drain leaves threads for the rounds that continue beside it. */
 const DRAINED_AT_ONCE = 2
 
@@ -42,7 +44,9 @@ interface JournalFile {
   readonly salt: number
   /** For each log with entries in this file, the function that syncs the latest of them. */
   readonly logs: Map<object, () => Promise<void>>
+  /** The end of the frames, and that of the zeros after them. */
   size: number
+  paddedSize: number
   handle?: DiskFile
   /** The latest append. It does not reject. */
   appended?: Promise<void>
@@ -63,7 +67,7 @@ export class Journal {
   /** The bytes that the next append may have. A disk that is almost full keeps its space for the logs. */
   get roomBytes(): number {
     if (this.#directory.backgroundRoomBytes < JOURNAL_BYTES_MAX) return 0
-    return this.#files.values().reduce((room, { size }) => room - size, JOURNAL_BYTES_MAX)
+    return this.#files.values().reduce((room, { paddedSize }) => room - paddedSize, JOURNAL_BYTES_MAX - PADDING.length)
   }
 
   /** Calls must not overlap. Does not reject: a failure takes the directory offline. */
@@ -104,7 +108,13 @@ export class Journal {
 
   #startFile(): JournalFile {
     const salt = this.#directory.node.world.random.bytes(4).readUInt32BE()
-    this.#current = { path: `${this.#directory.path}/${journalName(salt)}`, salt, logs: new Map(), size: 0 }
+    this.#current = {
+      path: `${this.#directory.path}/${journalName(salt)}`,
+      salt,
+      logs: new Map(),
+      size: 0,
+      paddedSize: 0
+    }
     this.#files.add(this.#current)
     return this.#current
   }
@@ -112,8 +122,11 @@ export class Journal {
   async #write(file: JournalFile, frame: Buffer): Promise<void> {
     const position = file.size
     file.size += frame.length
+    const isGrowing = file.size > file.paddedSize
+    if (isGrowing) file.paddedSize = file.size + PADDING.length
+
     file.handle ??= await this.#directory.node.world.disk.open(file.path, 'exclusive')
-    await file.handle.write(position, [frame])
+    await file.handle.write(position, isGrowing ? [frame, PADDING] : [frame])
 
     try {
       await Promise.all([file.handle.sync(), position === 0 && this.#directory.syncNames()])
