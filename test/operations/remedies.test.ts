@@ -24,7 +24,7 @@ test('a scenario follows the remedy of every finding', () => {
     ),
     // These remedies are followed on real brokers.
     ...findNames('packages/odradek/test/secure/rotation.e2e.ts', /(certificate-expiry)/g),
-    ...findNames('test/interop/security/service-listeners.e2e.ts', /(service-without-login|service-extra-logins)/g),
+    ...findNames('test/interop/security/service-listeners.e2e.ts', /(service-without-login)/g),
     ...findNames('test/cluster/copies/long-copies.sim.ts', /(partitions-copied-again)/g),
     ...findNames('test/operations/queues.slow.test.ts', /(jobs-failed)/g),
     ...findNames('test/apply/last-applied.sim.ts', /(password-hashes-readable)/g)

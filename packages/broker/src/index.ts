@@ -1,7 +1,7 @@
 export type { AuditEvent } from './access/audit-log.ts'
 export type { Denial } from './access/authorizer.ts'
 export type { ServicesStatus } from './authentication/service-status.ts'
-export { subjectClaim, unsecuredOptions } from './authentication/token-keys.ts'
+export { subjectClaim } from './authentication/token-keys.ts'
 export { isNodeClientId } from './cluster/node-client-id.ts'
 export { checkPeerReleases } from './cluster/peer-releases.ts'
 export type { DeclaredTopic } from './cluster/topic-creation.ts'

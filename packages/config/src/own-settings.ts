@@ -260,7 +260,7 @@ const ofBrokers = {
     dynamic: 'cluster-wide' as const
   },
   'odradek.services.listener.names': list(
-    'The listeners whose users the console, the schema registry and the HTTP service accept. The first one with TLS provides the certificate. If unset, the node chooses them and logs its choice.'
+    'The listeners whose users the console, the schema registry and the HTTP service accept. The first one with TLS provides the certificate. If unset, they follow the client listeners at their addresses.'
   ),
   'odradek.single.machine.sync.enable': flag(
     false,

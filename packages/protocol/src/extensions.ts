@@ -399,12 +399,6 @@ export const ClusterMetric = {
    */
   SERVICES: 'services',
   /**
-   * The services that accept credentials which the client listeners at their addresses do not accept.
-   * Writer: each broker. Reader: the doctor.
-   * Without it: the logins of that node's services are not checked.
-   */
-  SERVICE_LOGINS: 'service-logins',
-  /**
    * The damaged ranges of logs, and the last request that the scrubber has served.
    * Writer: each broker. Reader: the doctor.
    * Without it: that broker's damage is not reported.
@@ -487,13 +481,6 @@ export interface OpenService {
   readonly name: string
   /** The principal whose ACLs limit callers without credentials. Absent if no ACLs are known to limit them. */
   readonly principal?: string
-}
-
-/** An entry of the metric `service-logins`. */
-export interface ExtraLogins {
-  readonly name: string
-  /** For display, such as `the passwords of listener BROKERS`. */
-  readonly logins: readonly string[]
 }
 
 interface Extensible {

@@ -10,7 +10,7 @@ import {
 import type { Audit } from './registry/audit.ts'
 import { serveNodeRegistry } from './registry/node-registry.ts'
 import type { PlanFeed } from './services/plan-feed.ts'
-import { findExtraLogins, StatusReporter } from './services/status.ts'
+import { StatusReporter } from './services/status.ts'
 
 export interface NodeServices {
   readonly console: NodeConsole | undefined
@@ -18,8 +18,6 @@ export interface NodeServices {
   readonly http: NodeConsole | undefined
   /** For display: the listeners that the services of a secured node follow. */
   readonly followed: string | undefined
-  /** For the log at startup. */
-  readonly warnings: readonly string[]
   /** Lets the services finish their requests. The brokers must keep running until it resolves. */
   close(): Promise<unknown>
 }
@@ -63,12 +61,7 @@ export async function serveNodeServices(
       reporter?.report(next)
     })
     const followed = plan.isSecured && (shown ?? registry ?? http) !== undefined ? plan.followed : undefined
-    const warnings = findExtraLogins(plan, services).map(
-      ({ name, logins }) =>
-        `Service ${name} accepts ${logins.join(' and ')}, although the client listeners at its address do not. ` +
-        'Set odradek.services.listener.names to the listeners whose users the services should accept.'
-    )
-    return { console: shown, registry, http, followed, warnings, close }
+    return { console: shown, registry, http, followed, close }
   } catch (error) {
     await close()
     throw error

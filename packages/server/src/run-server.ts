@@ -46,6 +46,7 @@ import { type Audit, writeAudit } from './registry/audit.ts'
 import { createBatchChecker } from './registry/batch-checker.ts'
 import { registerServer } from './running-servers.ts'
 import { createServerWorld } from './server-world.ts'
+import { checkServices } from './services/followed-listeners.ts'
 import { PlanFeed } from './services/plan-feed.ts'
 
 export interface RunServerOptions {
@@ -130,6 +131,9 @@ export async function runServer(options: RunServerOptions): Promise<number> {
     if (variables.length > 0)
       logger.log('INFO', LOGGER, `Using settings from environment variables: ${variables.join(', ')}`)
   }
+
+  const consoleError = checkServices(config)
+  if (consoleError !== undefined) logger.log('ERROR', 'kafka.server.Console', consoleError)
 
   const declared = options.console === false ? undefined : await readDeclared(config, options)
   const declaredTopics = declared?.forBrokers ?? options.declaredTopics
@@ -223,11 +227,9 @@ async function openServices(
   const [{ followed }] = plans
   if (followed !== undefined && (shown ?? registry ?? http) !== undefined)
     logger.log('INFO', 'kafka.server.Services', `The services follow listener ${followed}`)
-  for (const warning of services.warnings) logger.log('WARN', 'kafka.server.Services', warning)
   if (shown !== undefined) logger.log('INFO', 'kafka.server.Console', `Console: ${shown.text}`)
   if (registry !== undefined) logger.log('INFO', 'kafka.server.SchemaRegistry', `Schema registry: ${registry.text}`)
-  if (http !== undefined)
-    logger.log(http.url === undefined ? 'ERROR' : 'INFO', 'kafka.server.Http', `HTTP service: ${http.text}`)
+  if (http !== undefined) logger.log('INFO', 'kafka.server.Http', `HTTP service: ${http.text}`)
   return services
 }
 

@@ -97,7 +97,6 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
       )
       const texts = { console: services.console?.text, registry: services.registry?.text, http: services.http?.text }
       const logger = createNodeLogger({ level: logLevel })
-      for (const warning of services.warnings) logger.log('WARN', 'kafka.server.Services', warning)
       const isReady =
         (await declared?.complete({ plan: plans[0], registry: services.registry, logger, stopped })) ?? true
       if (isReady) options.onStarted({ bootstrap, directories: [data], ...texts, followed: services.followed, metrics })

@@ -4,151 +4,49 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { test } from 'node:test'
 import type { ServicesStatus } from '@odradek/broker'
-import type { SecurityProtocol } from '@odradek/config'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { CertificateFolder } from '../src/certificates.ts'
 import { planConsole, watchPlan } from '../src/console/node-console.ts'
 import { serveNodeServices } from '../src/node-services.ts'
-import { type ListenerFacts, mayAdmit, takesAnonymous } from '../src/services/admission.ts'
-import { chooseListeners as chooseAt, describeListeners } from '../src/services/followed-listeners.ts'
+import { checkServices, followedListeners } from '../src/services/followed-listeners.ts'
 import { PlanFeed } from '../src/services/plan-feed.ts'
 import { StatusReporter } from '../src/services/status.ts'
 import { fakeProcesses, nodeConfig, temporaryFolder } from './fakes.ts'
 
-const KINDS = {
-  plaintext: ['PLAINTEXT', '', 'none'],
-  tls: ['SSL', '', 'none'],
-  optional: ['SSL', '', 'requested'],
-  mutual: ['SSL', '', 'required'],
-  plain: ['SASL_PLAINTEXT', 'PLAIN', 'none'],
-  scram: ['SASL_SSL', 'SCRAM-SHA-512', 'none'],
-  oauth: ['SASL_SSL', 'OAUTHBEARER', 'none'],
-  bareOauth: ['SASL_PLAINTEXT', 'OAUTHBEARER', 'none'],
-  kerberos: ['SASL_SSL', 'GSSAPI', 'none']
-} satisfies Record<string, [SecurityProtocol, string, string]>
-type Kind = keyof typeof KINDS
-
-const chooseListeners = (listeners: readonly ListenerFacts[], names: readonly string[]) =>
-  chooseAt(listeners, names, { CONSOLE: '', SCHEMA_REGISTRY: '', HTTP: '' })
-
-/** All listeners are on all addresses. The listener B is the inter-broker listener. */
-function layout(kinds: Readonly<Record<string, Kind>>, keyStore = (_name: string) => 'shared'): ListenerFacts[] {
-  return Object.entries(kinds).map(([name, kind]) => {
-    const [protocol, mechanism, clientAuth] = KINDS[kind]
-    return {
-      name,
-      host: '',
-      users: { passwords: [], tokens: [], 'client certificates': [] },
-      protocol,
-      mechanisms: [mechanism],
-      clientAuth,
-      isInterBroker: name === 'B',
-      keyStore: keyStore(name)
-    }
-  })
-}
-
-function summarize(listeners: readonly ListenerFacts[], names: readonly string[]): string {
-  const { hasAnonymousTls, httpKey: _, httpTokens: __, registryKey: key, ...rest } = chooseListeners(listeners, names)
-  const parts = Object.entries({ ...rest, key }).flatMap(([what, chosen]) => {
-    const text = [chosen ?? []].flat().map(({ name }) => name)
-    return text.length === 0 ? [] : `${what}=${text}`
-  })
-  return [...parts, ...(hasAnonymousTls ? ['anonymous'] : [])].join(' ')
-}
-
-test('the services follow a client listener, and the setting replaces the choice', () => {
-  const rows: [Record<string, Kind>, string, string[]?][] = [
-    [{}, ''],
-    [{ B: 'plaintext' }, 'main=B open=B'],
-    [{ C: 'plaintext', B: 'plaintext' }, 'main=C open=B'],
-    [{ B: 'scram' }, 'main=B passwords=B key=B'],
-    [{ B: 'tls' }, 'main=B key=B anonymous'],
-    [{ C: 'scram', B: 'mutual' }, 'main=C passwords=C certificates=B key=C'],
-    [{ C: 'scram', B: 'mutual' }, 'main=C passwords=C key=C', ['c']],
-    [{ B: 'tls', C: 'oauth' }, 'main=C tokens=C key=C'],
-    [{ B: 'tls', C: 'oauth' }, 'main=C tokens=C key=C anonymous', ['C', 'B']],
-    [{ B: 'tls', C: 'mutual' }, 'main=C certificates=C key=C'],
-    [{ B: 'optional', C: 'kerberos' }, 'main=C certificates=B key=C'],
-    [{ B: 'tls', C: 'plaintext' }, 'main=C key=B anonymous'],
-    [{ B: 'plaintext', C: 'scram' }, 'main=C passwords=C key=C'],
-    [{ B: 'plaintext', C: 'scram' }, 'main=B open=B', ['B']],
-    [{ C: 'scram', B: 'plain' }, 'main=C passwords=B,C key=C'],
-    [{ C: 'scram', B: 'plain' }, 'main=C passwords=C key=C', ['C']],
-    [{ C: 'plain', B: 'scram' }, 'main=C passwords=C key=B'],
-    [{ B: 'scram', C: 'scram' }, 'main=C passwords=B,C key=C'],
-    [{ B: 'plain', C: 'mutual' }, 'main=C passwords=B certificates=C'],
-    [{ B: 'plain', C: 'mutual' }, 'main=C certificates=C key=C', ['C']],
-    [{ B: 'mutual', C: 'kerberos', D: 'scram', E: 'plain' }, 'main=E passwords=E,D certificates=B key=C']
+test('the services take their logins and their certificate from the listeners that they follow', () => {
+  const rows = [
+    ['B:PLAINTEXT,C:PLAINTEXT', '', 'open=B'],
+    ['B:SASL_SSL,C:SASL_SSL', '', 'passwords=C httpKey=C registryKey=C'],
+    ['B:SSL,C:SASL_SSL', '', 'passwords=C httpKey=C registryKey=C'],
+    ['B:SASL_PLAINTEXT,C:SSL', '', 'certificates=C registryKey=C'],
+    ['B:SASL_PLAINTEXT,C:SASL_SSL', 'c,b', 'passwords=C,B httpKey=C registryKey=C'],
+    ['B:PLAINTEXT,C:SASL_SSL', 'B', 'open=B']
   ]
-  for (const [kinds, expected, names = []] of rows)
-    assert.equal(summarize(layout(kinds), names), expected, JSON.stringify([kinds, names]))
-
-  const separate = layout({ B: 'scram', C: 'scram' }, (name) => name)
-  assert.equal(
-    describeListeners(chooseListeners(separate, [])),
-    'C, and also use the passwords of B and the server certificate of B'
-  )
-  assert.equal(describeListeners(chooseListeners(separate, ['C'])), 'C')
+  for (const [protocols, names, expected] of rows) {
+    const { config } = twoListeners(protocols, {
+      'ssl.client.auth': 'required',
+      'sasl.enabled.mechanisms': 'PLAIN',
+      'sasl.mechanism.inter.broker.protocol': 'PLAIN',
+      'odradek.services.listener.names': names
+    })
+    const { all: _, hasAnonymousTls: __, ...chosen } = followedListeners(config)
+    const parts = Object.entries(chosen).flatMap(([what, listeners]) => {
+      const text = [listeners ?? []].flat().map(({ name }) => name)
+      return text.length === 0 ? [] : `${what}=${text}`
+    })
+    assert.equal(parts.join(' '), expected, protocols)
+  }
 })
 
-test("a private listener's unsigned tokens count only if it is named, or if clients need no login", () => {
-  const rows: [Record<string, Kind>, string[], string][] = [
-    [{ B: 'oauth' }, [], 'B B'],
-    [{ B: 'oauth', C: 'oauth' }, [], 'C C'],
-    [{ B: 'oauth', C: 'scram' }, [], ' '],
-    [{ B: 'oauth', C: 'scram' }, ['C', 'B'], 'B B'],
-    [{ B: 'oauth', C: 'plaintext' }, [], 'B B']
-  ]
-  for (const [kinds, names, expected] of rows) {
-    const listeners = layout(kinds).map((one) => ({ ...one, takesUnsignedTokens: one.mechanisms[0] === 'OAUTHBEARER' }))
-    const { tokens, httpTokens } = chooseListeners(listeners, names)
-    assert.equal([tokens, httpTokens].map((list) => list.map(({ name }) => name)).join(' '), expected)
-  }
-
-  const signed = chooseListeners(layout({ B: 'oauth', C: 'scram' }), [])
-  assert.deepEqual([signed.tokens.length, signed.httpTokens.length], [1, 0])
-})
-
-/** The four separate choices of release 0.9. */
-function releasedChoice(all: readonly ListenerFacts[]) {
-  const usable = all.filter(({ mechanisms }) => /PLAIN|SCRAM/.test(mechanisms[0]))
-  const password = usable.find(({ protocol }) => protocol === 'SASL_PLAINTEXT') ?? usable.at(0)
-  const anonymous = all.find(({ protocol, clientAuth }) => protocol === 'SSL' && clientAuth !== 'required')
-  const mutual = all.filter(({ protocol, clientAuth }) => protocol === 'SSL' && clientAuth !== 'none')
-  const certificates = mutual.find(({ isInterBroker }) => !isInterBroker) ?? mutual.at(0)
-  const httpKey = all.find(({ protocol }) => protocol === 'SASL_SSL') ?? anonymous
-  return {
-    password,
-    certificates,
-    tokens: all.filter(({ mechanisms }) => mechanisms[0] === 'OAUTHBEARER'),
-    keys: [httpKey?.keyStore, (httpKey ?? (password ? undefined : certificates))?.keyStore],
-    isAnonymous: all.every(({ protocol }) => protocol === 'PLAINTEXT') || (!password && anonymous !== undefined)
-  }
-}
-
-test('on every layout, credentials of 0.9 still work, and anonymous access needs a client listener that allows it', () => {
-  const kinds = Object.keys(KINDS).filter((kind): kind is Kind => kind in KINDS)
-  const extend = (layouts: Record<string, Kind>[], name: string) =>
-    layouts.flatMap((one) => kinds.map((kind) => ({ ...one, [name]: kind })))
-  const layouts = ['B', 'BC', 'CB', 'BCD', 'CBD', 'CDB'].flatMap((names) => [...names].reduce(extend, [{}]))
-
-  for (const listeners of layouts.flatMap((one) => [layout(one), layout(one, (name) => name)])) {
-    const now = chooseListeners(listeners, [])
-    const before = releasedChoice(listeners)
-    const clients = listeners.filter(({ name }) => name !== 'B' || listeners.length === 1)
-    const isClosed = clients.every(({ protocol, clientAuth }) => /SASL/.test(protocol) || clientAuth === 'required')
-    const actual = {
-      password: now.passwords.at(0),
-      certificates: now.certificates,
-      tokens: now.tokens,
-      keys: [now.httpKey?.keyStore, now.registryKey?.keyStore],
-      isAnonymous: now.open !== undefined || now.hasAnonymousTls
-    }
-    assert.deepEqual(actual, { ...before, isAnonymous: before.isAnonymous && !isClosed })
-    assert.equal(mayAdmit(listeners, '', takesAnonymous), !isClosed)
-    assert.ok(clients.some((one) => one === now.main))
-  }
+test('a console whose only login would be the inter-broker listener is off, with an error for the log', () => {
+  const server = twoListeners('B:SASL_PLAINTEXT,C:SASL_SSL', {
+    'listener.name.c.ssl.client.auth': 'required',
+    'sasl.enabled.mechanisms': 'SCRAM-SHA-512',
+    'sasl.mechanism.inter.broker.protocol': 'SCRAM-SHA-512',
+    'odradek.console.listener': '127.0.0.1:0'
+  })
+  assert.match(checkServices(server.config) ?? '', /console .* listener B .*odradek\.services\.listener\.names/)
+  assert.match(String(planConsole(server).access), /no listener for clients that accepts a password alone/)
 })
 
 test('the setting must name a broker listener', () => {

@@ -48,6 +48,18 @@ test('a file that began as the sample of Confluent starts, and all unsupported s
   assert.throws(() => readRegistryProperties(properties), /support metadata.encoder.secret, authentication.method:/)
 })
 
+test('a registry with Kafka credentials needs an explicit address', () => {
+  const read = (protocol: string, more: object = {}) => {
+    const store = { 'kafkastore.bootstrap.servers': 'a:1', 'kafkastore.security.protocol': protocol }
+    return readRegistryProperties(new Map(Object.entries({ ...store, ...more }))).address.host
+  }
+  assert.throws(() => read('sasl_ssl'), /no login.*Set listeners=/)
+  assert.throws(() => read('SASL_PLAINTEXT', { listeners: ' ', port: '8082' }), /listeners/)
+  assert.throws(() => read('SSL', { 'kafkastore.ssl.keystore.location': 'key.pem' }), /no login/)
+  assert.equal(read('SASL_SSL', { listeners: 'http://0.0.0.0:8081' }), '0.0.0.0')
+  assert.deepEqual([read('PLAINTEXT'), read('SSL')], ['0.0.0.0', '0.0.0.0'])
+})
+
 test('variables are settings, except those of Java and Kubernetes, and an unknown one stops startup only without a file', () => {
   const given = {
     KAFKASTORE_BOOTSTRAP_SERVERS: 'b:1',

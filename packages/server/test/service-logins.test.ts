@@ -33,11 +33,11 @@ const kafka = await startKafka({
 })
 after(() => kafka.close())
 
-test('the users of the client listener log in, as well as those of the inter-broker listener', async () => {
+test('the users of the client listener log in, but not those of the inter-broker listener', async () => {
   for (const url of [`http://127.0.0.1:${registry}/subjects`, `http://127.0.0.1:${http}/topics`]) {
     const callers = [basic('ann:right'), basic('node:right'), basic('ann:wrong'), {}]
     const statuses = await Promise.all(callers.map(async (headers) => (await fetch(url, { headers })).status))
-    assert.deepEqual(statuses, [200, 200, 401, 401], url)
+    assert.deepEqual(statuses, [200, 401, 401, 401], url)
   }
 })
 
@@ -96,14 +96,13 @@ test("the services accept the inter-broker listener's unsigned tokens only if th
   }
 })
 
-test('a node whose HTTP service would accept only unsigned tokens starts without it, and logs an error', async (t) => {
+test('a node whose HTTP service would accept only unsigned tokens does not start', async (t) => {
   const folder = temporaryFolder(t)
   const keyStore = new CertificateFolder(folder).issue('node')
   const module = 'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required'
-  const [port, errors] = [await freePort(), [] as string[]]
-  await using node = await startKafka({
-    logLevel: 'ERROR',
-    logger: { ...console, error: (message: string) => void errors.push(message) },
+  const port = await freePort()
+  const starting = startKafka({
+    logLevel: 'OFF',
     config: {
       listeners: `LOCAL://127.0.0.1:0,BROKERS://127.0.0.1:0,CLIENTS://127.0.0.1:0,CONTROLLER://127.0.0.1:0`,
       'listener.security.protocol.map': 'LOCAL:PLAINTEXT,BROKERS:SASL_PLAINTEXT,CLIENTS:SSL,CONTROLLER:PLAINTEXT',
@@ -119,7 +118,6 @@ test('a node whose HTTP service would accept only unsigned tokens starts without
       'odradek.http.listener': `127.0.0.1:${port}`
     }
   })
-  assert.match(errors.join(), /HTTP service: none, .*odradek\.services\.listener\.names/)
-  assert.throws(() => node.httpUrl, /unsigned OAuth tokens/)
+  await assert.rejects(starting, /HTTP service .* listener BROKERS .*odradek\.services\.listener\.names/)
   await assert.rejects(fetch(`http://127.0.0.1:${port}/topics`))
 })

@@ -151,102 +151,42 @@ export const serverMutants: readonly Mutant[] = [
   },
   {
     name: 'access: a listener on any address opens a service',
-    breaks: 'a service serves only authorized callers',
+    breaks: 'a service is as closed as the client listeners',
     file: 'packages/server/src/services/admission.ts',
-    edits: [['isReachableFrom(one, host))) return true', 'true)) return true']],
+    edits: [['hosts.every(', 'hosts.some(']],
     killedBy: {
       file: 'packages/server/test/admission.test.ts',
-      title: 'on every layout, only callers without valid credentials who bypass a listener lose the access of 0.10'
+      title: 'no service admits a caller whom the client listeners refuse'
     }
   },
   {
-    name: 'access: a loopback listener opens a service past the inter-broker listener',
-    breaks: 'a service serves only authorized callers',
+    name: 'access: the inter-broker listener admits callers',
+    breaks: 'a service is as closed as the client listeners',
     file: 'packages/server/src/services/admission.ts',
-    edits: [['return listeners.every(admits)', 'return clients.every(admits)']],
+    edits: [['!one.isInterBroker && ', '']],
     killedBy: {
       file: 'packages/server/test/admission.test.ts',
-      title: 'on every layout, only callers without valid credentials who bypass a listener lose the access of 0.10'
+      title: 'no service admits a caller whom the client listeners refuse'
     }
   },
   {
-    name: 'access: a listener on a private network opens a service',
-    breaks: 'a service serves only authorized callers',
+    name: 'access: the setting does not narrow the logins',
+    breaks: 'a service is as closed as the client listeners',
     file: 'packages/server/src/services/admission.ts',
-    edits: [['isReachableFrom(one, client.host)', 'true']],
+    edits: [['names.length > 0', 'false']],
     killedBy: {
       file: 'packages/server/test/admission.test.ts',
-      title: 'on every layout, only callers without valid credentials who bypass a listener lose the access of 0.10'
+      title: 'no service admits a caller whom the client listeners refuse'
     }
   },
   {
-    name: 'access: a listener for local tools opens a service behind a proxy',
-    breaks: 'a service serves only authorized callers',
-    file: 'packages/server/src/services/admission.ts',
-    edits: [[' && !isPrivate(one)', '']],
-    killedBy: {
-      file: 'packages/server/test/admission.test.ts',
-      title: 'on every layout, only callers without valid credentials who bypass a listener lose the access of 0.10'
-    }
-  },
-  {
-    name: "access: a loopback listener's unsigned tokens count everywhere",
-    breaks: 'a service serves only authorized callers',
-    file: 'packages/server/src/services/admission.ts',
-    edits: [['mayAdmit(listeners, host, isForgeable)', 'true']],
-    killedBy: {
-      file: 'packages/server/test/admission.test.ts',
-      title: 'on every layout, only callers without valid credentials who bypass a listener lose the access of 0.10'
-    }
-  },
-  {
-    name: 'access: extra users are not reported',
-    breaks: 'a service serves only authorized callers',
-    file: 'packages/server/src/services/admission.ts',
-    edits: [['if (isReachableFrom(listener, host)) return false', 'return false']],
-    killedBy: {
-      file: 'packages/server/test/admission.test.ts',
-      title: 'on every layout, the registry is reported if valid credentials take a remote caller past a listener'
-    }
-  },
-  {
-    name: 'services: a private TLS listener opens the registry',
+    name: 'access: a listener for local tools opens the services',
     breaks: 'a service is as closed as the client listeners',
     file: 'packages/server/src/services/followed-listeners.ts',
-    edits: [[' && mayBeAnonymous', '']],
+    edits: [['names.length > 0 ? all : listeners', 'all']],
     killedBy: {
-      file: 'packages/server/test/followed-listeners.test.ts',
-      title: 'the services follow a client listener, and the setting replaces the choice'
-    }
-  },
-  {
-    name: 'services: the setting does not narrow the logins',
-    breaks: 'only the named listeners count',
-    file: 'packages/server/src/services/followed-listeners.ts',
-    edits: [['isNamed ? named : listeners', 'listeners']],
-    killedBy: {
-      file: 'packages/server/test/followed-listeners.test.ts',
-      title: 'the services follow a client listener, and the setting replaces the choice'
-    }
-  },
-  {
-    name: "services: the HTTP service accepts a private listener's tokens",
-    breaks: 'a service is as closed as the client listeners',
-    file: 'packages/server/src/services/followed-listeners.ts',
-    edits: [['clients.includes(one) || one ===', 'true || one ===']],
-    killedBy: {
-      file: 'packages/server/test/followed-listeners.test.ts',
-      title: "a private listener's unsigned tokens count only if"
-    }
-  },
-  {
-    name: "services: the registry accepts a private listener's unsigned tokens",
-    breaks: 'a service is as closed as the client listeners',
-    file: 'packages/server/src/services/followed-listeners.ts',
-    edits: [['isNamed || !one.takesUnsignedTokens', 'true']],
-    killedBy: {
-      file: 'packages/server/test/service-logins.test.ts',
-      title: "the services accept the inter-broker listener's unsigned tokens only if"
+      file: 'packages/server/test/admission.test.ts',
+      title: 'a listener without a login does not open the services'
     }
   },
   {

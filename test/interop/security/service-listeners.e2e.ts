@@ -139,7 +139,7 @@ const everywhere = (callers: string) => [callers, callers, callers]
 /** The title, the listeners, the callers that the console, the registry and the HTTP service accept, and settings. */
 const LAYOUTS: [string, Kind[], string[], Settings?][] = [
   ['only PLAINTEXT', ['plaintext'], everywhere(ALL)],
-  ['the guide', ['nodeCertificates', 'scram'], ['scram', 'scram nodeCertificate', 'scram']],
+  ['the guide', ['nodeCertificates', 'scram'], everywhere('scram')],
   ['the guide, narrowed', ['nodeCertificates', 'scram'], everywhere('scram'), following('C1')],
   ['the chart', ['chart'], everywhere('scram nodePassword')],
   ['private TLS and OAuth', ['tls', 'oauth'], ['off', 'token', 'token']],
@@ -150,7 +150,7 @@ const LAYOUTS: [string, Kind[], string[], Settings?][] = [
   [
     'private passwords and two client listeners',
     ['nodePasswords', 'scram', 'oauth'],
-    ['scram nodePassword', 'scram token nodePassword', 'scram token nodePassword']
+    ['scram', 'scram token', 'scram token']
   ],
   ['private passwords, narrowed', ['nodePasswords', 'scram', 'oauth'], everywhere('scram'), following('c1')],
   ['two client listeners with passwords', ['plaintext', 'scram', 'plain'], everywhere('scram plain')]
@@ -167,6 +167,7 @@ for (const [title, kinds, expected, settings] of LAYOUTS) {
 
 test('a client listener that the node cannot use does not affect the users of the other', LONG, async () => {
   await using node = await startNode(['nodePasswords', 'scram'], {
+    ...following('PLAINTEXT,C1'),
     'listener.name.c1.ssl.truststore.location': clientCa.store
   })
   for (const service of ['console', 'registry', 'http'] as const)
@@ -280,19 +281,6 @@ test("the remedy of service-without-login, following the clients' listener, ends
   for (const name of ['PLAINTEXT', 'C1']) {
     await using node = await startNode(['plaintext', 'scram'], following(name))
     assert.equal(/Callers without credentials/.test(doctor(node.brokers)), name === 'PLAINTEXT', name)
-  }
-})
-
-test('the remedy of service-extra-logins, naming the listeners, ends the finding and the warning', LONG, async () => {
-  for (const names of ['', 'C1']) {
-    const registry = { 'odradek.schema.registry.listener': `0.0.0.0:${await freePort()}` }
-    await using node = await startNode(['nodeCertificates', 'scram'], { ...registry, ...following(names) })
-    for (const output of [node.output(), doctor(node.brokers)])
-      assert.equal(
-        /SCHEMA_REGISTRY.* accepts the client certificates of listener PLAINTEXT/.test(output),
-        names === '',
-        output
-      )
   }
 })
 

@@ -124,8 +124,6 @@ function* readClusterMetric(
       return expiringCertificates(node)
     case ClusterMetric.SERVICES:
       return node.authentication?.listeners.services.open
-    case ClusterMetric.SERVICE_LOGINS:
-      return node.authentication?.listeners.services.extraLogins
     case ClusterMetric.BUSIEST:
       return busiestTopics(node, gate)
     default:

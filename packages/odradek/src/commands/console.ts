@@ -1,6 +1,7 @@
 // odradek console: serves the web console for a cluster.
 import { once } from 'node:events'
 import { resolve } from 'node:path'
+import { isLoopback } from '@odradek/base'
 import { inheritsLogin, registryOptions } from '@odradek/cli/registry-access'
 import { type Arguments, type CommandSpec, readArguments, usageError } from './support/arguments.ts'
 import { connectionSettings, createLogger, resolveConfigProviders } from './support/connect.ts'
@@ -17,9 +18,10 @@ export const spec: CommandSpec = {
     },
     host: {
       value: 'ADDRESS',
-      help: 'the address to listen on (default: 127.0.0.1). Without --login, every visitor has the permissions of this command'
+      help: 'the address to listen on (default: 127.0.0.1)'
     },
     login: { help: 'ask visitors for the name and password of a Kafka user (SCRAM or PLAIN), and act as that user' },
+    'no-login': { help: 'let every visitor from other machines act with the Kafka credentials of this command' },
     'read-only': { help: 'reject all changes to the cluster' },
     name: { value: 'TEXT', help: 'the display name of the cluster (default: its profile or address)' },
     cluster: {
@@ -62,6 +64,7 @@ export async function console(argv: readonly string[], io: CommandIo): Promise<n
     isDefault: !args.has('port') && !args.has('host'),
     hasTls: pem !== undefined
   }
+  if (args.has('login') && args.has('no-login')) throw usageError('--login cannot be combined with --no-login')
   if (args.has('login') && args.has('connect'))
     throw usageError('--login cannot protect --connect: the ACLs of a cluster do not cover connectors')
   const basePath = (args.text('base-path') ?? '').replace(/\/$/, '')
@@ -75,6 +78,12 @@ export async function console(argv: readonly string[], io: CommandIo): Promise<n
   try {
     for (const { name, path } of clusters.length > 0 ? clusters : [{ name: undefined, path: basePath }]) {
       const options = await visitOptions(args, io, name)
+      const isOpen = !isLoopback(address.host) && !options.hasLogin
+      if (isOpen && server.hasCredentials(options.settings) && !args.has('no-login'))
+        throw usageError(
+          `Every visitor of a console at ${address.host} would act with your credentials for ${options.name}. ` +
+            'Add --login to ask for a Kafka password, or --no-login if only trusted visitors can reach this address'
+        )
       const visits = new server.Visits({ ...options, basePath: path, clusters })
       consoles.set(path, visits)
       visits.watch()

@@ -44,3 +44,38 @@ test('a request acts on the cluster that its path names, and on none without a k
   ended.abort()
   assert.equal(await command, 0)
 })
+
+test('a console with credentials serves other machines only with --login or --no-login', async () => {
+  await using kafka = await startKafka({ logLevel: 'OFF' })
+  const login = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b";'
+  const sasl = ['security.protocol=SASL_PLAINTEXT', 'sasl.mechanism=PLAIN', `sasl.jaas.config=${login}`]
+  const credentials = sasl.flatMap((setting) => ['-X', setting])
+  const remote = ['--host', '0.0.0.0']
+  const rows: [string[], RegExp][] = [
+    [[...credentials, ...remote], /--login .* --no-login/],
+    [[...credentials, ...remote, '--read-only'], /--login .* --no-login/],
+    [[...credentials, ...remote, '--login', '--no-login'], /cannot be combined/],
+    [[...credentials, ...remote, '--login'], /^http:/],
+    [[...credentials, ...remote, '--no-login'], /^http:/],
+    [credentials, /^http:/],
+    [remote, /^http:/]
+  ]
+  for (const [args, expected] of rows) {
+    const ended = new AbortController()
+    let output = ''
+    const print = (text: string) => {
+      output ||= text
+      ended.abort()
+    }
+    const io = partial<CommandIo>({
+      out: print,
+      err: print,
+      drained: async () => true,
+      signal: ended.signal,
+      cwd: '.',
+      env: {}
+    })
+    await main(['console', '-b', kafka.bootstrapServers, '--port', '0', ...args], io)
+    assert.match(output, expected, args.join(' '))
+  }
+})

@@ -12,7 +12,7 @@ import { damageFindings } from './damage.ts'
 import type { Finding, Notice } from './finding.ts'
 import { groupFindings } from './groups.ts'
 import { majorityFindings } from './majority.ts'
-import { extraLoginNotices, openServiceFindings } from './open-services.ts'
+import { openServiceFindings } from './open-services.ts'
 import { partitionFindings, unreachableLeaderFindings } from './partitions.ts'
 import { passwordHashNotices } from './password-hashes.ts'
 import { pauseFindings } from './queue-limits.ts'
@@ -112,11 +112,7 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
   if (unserved.length > 0 || unreachable.length > 0) return checkup
 
   const topics = partitions.map(({ topic }) => topic)
-  const notices = [
-    ...(await findQueueNotices(clients, topics)),
-    ...(await passwordHashNotices(clients, topics)),
-    ...(await extraLoginNotices(clients, reachable))
-  ]
+  const notices = [...(await findQueueNotices(clients, topics)), ...(await passwordHashNotices(clients, topics))]
   return notices.length === 0 ? checkup : { ...checkup, notices }
 }
 

@@ -1,9 +1,9 @@
 // Reports a node's console, schema registry or HTTP service that is less protected than the cluster's client listeners.
 import type { Admin } from '@odradek/client'
-import { ClusterMetric, type ExtraLogins, type OpenService } from '@odradek/protocol'
+import { ClusterMetric, type OpenService } from '@odradek/protocol'
 import { readClusterMetric } from '../cluster/broker-metrics.ts'
 import type { Clients } from '../cluster/clients.ts'
-import { createFinding, EXAMPLES_MAX, type Finding, type Notice } from './finding.ts'
+import { createFinding, type Finding } from './finding.ts'
 import { type OnUnchecked, reportBrokerFailures } from './unchecked.ts'
 
 const CHANGES: readonly string[] = ['ALL', 'WRITE', 'CREATE', 'DELETE', 'ALTER', 'ALTER_CONFIGS']
@@ -29,25 +29,6 @@ export async function openServiceFindings(
     what: 'Callers without credentials can make changes through a service, although the client listeners at its address require credentials',
     advice: ADVICE
   }))
-}
-
-/** A notice, because these callers have valid credentials, which earlier releases accepted by design. */
-export async function extraLoginNotices({ admin }: Clients, reachable: readonly number[]): Promise<Notice[]> {
-  // `openServiceFindings` reports a broker that does not respond.
-  const reports = await readClusterMetric<ExtraLogins[]>(admin, reachable, ClusterMetric.SERVICE_LOGINS)
-  const examples = [...reports].flatMap(([brokerId, services = []]) =>
-    services.map(({ name, logins }) => `service ${name} of broker ${brokerId} accepts ${logins.join(' and ')}`)
-  )
-  if (examples.length === 0) return []
-  return [
-    {
-      check: 'service-extra-logins',
-      what: 'A service accepts credentials that no listener at its address accepts',
-      advice:
-        'Set odradek.services.listener.names to the listeners whose users the services should accept, and restart the node.',
-      examples: examples.slice(0, EXAMPLES_MAX)
-    }
-  ]
 }
 
 async function findWriters(admin: Admin): Promise<Set<string>> {

@@ -1,4 +1,5 @@
 export { clientsOf } from '../services/clients.ts'
+export { hasCredentials } from '../services/credentials.ts'
 export { readKeyStore } from '../services/key-store.ts'
 export { type ConsoleListener, DEFAULT_CONSOLE_ADDRESS, listenForConsole } from '../services/listener.ts'
 export { schemaClients } from './schemas.ts'

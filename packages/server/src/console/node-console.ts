@@ -14,13 +14,11 @@ import {
 } from '../registry/node-client.ts'
 import type { ListenerFacts } from '../services/admission.ts'
 import {
-  describeListeners,
+  checkServices,
   type FollowedListeners,
   followedListeners,
-  hasOnlyUnsafeTokens,
-  reviewNode,
-  type ServiceName,
-  type ServiceReview
+  requiresCredentials,
+  type ServiceName
 } from '../services/followed-listeners.ts'
 import type { KeySource } from '../services/key-store.ts'
 import { lazyChild } from '../services/lazy-child.ts'
@@ -43,13 +41,13 @@ export interface ConsolePlan {
     readonly listenerTls?: Readonly<Record<string, string>> | undefined
     /** The listeners that check the service's OAuth tokens. */
     readonly tokens?: readonly NodeClient[] | undefined
-    readonly hasOnlyUnsafeTokens?: boolean
   }
   /** For display: the listeners that the services follow. */
   readonly followed?: string | undefined
   /** A broker listener of the node has TLS or SASL. */
   readonly isSecured?: boolean
-  readonly reviews?: Readonly<Record<ServiceName, ServiceReview>>
+  /** The client listeners at the service's address do not admit anonymous callers. */
+  readonly requiresCredentials?: Readonly<Record<ServiceName, boolean>>
   /** How the console connects to the node, or the reason why it cannot. */
   readonly access: Access | string
   readonly hasAcls: boolean
@@ -87,7 +85,10 @@ const TRUST = [
   'ssl.endpoint.identification.algorithm'
 ] as const
 
-export const planConsole = (server: ServingNode): ConsolePlan => planFor(server, followedListeners(server.config))
+export function planConsole(server: ServingNode): ConsolePlan {
+  checkServices(server.config)
+  return planFor(server, followedListeners(server.config))
+}
 
 /**
  * Calls `onPlan` after each change of the settings. The listeners stay the ones chosen now, so that a service neither
@@ -108,7 +109,7 @@ function planFor(server: ServingNode, followed: FollowedListeners): ConsolePlan 
   const tokens = followed.tokens.flatMap((listener) =>
     connectTo(server, listener).map((client) => ({ ...client, subjectClaim: subjectClaim(config, listener.name) }))
   )
-  const httpTokens = followed.httpTokens.flatMap((listener) => connectTo(server, listener))
+  const httpTokens = followed.tokens.flatMap((listener) => connectTo(server, listener))
   const listenerTls = followed.httpKey && tlsSettings(config, followed.httpKey.name)
   return {
     listener: config.consoleListener,
@@ -117,12 +118,15 @@ function planFor(server: ServingNode, followed: FollowedListeners): ConsolePlan 
       listener: config.httpListener,
       properties: config.httpProperties,
       listenerTls,
-      tokens: httpTokens,
-      hasOnlyUnsafeTokens: hasOnlyUnsafeTokens(config, followed)
+      tokens: httpTokens
     },
-    followed: describeListeners(followed),
+    followed: followed.all.map(({ name }) => name).join(', ') || undefined,
     isSecured: config.brokerListeners.some(({ securityProtocol }) => securityProtocol !== 'PLAINTEXT'),
-    reviews: reviewNode(config, followed),
+    requiresCredentials: {
+      CONSOLE: requiresCredentials(config, 'CONSOLE'),
+      SCHEMA_REGISTRY: requiresCredentials(config, 'SCHEMA_REGISTRY'),
+      HTTP: requiresCredentials(config, 'HTTP')
+    },
     access: planAccess(server, followed),
     hasAcls: Boolean(config.get('authorizer.class.name')),
     metadataLogDir: config.metadataLogDir,
@@ -184,14 +188,16 @@ export async function serveNodeConsole(
   }
 }
 
-function planAccess(server: ServingNode, { main, open, passwords }: FollowedListeners): Access | string {
+function planAccess(server: ServingNode, { all, open, passwords }: FollowedListeners): Access | string {
   const bound = server.listeners.find(({ name }) => name === open?.name)
   if (bound !== undefined) return { brokers: clientAddressOf(bound), settings: {}, hasLogin: false }
 
   const [first, ...otherListeners] = passwords.flatMap((listener) => connectTo(server, listener))
   if (first !== undefined) return { ...first, otherListeners, hasLogin: true }
-  if (main === undefined || open !== undefined) return 'no listener for clients'
-  const which = server.config.isSet('odradek.services.listener.names') ? ' in odradek.services.listener.names' : ''
+  if (all.length === 0 || open !== undefined) return 'no listener for clients'
+  const which = server.config.isSet('odradek.services.listener.names')
+    ? ' in odradek.services.listener.names'
+    : ' for clients'
   return `no listener${which} that accepts a password alone; run odradek console --command-config FILE`
 }
 

@@ -5,6 +5,7 @@ import { isLoopback, OdradekError } from '@odradek/base'
 import { adminConfigDefinitions, settingName } from '@odradek/config'
 import { defineSettings, setting } from '@odradek/config/define'
 import { LEVELS } from '@odradek/registry-server'
+import { hasCredentials } from '../services/credentials.ts'
 import { readKeyStore } from '../services/key-store.ts'
 import { type ConsoleAddress, type ConsoleListener, listenForConsole } from '../services/listener.ts'
 import { REGISTRY_NAME } from './node-registry.ts'
@@ -111,6 +112,11 @@ export function readRegistryProperties(
       invalid(`kafkastore.bootstrap.servers has ${named}, but kafkastore.security.protocol is ${protocol}`)
     }
   }
+  if (given.listeners === '' && hasCredentials(settings))
+    invalid(
+      'The schema registry has no login, so every caller would act with its Kafka credentials. ' +
+        'Set listeners=http://127.0.0.1:8081, or listeners=http://0.0.0.0:8081 if only trusted callers can reach this machine'
+    )
   const listeners = given.listeners || `http://0.0.0.0:${given.port}`
   const [, scheme, host, port] =
     /^(https?):\/\/\[?([^,[\]]*?)\]?:(\d{1,5})\/?$/i.exec(listeners) ??

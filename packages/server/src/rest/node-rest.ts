@@ -18,9 +18,6 @@ const PASSWORD_WARNING =
   'The HTTP service accepts the password of every cluster user on the same port as signed tokens. ' +
   'If browsers can reach that port, set odradek.http.authentication.method=NONE to accept signed tokens only. ' +
   'To keep accepting passwords without this warning, set it to '
-const NO_SAFE_LOGIN =
-  'none, because its only login would be unsigned OAuth tokens, which anyone can forge. ' +
-  'To accept them anyway, set odradek.services.listener.names to their listener and the client listeners'
 
 interface NodeRestOptions {
   readonly listener: HostPort
@@ -36,8 +33,6 @@ export async function serveNodeRest(
   { listener, registry, isInProcess, brokerClock }: NodeRestOptions
 ): Promise<NodeConsole> {
   const plan = mergePlans(plans)
-  if (lacksSafeLogin(plan)) return { text: NO_SAFE_LOGIN }
-
   const ownKey = keySettings(plan.http.properties)
   const optionsFor = (current: ConsolePlan): RestServerOptions => ({
     // The properties keep the first key, so that a new one does not restart the service.
@@ -86,8 +81,6 @@ export async function checkNodeRest(config: BrokerConfig, listener: HostPort, lo
     isController: false
   }))
   const plan = planConsole({ config, listeners })
-  if (lacksSafeLogin(plan)) return
-
   const properties = nodeProperties(plan, listener)
   try {
     const { settings, close } = await createRestServer({ properties })
@@ -139,12 +132,6 @@ function nodeProperties(plan: ConsolePlan, { host, port }: HostPort): Properties
 }
 
 const firstListener = ({ access, http }: ConsolePlan) => (typeof access === 'string' ? http.tokens?.at(0) : access)
-
-/** Earlier releases served such a node's Kafka clients, so the node starts without the service. */
-function lacksSafeLogin(plan: ConsolePlan): boolean {
-  const { hasOnlyUnsafeTokens = false, properties } = plan.http
-  return hasOnlyUnsafeTokens && firstListener(plan) === undefined && !('bootstrap.servers' in properties)
-}
 
 function otherListeners(plan: ConsolePlan): RestServerOptions['otherListeners'] {
   const { access, http } = plan

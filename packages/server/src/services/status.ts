@@ -1,6 +1,6 @@
 // Tells a broker what `odradek doctor` and the metrics need to know about its node's services.
 import type { ServicesStatus } from '@odradek/broker'
-import type { ExtraLogins, OpenService } from '@odradek/protocol'
+import type { OpenService } from '@odradek/protocol'
 import { chainExpiries } from '@odradek/security'
 import type { ConsolePlan, NodeConsole } from '../console/node-console.ts'
 import type { ServiceName } from './followed-listeners.ts'
@@ -10,20 +10,6 @@ const RELOAD_MS = 60_000
 type Services = Readonly<Record<ServiceName, NodeConsole | undefined>>
 
 const SERVICE_NAMES: readonly ServiceName[] = ['CONSOLE', 'SCHEMA_REGISTRY', 'HTTP']
-
-/** The running services that accept credentials which the client listeners at their addresses do not accept. */
-export function findExtraLogins({ reviews, http }: ConsolePlan, services: Services): ExtraLogins[] {
-  if (reviews === undefined) return []
-
-  const methods = http.properties['authentication.method']
-  const hasOwnLogins =
-    'bootstrap.servers' in http.properties || (methods !== undefined && !/BASIC|OAUTH/i.test(methods))
-  return SERVICE_NAMES.flatMap((name) => {
-    const logins = reviews[name].extraLogins
-    const followsListeners = services[name]?.url !== undefined && !(name === 'HTTP' && hasOwnLogins)
-    return followsListeners && logins.length > 0 ? { name, logins } : []
-  })
-}
 
 export class StatusReporter {
   readonly #services: Services
@@ -62,16 +48,15 @@ export class StatusReporter {
     const { authorizer } = plan.registry
     const open = SERVICE_NAMES.flatMap((name): OpenService[] => {
       const user = this.#services[name]?.anonymousUser
-      if (user === undefined || !plan.reviews?.[name].requiresCredentials) return []
+      if (user === undefined || !plan.requiresCredentials?.[name]) return []
       const principal = `User:${user}`
       const hasNoLimits = user === '' || !authorizer || authorizer.allowsWithoutAcl
       return [{ name, ...(!hasNoLimits && !authorizer.superUsers.includes(principal) && { principal }) }]
     })
-    const extraLogins = findExtraLogins(plan, this.#services)
 
     // A broker starts with an empty status.
-    this.#hasReported ||= open.length + extraLogins.length > 0 || Object.keys(this.#certificates).length > 0
-    if (this.#hasReported) this.#report({ open, extraLogins, certificates: { ...this.#certificates } })
+    this.#hasReported ||= open.length > 0 || Object.keys(this.#certificates).length > 0
+    if (this.#hasReported) this.#report({ open, certificates: { ...this.#certificates } })
   }
 
   close(): void {
