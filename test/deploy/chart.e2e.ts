@@ -1,7 +1,7 @@
 // What the chart renders, warns about and rejects. kubernetes.e2e.ts runs the result.
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempDisposableSync, readdirSync, readFileSync } from 'node:fs'
+import { cpSync, mkdtempDisposableSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
@@ -65,6 +65,40 @@ describe('the chart', { skip: spawnSync('helm', ['version']).status !== 0 && 'no
     assert.match([...selectors].join(), /^\{namespace="[\w-]+",kafka_cluster="shop-odradek"\}$/)
     assert.throws(() => render('metrics.prometheusRule.enabled=true'), /needs metrics.podMonitor.enabled/)
     assert.throws(() => render('metrics.podMonitor.enabled=true,metrics.enabled=false'), /needs metrics.enabled/)
+  })
+
+  test('admits only its namespace without sasl, and closes the metrics port with it', () => {
+    const ingress = (values: string) => renderObjects(values).find(({ kind }) => kind === 'NetworkPolicy')?.spec.ingress
+    const own = { podSelector: {} }
+    const shop = { namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': 'shop' } } }
+    assert.deepEqual(ingress('replicas=3'), [{ from: [own] }, { ports: [{ port: 'metrics' }] }])
+    assert.deepEqual(ingress('networkPolicy.namespaces={shop},metrics.enabled=false'), [{ from: [own, shop] }])
+    assert.deepEqual(ingress('sasl.secretName=a,networkPolicy.enabled=true'), [{ from: [own] }])
+    for (const values of ['sasl.secretName=a', 'networkPolicy.enabled=false']) assert.equal(ingress(values), undefined)
+
+    const hasMetrics = (values: string) => render(`sasl.secretName=a,${values}`).includes('0.0.0.0:9464')
+    const requests = ['replicas=3', 'metrics.enabled=true', 'metrics.podMonitor.enabled=true']
+    assert.deepEqual(requests.map(hasMetrics), [false, true, true])
+  })
+
+  test('closes no port of a release that an earlier chart installed', () => {
+    using copy = mkdtempDisposableSync(join(tmpdir(), 'odradek-chart-'))
+    cpSync(CHART, copy.path, { recursive: true })
+
+    // `helm template` has no cluster, so the Service that `lookup` would find is written into the template.
+    const upgrade = (annotations: object, values: string): string => {
+      const service = `fromJson \`${JSON.stringify({ metadata: { annotations } })}\` -}}`
+      const source = readFileSync(join(CHART, 'templates/_config.tpl'), 'utf8')
+      writeFileSync(join(copy.path, 'templates/_config.tpl'), source.replaceAll(/lookup "v1" "Service".*/g, service))
+      return execFileSync('helm', ['template', 'shop', copy.path, `--set=${values}`], { encoding: 'utf8' })
+    }
+    const earlier = { 'odradek/upgraded-from': 'none' }
+    assert.doesNotMatch(upgrade(earlier, 'replicas=3'), /kind: NetworkPolicy|closed-by-default/)
+    assert.match(upgrade(earlier, 'sasl.secretName=a'), /0\.0\.0\.0:9464/)
+    assert.match(upgrade(earlier, 'networkPolicy.enabled=true'), /kind: NetworkPolicy/)
+
+    const installed = renderObjects('replicas=3').find(({ spec }) => spec?.clusterIP === 'None').metadata.annotations
+    assert.match(upgrade(installed, 'replicas=3'), /kind: NetworkPolicy/)
   })
 
   test('starts the runbook_url of each alert with the configured base', () => {

@@ -31,6 +31,13 @@ sasl:
   # the optional key `alternatePassword` is accepted too. Other users log in with SCRAM, and need ACLs.
   secretName: ""
 
+# A NetworkPolicy that admits only this namespace to the brokers, the schema registry and the console. It needs a network plugin that
+# enforces policies. "auto" enables it without sasl, unless the release was installed by a chart before 0.12.
+networkPolicy:
+  enabled: auto
+  # Further namespaces to admit, by name.
+  namespaces: []
+
 # Every pod is a broker. The first three are also controllers; with fewer than three pods, only the first one is.
 replicas: 3
 
@@ -111,7 +118,9 @@ serviceAccount:
 
 # Prometheus metrics on port 9464 of each pod.
 metrics:
-  enabled: true
+  # The port needs no login, and lists topics and groups. So with sasl, "auto" opens it only for podMonitor, unless the release was
+  # installed by a chart before 0.12.
+  enabled: auto
   # For the Prometheus Operator: a PodMonitor that scrapes the pods, and a PrometheusRule with the alerts, which needs the PodMonitor.
   podMonitor:
     enabled: false

@@ -199,17 +199,19 @@ function directoryProvider(texts: Texts, prefix: string, sources: ProviderSource
 interface AllowedPaths {
   /** Returns the path to read, or the reason for rejecting it. It does not access the disk. */
   allow(path: string): string | { reason: string }
-  /** If link targets are checked, throws for a symbolic link that leads out of the allowed paths (KAFKA-20700). */
+  /** Throws for a symbolic link that leads out of the allowed paths (KAFKA-20700). */
   read: ProviderSources['readText']
 }
 
 function pathsAllowed(texts: Texts, prefix: string, sources: ProviderSources): AllowedPaths {
   const parameter = prefix + ALLOWED_PATHS
   const list = texts.get(parameter)
-  // Off by default, because operators link to secrets elsewhere on purpose.
-  const checksLinkTargets = new PrefixedSettings(texts, prefix).flag(CHECK_LINK_TARGETS) ?? false
   if (list === undefined || list === '')
     return { allow: (path) => path, read: (file, format) => sources.readText(file, format) }
+  if (new PrefixedSettings(texts, prefix).flag(CHECK_LINK_TARGETS) === false) {
+    const reason = `A symbolic link could expose any file. Remove this setting, and add the targets of links to ${parameter}`
+    throw invalidValue(prefix + CHECK_LINK_TARGETS, 'false', reason)
+  }
   const roots = list.split(',').map(normalized)
   for (const root of roots) {
     if (!isAbsolute(root))
@@ -224,12 +226,12 @@ function pathsAllowed(texts: Texts, prefix: string, sources: ProviderSources): A
       return isInside(asked, roots) ? asked : { reason: `${parameter} does not allow the path ${path}` }
     },
     read(file, format) {
-      if (!checksLinkTargets) return sources.readText(file, format)
-
       // An allowed path may itself be a link, as each file of a mounted Kubernetes Secret is.
       const target = resolveLinks(file)
       if (isInside(target, roots.map(resolveLinks))) return sources.readText(target, format)
-      throw new Error(`a symbolic link leads outside ${parameter}. If that is intended, add the link's target to it`)
+      throw new Error(
+        `a symbolic link leads to ${target}. If that is intended, add it or its directory to ${parameter}`
+      )
     }
   }
 }

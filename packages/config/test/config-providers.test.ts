@@ -138,7 +138,14 @@ test("an invalid provider is refused with Kafka's message", () => {
     [{ ...file, x: to('file:/nope/x:y') }, 'Could not read properties from file /nope/x: there is no such file'],
     [{ ...file, 'config.providers.file.param.allowed.paths': 'rel' }, /^Path rel is not absolute: /],
     [{ ...directory, 'config.providers.dir.param.allowed.paths': '/run,/nope' }, /^Path \/nope does not exist: /],
-    [{ ...file, 'config.providers.file.param.odradek.check.link.targets': 'yes' }, /either true or false$/],
+    [
+      {
+        ...file,
+        'config.providers.file.param.allowed.paths': '/run',
+        'config.providers.file.param.odradek.check.link.targets': 'false'
+      },
+      /Remove this setting, and add the targets of links to config\.providers\.file\.param\.allowed\.paths$/
+    ],
     [{ ...env, x: to('env:a:b') }, "Path is not supported for EnvVarConfigProvider, invalid value 'a'"],
     [
       { ...env, 'config.providers.env.param.allowlist.pattern': '(' },

@@ -30,6 +30,7 @@ export const startOptions = {
   secure: {
     help: 'enable TLS, password authentication and ACLs, and create an admin user with a client properties file'
   },
+  insecure: { help: 'serve data that was secured without passwords and ACLs; needed only once' },
   console: {
     value: 'PORT|off',
     help: 'the local port of the web console (default: 9080, or a free port if 9080 is in use)'

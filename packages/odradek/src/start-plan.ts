@@ -29,11 +29,8 @@ export interface StartPlan {
 export async function planStart(args: readonly string[]): Promise<StartPlan> {
   const options = readOptions(args)
   const { data, port, host, isSecure } = options
-  const unsecured = `WARNING: ${data} was used with --secure. Without that option, clients need no password and ACLs do not apply.`
-  const warnings = [
-    opensSecuredData(options) ? unsecured : undefined,
-    host === undefined ? undefined : await checkHost(host, options.brokers)
-  ].filter((warning) => warning !== undefined)
+  const hostWarning = host === undefined ? undefined : await checkHost(host, options.brokers)
+  const warnings = hostWarning === undefined ? [] : [hostWarning]
 
   const isShared = options.isVoter || options.join !== undefined
   const secured = isSecure
@@ -108,6 +105,7 @@ function readOptions(args: readonly string[]): StartOptions {
     defaultRegistry: { ...DEFAULT_REGISTRY_ADDRESS, ...(port === 0 ? { port } : { isDefault: true }) },
     isEphemeral: values.ephemeral ?? false,
     isSecure: values.secure ?? false,
+    isInsecure: values.insecure ?? false,
     logLevel: readLogLevel(values['log-level']?.toUpperCase())
   }
 }
@@ -193,6 +191,8 @@ function parseConsoleListener(text: string): string {
 }
 
 function parse(args: readonly string[]) {
+  if (args.includes('--secure') && args.includes('--insecure'))
+    throw new OdradekError('USAGE', '--secure and --insecure contradict each other: choose one')
   for (const arg of args) {
     const [, name] = /^--([^=]+)/.exec(arg) ?? []
     if (name === undefined || Object.hasOwn(startOptions, name)) continue
@@ -222,6 +222,7 @@ function parse(args: readonly string[]) {
         tier: { type: 'string' },
         ephemeral: { type: 'boolean' },
         secure: { type: 'boolean' },
+        insecure: { type: 'boolean' },
         console: { type: 'string' },
         http: { type: 'boolean' },
         'log-level': { type: 'string' }
@@ -238,11 +239,6 @@ function hostSettings(host: string, options: StartOptions, secured?: string): Re
   if (options.overrides.has('advertised.listeners')) delete settings['advertised.listeners']
   if (options.isVoter || options.join !== undefined) return openController(settings)
   return options.brokers === 1 ? settings : {}
-}
-
-function opensSecuredData({ data, config, brokers, isSecure, isEphemeral }: StartOptions): boolean {
-  if (isSecure || isEphemeral || config !== undefined || brokers > 1) return false
-  return existsSync(`${data}-secure/admin.properties`) && existsSync(`${data}/meta.properties`)
 }
 
 /** Explicit settings take precedence over those of --secure, except for the listeners that `--port` sets. */

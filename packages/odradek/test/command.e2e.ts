@@ -3,7 +3,17 @@
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync
+} from 'node:fs'
 import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -193,15 +203,35 @@ registerHooks({ resolve: (name, context, next) => (console.log('imports', name),
     assert.equal(doctor.status, 1)
   })
 
-  test('warns when the data of --secure is opened without it', async () => {
-    const data = join(folder, 'once-secure')
-    const warned: boolean[] = []
-    for (const options of [['--secure'], []]) {
-      const node = await started(bin, 'start', '--data', data, '--port', '0', ...options)
-      await node.stop()
-      warned.push(/WARNING: .* was used with --secure/.test(node.output()))
+  test('serves secured data without ACLs only after --insecure', async () => {
+    const data = join(folder, 'secured-once')
+    const args = ['start', '--data', data, '--port', '0', '--console', 'off']
+    const serve = async (...options: string[]) =>
+      assert.equal(await (await started(bin, ...args, ...options)).stop(), 0)
+    const assertRefused = () => {
+      const { status, stderr } = spawnSync(process.execPath, [bin, ...args], { encoding: 'utf8', timeout: 20_000 })
+      assert.match(stderr, /was secured.* Add --secure.* start once with --insecure/)
+      assert.equal(status, 1)
     }
-    assert.deepEqual(warned, [false, true])
+
+    await serve('--secure')
+    renameSync(`${data}-secure`, `${data}-moved`)
+    assertRefused()
+
+    // Release 0.11 wrote no marker.
+    renameSync(`${data}-moved`, `${data}-secure`)
+    rmSync(join(data, 'odradek-secured'))
+    assertRefused()
+
+    await serve('--insecure')
+    await serve()
+    await serve('--secure')
+    assertRefused()
+
+    // New data is not secured by the credentials that are left beside it.
+    rmSync(data, { recursive: true })
+    await serve()
+    await serve()
   })
 
   for (const [manager, variables] of [

@@ -9,7 +9,7 @@ import { planStart } from '../src/start-plan.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'odradek-start-'))
 after(() => rmSync(folder, { recursive: true }))
-for (const name of ['used/meta', 'used-secure/admin', 'plain/meta', 'new-secure/admin']) {
+for (const name of ['plain/meta', 'new-secure/admin']) {
   mkdirSync(dirname(join(folder, name)), { recursive: true })
   writeFileSync(join(folder, `${name}.properties`), '')
 }
@@ -91,7 +91,7 @@ test('a secured node keeps the host and the settings that are given', async () =
 test('options that contradict each other, or would have no effect, start nothing', async () => {
   for (const line of [
     ...['--port 65536', '--port', '--console x', '--brokers 0', '--brokers 33', '--cores 0', '--cores 2 --brokers 2'],
-    ...['--tier=', '--override a', '--log-level loud', '--secure --brokers 2'],
+    ...['--tier=', '--override a', '--log-level loud', '--secure --brokers 2', '--secure --insecure'],
     ...['--port 1', '--data a', '--host ::1', '--brokers 2', '--secure'].map((rest) => `--config a ${rest}`),
     ...['--dry-run', '--replace 1', '--command-config a', '--voter', '--voter --host 0.0.0.0'],
     ...['--join far.invalid:1', '--join a --config a'],
@@ -100,11 +100,6 @@ test('options that contradict each other, or would have no effect, start nothing
     await assert.rejects(plan(line), { code: 'USAGE' }, line)
   }
   await assert.rejects(plan(`${JOIN} --secure --data @plain`), { code: 'JOIN_REFUSED' })
-})
-
-test('only data that was secured and is now served without passwords causes a warning', async () => {
-  for (const rest of ['@used', '@plain', '@new', '@used --secure', '@used --ephemeral', '@used --brokers 2'])
-    assert.equal((await plan(`--data ${rest}`)).warnings.length > 0, rest === '@used', rest)
 })
 
 test('a tier is an absolute folder, and a mistyped address does not become one', async () => {

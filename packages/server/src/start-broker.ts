@@ -11,6 +11,7 @@ import { formatNewDirectories } from './format.ts'
 import { readProperties } from './properties-file.ts'
 import { makePrivateFolder, type RunServerOptions, runServer } from './run-server.ts'
 import { checkRetention, saveRetention } from './saved-retention.ts'
+import { checkSecurity, saveSecurity } from './saved-security.ts'
 import type { Started, StartOptions } from './start-options.ts'
 
 export interface StartBrokerOptions extends StartOptions {
@@ -37,6 +38,7 @@ export async function startBroker(options: StartBrokerOptions): Promise<number> 
     isDevelopment: options.config === undefined && options.join === undefined && !options.isVoter,
     disk: isEphemeral ? createMemoryDisk() : undefined,
     prepare: async (world, config) => {
+      if (!isEphemeral && !options.isInsecure) await checkSecurity(config)
       if (!isEphemeral) await checkRetention(config)
       if (options.join === undefined)
         await formatNewDirectories(world, config, newClusterIdFor(config, options.config, properties))
@@ -44,7 +46,7 @@ export async function startBroker(options: StartBrokerOptions): Promise<number> 
     console: options.defaultConsole,
     registry: options.defaultRegistry,
     onServing: async ({ address, config, cores, services }) => {
-      if (!isEphemeral) await saveRetention(config)
+      if (!isEphemeral) await Promise.all([saveSecurity(config), saveRetention(config)])
       options.onStarted({
         bootstrap: clientAddressOf({ host: options.host ?? address.host, port: address.port }),
         directories: config.logDirs,

@@ -18,6 +18,8 @@ export interface StartOptions {
   readonly join?: JoinOptions
   readonly isEphemeral: boolean
   readonly isSecure: boolean
+  /** Allows data that was secured to be served without ACLs. */
+  readonly isInsecure?: boolean
   readonly logLevel: LogLevel | 'OFF'
   /** The address of the console unless odradek.console.listener is set. */
   readonly defaultConsole: ConsoleAddress

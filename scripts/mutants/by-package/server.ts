@@ -43,6 +43,16 @@ export const serverMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'access: a worker on the network accepts any file',
+    breaks: 'a service serves only authorized callers',
+    file: 'packages/server/src/connect/worker-setup.ts',
+    edits: [['!isLoopback(host)', 'false']],
+    killedBy: {
+      file: 'packages/server/test/connect/new-files.test.ts',
+      title: 'a worker beyond loopback keeps its files, and accepts no new one'
+    }
+  },
+  {
     name: 'access: file connectors cannot be disabled',
     breaks: 'a service serves only authorized callers',
     file: 'packages/server/src/connect/file-access.ts',

@@ -19,6 +19,12 @@
 {{- dig "metadata" "annotations" "odradek/upgraded-from" "none" $service -}}
 {{- end -}}
 
+{{/* Whether the release was installed by chart 0.12 or later. The headless Service records it, so that an upgrade locks out no client. */}}
+{{- define "odradek.isClosedByDefault" -}}
+{{- $service := lookup "v1" "Service" .Release.Namespace (print (include "odradek.name" .) "-nodes") -}}
+{{- if or (not $service) (dig "metadata" "annotations" "odradek/closed-by-default" "" $service) }}true{{ end -}}
+{{- end -}}
+
 {{/* The number of controllers. A cluster that is stopped with replicas=0 keeps its quorum. */}}
 {{- define "odradek.voterCount" -}}
 {{- $replicas := int .Values.replicas -}}

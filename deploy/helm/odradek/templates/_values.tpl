@@ -6,6 +6,7 @@ Templates cannot read values.yaml, so repeat each new key here with its default.
 imagePullSecrets: []
 tls: { secretName: "" }
 sasl: { secretName: "" }
+networkPolicy: { enabled: auto, namespaces: [] }
 schemaRegistry: { enabled: false }
 cores: 1
 apply: { resources: [], secretName: "", enforce: false, complete: false, allowLoss: false, allowDelete: false }
@@ -41,9 +42,16 @@ securityContext:
 {{- end }}
 {{- end -}}
 
-{{/* Adds the missing keys to .Values. Every template calls this first. */}}
+{{/* Adds the missing keys to .Values, and resolves the "auto" of those that restrict access. Every template calls this first. */}}
 {{- define "odradek.completeValues" -}}
 {{- include "odradek.addMissing" (dict "values" .Values "defaults" (include "odradek.addedValues" .Values | fromYaml)) -}}
+{{- $hasSasl := not (empty .Values.sasl.secretName) -}}
+{{- if eq (toString .Values.networkPolicy.enabled) "auto" -}}
+  {{- $_ := set .Values.networkPolicy "enabled" (and (not $hasSasl) (not (empty (include "odradek.isClosedByDefault" .)))) -}}
+{{- end -}}
+{{- if eq (toString .Values.metrics.enabled) "auto" -}}
+  {{- $_ := set .Values.metrics "enabled" (or (not $hasSasl) (not (empty .Values.metrics.podMonitor.enabled)) (empty (include "odradek.isClosedByDefault" .))) -}}
+{{- end -}}
 {{- end -}}
 
 {{/* Unlike merge, this keeps a false, zero or empty value. */}}

@@ -29,6 +29,9 @@ metadata:
   labels: {{- include "odradek.labels" . | nindent 4 }}
   annotations:
     odradek/upgraded-from: {{ include "odradek.upgradedFrom" . | quote }}
+    {{- if include "odradek.isClosedByDefault" . }}
+    odradek/closed-by-default: "true"
+    {{- end }}
     {{- if include "odradek.hasGrown" . }}
     odradek/quorum-has-grown: "true"
     {{- end }}

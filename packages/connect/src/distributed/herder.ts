@@ -18,6 +18,7 @@ import {
   type WorkerOptions
 } from '../herder/herder.ts'
 import { type LoggerLevel, Loggers } from '../herder/loggers.ts'
+import { checkNewFile } from '../herder/new-files.ts'
 import { notStopped, patched } from '../herder/standalone.ts'
 import { type Metric, toMetrics, withLabels } from '../metrics/task-metrics.ts'
 import { heartbeatAgeMetric, unassignedTasksMetric, workerMetrics } from '../metrics/worker-metrics.ts'
@@ -483,7 +484,7 @@ export class DistributedHerder implements Herder {
   patch(name: string, changes: Readonly<Record<string, string | null>>): Promise<ConnectorInfo> {
     return this.#runAsLeader(
       'Only the leader can set connector configs.',
-      async () => (await this.#configure(patched(this.connectorInfo(name).config, changes))).info
+      async () => (await this.#configure(checkNewFile(this, patched(this.connectorInfo(name).config, changes)))).info
     )
   }
 

@@ -25,6 +25,8 @@ export interface WorkerOptions {
   readonly levels?: LoggerLevels
   /** TLS options for requests to other workers over HTTPS. Default: the CAs that the runtime trusts. */
   readonly forwardingTls?: () => Promise<TlsOptions>
+  /** Whether the REST API has a listener beyond loopback. */
+  readonly isExposed?: boolean
 }
 
 export interface ConnectorInfo {

@@ -1,6 +1,6 @@
 // A standalone worker: its connectors are in memory, their offsets in a file.
-import { SerialQueue } from '@odradek/base'
 
+import { SerialQueue } from '@odradek/base'
 import type { Connector, SettingsOrigin } from '../connector.ts'
 import type { Metric } from '../metrics/task-metrics.ts'
 import { workerMetrics } from '../metrics/worker-metrics.ts'
@@ -13,6 +13,7 @@ import { SettingsChecks } from './checks.ts'
 import { ConnectorState, type TargetState } from './connector-state.ts'
 import type { ConnectorInfo, ConnectorStatus, Herder, RestartOptions, StateInfo, WorkerOptions } from './herder.ts'
 import { Loggers } from './loggers.ts'
+import { checkNewFile } from './new-files.ts'
 
 export interface HerderOptions extends WorkerOptions {
   readonly offsets: OffsetStore
@@ -114,7 +115,7 @@ export class StandaloneHerder implements Herder {
 
   async patch(name: string, changes: Readonly<Record<string, string | null>>): Promise<ConnectorInfo> {
     return await this.#changes.run(async () => {
-      const settings = patched(this.get(name).settings, changes)
+      const settings = checkNewFile(this, patched(this.get(name).settings, changes))
       await this.#replace(this.checks.validated(settings), settings)
       return this.connectorInfo(name)
     })

@@ -8,6 +8,7 @@ import type { ConnectObject } from '../data/value.ts'
 import { commonFields, definitionFields } from '../definitions.ts'
 import { type ClusterOperations, ForwardRequestError, type Herder, type Signed } from '../herder/herder.ts'
 import type { LoggerLevel } from '../herder/loggers.ts'
+import { checkNewFile } from '../herder/new-files.ts'
 import { hidePasswords, referencesIn } from '../herder/secrets.ts'
 import type { ConnectorOffset } from '../offsets/offset-store.ts'
 import { type PartTypes, VERSION } from '../parts.ts'
@@ -147,7 +148,7 @@ const routes: Readonly<Record<string, Readonly<Record<string, Handler>>>> = {
       if (target !== 'RUNNING' && target !== 'PAUSED' && target !== 'STOPPED')
         throw new RestError(400, 'initial_state is one of RUNNING, PAUSED, STOPPED')
       checkOverrides(herder, settings)
-      return created(await herder.create({ ...settings, name: given }, target), given)
+      return created(await herder.create(checkNewFile(herder, { ...settings, name: given }), target), given)
     }
   },
   '/connectors/*': {
@@ -168,7 +169,7 @@ const routes: Readonly<Record<string, Readonly<Record<string, Handler>>>> = {
           `Connector name configuration (${settings.name}) doesn't match connector name in the URL (${name})`
         )
       checkOverrides(herder, settings)
-      const { info, isNew } = await herder.configure({ ...settings, name })
+      const { info, isNew } = await herder.configure(checkNewFile(herder, { ...settings, name }))
       return isNew ? created(info, name) : ok(info)
     },
     PATCH: async ({ herder, path, body }) => {

@@ -1,4 +1,4 @@
-// The file connectors let any REST API user read and write the worker's files, so the operator can disable them or
+// The file connectors read and write the worker's files, so the operator can disable them or
 // restrict them to certain directories.
 import { lstatSync, realpathSync } from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'

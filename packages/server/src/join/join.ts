@@ -37,9 +37,8 @@ import {
   STATIC_VOTERS,
   wantsVote
 } from './node-settings.ts'
+import { inheritProtections } from './protections.ts'
 
-const AUDIT_LOG = 'odradek.audit.log'
-const READ_ONLY = 'odradek.console.read.only'
 const CALL_MS = 15_000
 /** How long a restart waits for the cluster. Kept short, because the quorum may depend on this node. */
 const REFRESH_MS = 2000
@@ -72,7 +71,10 @@ export async function prepareJoin(command: JoinCommand): Promise<NodeSettings | 
     return undefined
   }
 
-  const renewed = await refreshJoined(command, stored, meta?.clusterId).catch(() => stored)
+  const renewed = await refreshJoined(command, stored, meta?.clusterId).catch((error) => {
+    if (error?.code === 'AUDIT_LOG_UNWRITABLE') throw error
+    return stored
+  })
   const joined = { ...renewed, isVoter: renewed.isVoter || wantsVote(command) }
 
   // Validate the settings before storing them, so that --voter with a static quorum does not break later startups.
@@ -103,17 +105,16 @@ async function joinForFirstTime(
 
   const { isVoter, inheritance } = admission
   const takenOver = settingsOfReplaced(command, admission)
-  const properties = { ...admission.properties, ...Object.fromEntries(takenOver) }
-  const planned = configFor(command, { ...admission, properties })
+  const own = { ...admission.properties, ...Object.fromEntries(takenOver) }
+  const planned = configFor(command, { ...admission, properties: own })
   await checkCompatibility(command, admission, planned)
   if (isEmpty) checkCores(admission, planned)
+  const properties = await inheritProtections(command, { id: admission.id, properties: own, isNew: true }, admission)
 
   const id = fixedId ?? (isDryRun ? admission.id : await claimNodeId(clients, admission.id))
   const role = isVoter ? 'as a voter' : 'as a non-voter'
   print(`This machine ${isDryRun ? 'would join' : 'joins'} cluster ${clusterId} as node ${id}, ${role}.`)
   for (const [name, text] of takenOver) print(`It inherits ${name}=${text}.`)
-  warnOfMissingAuditLog(command, admission)
-  warnOfWritableConsole(command, admission)
   if (isEmpty) warnOfLostPartitions(command, admission)
   if (isDryRun) return undefined
 
@@ -133,25 +134,6 @@ function warnOfLostPartitions({ print }: JoinCommand, { id, withoutReplica }: Ad
   print(`WARNING: ${problem}. If its disk is lost, delete those topics and restore them from a backup.`)
 }
 
-/** The setting is not inherited, because the file would grow on a machine where nobody rotates it. */
-function warnOfMissingAuditLog(command: JoinCommand, { brokerSettings }: Pick<Admission, 'brokerSettings'>): void {
-  if (!brokerSettings.get(AUDIT_LOG)?.value || explicitSetting(command, AUDIT_LOG) !== undefined) return
-
-  const problem =
-    'The cluster has an audit log, but this node writes none, so the requests that it denies are not audited'
-  command.print(`WARNING: ${problem}. Start it with --override ${AUDIT_LOG}=FILE, and rotate that file.`)
-}
-
-/** The setting is not inherited, because operators may use this node's console for changes. */
-function warnOfWritableConsole(command: JoinCommand, { brokerSettings }: Pick<Admission, 'brokerSettings'>): void {
-  const isDecided =
-    explicitSetting(command, READ_ONLY) !== undefined || explicitSetting(command, 'odradek.console.listener') === 'off'
-  if (isDecided || brokerSettings.get(READ_ONLY)?.value?.toLowerCase() !== 'true') return
-
-  const problem = "The cluster's console is read-only, but this node's console allows changes"
-  command.print(`WARNING: ${problem}. Start it with --override ${READ_ONLY}=true, or with false to keep that.`)
-}
-
 /** The rack and the cores of the replaced node, unless the user has set them. */
 function settingsOfReplaced(command: JoinCommand, { replaced }: Admission): [name: string, text: string][] {
   const settings = new Map<string, string>()
@@ -169,11 +151,10 @@ async function refreshJoined(command: JoinCommand, stored: Joined, clusterId: st
 
   return await withCluster(command, { timeoutMs: REFRESH_MS }, async (clients) => {
     if ((await clients.admin.describeCluster()).clusterId !== clusterId) return stored
-    const joined = await withCurrentVoters(clients, stored)
+    const current = await withCurrentVoters(clients, stored)
 
-    const cluster = await readInheritance(clients, joined, { timeoutMs: REFRESH_MS })
-    warnOfMissingAuditLog(command, cluster)
-    warnOfWritableConsole(command, cluster)
+    const cluster = await readInheritance(clients, current, { timeoutMs: REFRESH_MS })
+    const joined = { ...current, properties: await inheritProtections(command, { ...current, isNew: false }, cluster) }
     const { inheritance: read, unknown } = cluster
     if (unknown.length > 0) return joined
 

@@ -31,7 +31,7 @@ test('CVE-2024-31141: a connector reads files of the worker only through the pro
 
 for (const kind of ['File', 'Directory']) {
   const skip = process.platform === 'win32' && 'symbolic links need a privilege'
-  test(`a provider follows symbolic links, on request only within its allowed paths: ${kind}`, { skip }, (t) => {
+  test(`a provider follows symbolic links only within its allowed paths: ${kind}`, { skip }, (t) => {
     const root = mkdtempSync(join(tmpdir(), 'odradek-worker-'))
     t.after(() => rmSync(root, { recursive: true }))
     for (const [folder, value] of Object.entries({ 'secrets/..2027': 'mounted', 'secrets-private': 'private' })) {
@@ -49,10 +49,8 @@ for (const kind of ['File', 'Directory']) {
     }
     for (const [path, target] of Object.entries(links)) symlinkSync(target, join(root, path))
 
-    const checked = { 'config.providers.p.param.odradek.check.link.targets': 'true' }
-    const read = (path: string, allowed: readonly string[], option: object = checked) => {
+    const read = (path: string, allowed: readonly string[]) => {
       const resolve = createConfigResolver({
-        ...option,
         'config.providers': 'p',
         'config.providers.p.class': `org.apache.kafka.common.config.provider.${kind}ConfigProvider`,
         'config.providers.p.param.allowed.paths': allowed.map((each) => join(root, each)).join()
@@ -64,11 +62,9 @@ for (const kind of ['File', 'Directory']) {
     if (kind === 'File') assert.match(read('secrets/db', ['secrets/db']), /mounted/)
     assert.throws(() => read('secrets/dangling', ['secrets']), /no (such )?file/)
     for (const path of ['secrets/file', 'secrets/folder/db']) {
-      assert.throws(() => read(path, ['secrets']), /symbolic link/)
+      assert.throws(() => read(path, ['secrets']), /symbolic link leads to .*secrets-private.db\. /)
       assert.match(read(path, ['secrets', 'secrets-private']), /private/)
       assert.match(read(path, []), /private/)
-      // An operator may link to secrets on purpose, as certbot and Nix do.
-      assert.match(read(path, ['secrets'], {}), /private/)
     }
   })
 }

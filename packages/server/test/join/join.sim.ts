@@ -207,51 +207,51 @@ scenario(
   }
 )
 
-scenario(
-  "a joined node warns if it lacks the cluster's audit log, and writes none, as on 0.9",
-  async ({ machines }) => {
-    const [first, second, third] = machines
-    await first.start()
-    await second.start({ join: first })
-    assert.doesNotMatch(second.printed.join(), /audit/)
+const AUDIT_LOG = 'odradek.audit.log'
+const READ_ONLY = 'odradek.console.read.only'
 
-    await first.restart({ settings: { 'odradek.audit.log': '/first.log' } })
-    await second.restart({ join: first })
-    await third.start({ join: first })
-    for (const { config, printed } of [second, third]) {
-      assert.equal(config.get('odradek.audit.log'), null)
-      assert.match(printed.join(), /WARNING: .* --override odradek\.audit\.log=FILE/)
-    }
-
-    third.printed.length = 0
-    await third.restart({ join: first, settings: { 'odradek.audit.log': '/third.log' } })
-    assert.ok(await third.node.world.disk.exists('/third.log'))
-    assert.doesNotMatch(third.printed.join(), /audit/)
-  }
-)
-
-scenario("a joined node warns if it lacks the cluster's read-only console, and keeps its own", async ({ machines }) => {
+scenario('a joined node inherits the audit log and the read-only console', async ({ machines }) => {
   const [first, second, third] = machines
+  const protections = ({ config }: typeof first) => [config.get(AUDIT_LOG), config.get(READ_ONLY)]
   await first.start()
   await second.start({ join: first })
-  assert.doesNotMatch(second.printed.join(), /read-only/)
+  assert.deepEqual(protections(second), [null, false])
 
-  await first.restart({ settings: { 'odradek.console.read.only': 'true' } })
+  await first.restart({ settings: { [AUDIT_LOG]: '/audit.log', [READ_ONLY]: 'true' } })
   await second.restart({ join: first })
+  await third.node.world.disk.writeFileAtomic('/audit.log', Buffer.from('of another node'))
   await third.start({ join: first })
-  for (const { config, printed } of [second, third]) {
-    assert.equal(config.get('odradek.console.read.only'), false)
-    assert.match(printed.join(), /WARNING: .* --override odradek\.console\.read\.only=true/)
-  }
+  assert.deepEqual(protections(second), ['/audit.log', true])
+  assert.deepEqual(protections(third), ['/audit.log-node-3', true])
 
-  const remedies = [
-    ['odradek.console.read.only', 'true'],
-    ['odradek.console.read.only', 'false'],
-    ['odradek.console.listener', 'off']
-  ]
-  for (const [name, value] of remedies) {
-    third.printed.length = 0
-    await third.restart({ join: first, settings: { [name]: value } })
-    assert.doesNotMatch(third.printed.join(), /read-only/)
+  await second.restart({ join: first })
+  assert.deepEqual(protections(second), ['/audit.log', true])
+  await second.restart({ join: first, settings: { [AUDIT_LOG]: '/own.log', [READ_ONLY]: 'false' } })
+  assert.deepEqual(protections(second), ['/own.log', false])
+
+  await first.restart()
+  await third.restart({ join: first })
+  assert.deepEqual(protections(third), [null, false])
+})
+
+scenario("a node that cannot write the cluster's audit log does not join, but restarts", async ({ machines }) => {
+  const [first, second, third, fourth] = machines
+  await first.start()
+  await second.start({ join: first })
+  await first.node.world.disk.mkdir('/audit')
+  await first.node.world.disk.syncDir('/')
+  await first.restart({ settings: { [AUDIT_LOG]: '/audit/log' } })
+
+  await second.restart({ join: first })
+  assert.match(String(second.config.get(AUDIT_LOG)), /audit\.log-node-2$/)
+
+  for (const machine of [third, fourth]) {
+    await assert.rejects(machine.start({ join: first }), { code: 'AUDIT_LOG_UNWRITABLE' })
+    assert.equal(await machine.node.world.disk.exists('/data/meta.properties'), false)
   }
+  await third.node.world.disk.mkdir('/audit')
+  await third.start({ join: first })
+  await fourth.start({ join: first, settings: { [AUDIT_LOG]: '/own.log' } })
+  assert.deepEqual([third.config.get(AUDIT_LOG), fourth.config.get(AUDIT_LOG)], ['/audit/log', '/own.log'])
+  assert.deepEqual([third.config.nodeId, fourth.config.nodeId], [3, 4])
 })

@@ -18,6 +18,7 @@ export const HAS_RUN_FILE = 'odradek-controller'
 export const JOINED_FILE = 'joined.json'
 export const INHERITED_FILE = 'inherited.json'
 export const RETENTION_FILE = 'odradek-retention.properties'
+export const SECURED_FILE = 'odradek-secured'
 export const ZOOKEEPER_MEMBER_FILE = 'zookeeper-member.json'
 export const MIGRATED_META_PROPERTIES = `${META_PROPERTIES}.zookeeper`
 export const MIGRATED_TOPIC_IDS = 'topic-ids.zookeeper'
@@ -152,6 +153,15 @@ export const OWN_FILES: readonly OwnFile[] = [
     writer: '`odradek start`',
     reader: 'the next `odradek start`',
     loss: 'a startup that omits one of them is not refused',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: SECURED_FILE,
+    folder: 'directory',
+    content: '`true` if the node last ran with ACLs, or `false` if it has run without them since',
+    writer: '`odradek start`',
+    reader: 'the next `odradek start`',
+    loss: 'a startup without ACLs is refused only if `data-secure` is beside the directory',
     apacheKafka: 'ignores it'
   },
   {
