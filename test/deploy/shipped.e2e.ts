@@ -157,7 +157,7 @@ describe('what is shipped, on separate hosts', { skip, concurrency: 2 }, () => {
     const [certificate, key] = pem.split(/(?=-----BEGIN PRIVATE)/)
     const authority = certificates.file('ca.pem')
     const [pages, ...pods] = fromChart(
-      'tls.secretName=tls,sasl.secretName=admin,console.enabled=true,schemaRegistry.enabled=true,apply.secretName=users',
+      'tls.secretName=tls,sasl.secretName=admin,console.enabled=true,schemaRegistry.enabled=true,apply.secretName=users,metrics.enabled=true',
       folder,
       {
         tls: { 'tls.crt': certificate, 'tls.key': key, 'ca.crt': readFileSync(authority, 'utf8') },
