@@ -173,7 +173,7 @@ export const operationsMutants: readonly Mutant[] = [
     edits: [['JSON.stringify(credentials)', 'credentials.username']],
     killedBy: {
       file: 'packages/server/test/service-logins.test.ts',
-      title: 'the users of the client listener log in, as well as those of the inter-broker listener'
+      title: 'the users of the client listener log in, but not those of the inter-broker listener'
     }
   },
   {
@@ -183,7 +183,7 @@ export const operationsMutants: readonly Mutant[] = [
     edits: [['if (refusal === undefined) {', 'if (true) {']],
     killedBy: {
       file: 'packages/server/test/service-logins.test.ts',
-      title: 'the users of the client listener log in, as well as those of the inter-broker listener'
+      title: 'the users of the client listener log in, but not those of the inter-broker listener'
     }
   },
   {

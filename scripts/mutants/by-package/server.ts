@@ -109,7 +109,7 @@ export const serverMutants: readonly Mutant[] = [
     edits: [['(await this.#passwords?.clientsFor({ username, password }, request)) && ', '']],
     killedBy: {
       file: 'packages/server/test/service-logins.test.ts',
-      title: 'the users of the client listener log in, as well as those of the inter-broker listener'
+      title: 'the users of the client listener log in, but not those of the inter-broker listener'
     }
   },
   {
