@@ -8,7 +8,7 @@ The cluster stores only the ACLs, so roles also work with Apache Kafka.
 
 - Uppercase words stand for the role's names. Each name can be a list, and \`…\` marks a prefixed ACL.
 - Read, Write, Delete and Alter imply Describe, and AlterConfigs implies DescribeConfigs.
-- A role includes all its rows, unless its narrow form (\`--narrow\`, or \`narrow: true\` in a file) omits one. If you write ACLs by hand, omit the rows whose purpose you do not need. No program needs Create for a topic that exists.
+- A role includes all its rows. If you write ACLs by hand, omit the rows whose purpose you do not need. No program needs Create for a topic that exists.
 - A name can be \`*\` or a prefix, unless the role derives other names from it. \`--topic-prefix orders.\` (\`topicPrefix\` in a file) makes one name a prefix, and so for the other names.
   \`--prefix\` (\`patternType: prefix\`) makes every name a prefix, so a role that derives names refuses it.
 `
@@ -28,9 +28,12 @@ const NOTES: Readonly<Record<string, string>> = {
     'Brokers hide the topics and groups on which the user has no permission, so MirrorMaker skips them without a warning.',
   'mirror-target':
     'These names are those of the default replication policy. With `IdentityReplicationPolicy`, also grant the permissions on `SOURCE.…` on each copied topic.',
+  'mirror-acls':
+    'Add it to `mirror-target` only if you cannot declare the ACLs in both clusters. In the source, the user also needs Describe on the cluster: `kafka-acls --add --allow-principal User:NAME --operation Describe --cluster`.',
   'schema-registry': "A built-in registry uses the node's user, which also needs Describe on the cluster.",
   'http-service': 'Omit Write if pages only read.',
-  backup: '[A restore](../guides/backup.md#a-secured-cluster) needs other permissions.'
+  backup:
+    'These permissions also let it record the backup for the doctor, in the `odradek.backup.*` settings other than `odradek.backup.max.age.ms`. [A restore](../guides/backup.md#a-secured-cluster) needs other permissions.'
 }
 
 const formatOperation = (name: string): string =>
@@ -49,10 +52,7 @@ export function permissionsPage(): string {
     const names = [...required.map((each) => `\`${each}\``), ...optional.map((each) => `\`${each}\` (optional)`)]
     const text = [`The user ${summary}.`, names.length > 0 && `Names: ${names.join(', ')}.`, NOTES[name]]
     const table = ['| resource | operations | only for |', '|---|---|---|', ...permissions.map(formatRow)]
-    const risks = permissions.flatMap(({ risk, whenOmitted }) => {
-      const remedy = whenOmitted === undefined ? '' : ` The narrow form omits that permission. ${whenOmitted}.`
-      return risk === undefined ? [] : `- The user can also ${risk}.${remedy}`
-    })
+    const risks = permissions.flatMap(({ risk }) => (risk === undefined ? [] : `- The user can also ${risk}.`))
     const paragraphs = [`## ${name}`, text.filter(Boolean).join(' '), table.join('\n'), risks.join('\n')]
     return `${paragraphs.filter(Boolean).join('\n\n')}\n`
   })

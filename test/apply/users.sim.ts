@@ -40,7 +40,8 @@ scenario('odradek acl grant and a declared role give the same ACLs', async ({ cl
 
 scenario('a grant reports what else its role allows, and apply does so once', async ({ cluster, apply }) => {
   const grant = async (line: string) => (await odradek(cluster, `acl grant ann ${line} --dry-run`)).text
-  assert.match(await grant('mirror-target --source west'), /WARNING: .*any permission.*--narrow/)
+  assert.match(await grant('mirror-acls'), /can also grant itself any permission/)
+  assert.doesNotMatch(await grant('mirror-target --source west'), /WARNING|CLUSTER/)
   assert.doesNotMatch(await grant('mirror-target --source west --narrow'), /WARNING|CLUSTER/)
   assert.match(await grant('queue-worker --queue mail.jobs'), /WARNING: mail.jobs looks like a topic/)
 
@@ -49,6 +50,49 @@ scenario('a grant reports what else its role allows, and apply does so once', as
   assert.match(await apply(worker), /topic connect- \(prefix\).*can also read the passwords/s)
   assert.doesNotMatch(await apply(worker), /can also/)
   assert.doesNotMatch(await apply(declare({ role: 'mirror-target', source: 'west', narrow: true })), /on the cluster/)
+})
+
+scenario("the doctor's advice and apply remove the cluster ACLs of 0.11's roles", async ({ cluster, apply }) => {
+  const run = async (line: string) => {
+    await cluster.sleep(100)
+    return await odradek(cluster, line)
+  }
+  const readAcls = () => cluster.sleep(100).then(async () => (await readFacts(cluster)).acls)
+  const addRetired = () =>
+    cluster.admin.createAcls(
+      (['ALTER', 'ALTER_CONFIGS'] as const).map((operation) => ({
+        principal: 'User:ann',
+        resourceType: 'CLUSTER',
+        resourceName: 'kafka-cluster',
+        operation
+      }))
+    )
+  const roles = [{ role: 'mirror-target', source: ['east', 'west'], group: 'g' }, { role: 'backup' }]
+  const declared = user('ann', { authorization: { roles } })
+  const everything = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster', operation: 'ALL' } as const
+  await cluster.admin.createAcls([{ ...everything, principal: 'User:ANONYMOUS' }])
+  await apply(declared)
+  const expected = await readAcls()
+
+  await addRetired()
+  assert.doesNotMatch((await run('doctor --ignore roles-administer')).text, /acl revoke/)
+  const advice = (await run('doctor')).text.replace(/\s+/g, ' ').match(/acl revoke .*?--keep [\w-]+/g) ?? []
+  assert.equal(advice.length, 2)
+  for (const line of advice) assert.equal((await run(line)).code, 0, line)
+  assert.deepEqual(await readAcls(), expected)
+  assert.doesNotMatch((await run('doctor')).text, /acl revoke/)
+
+  await addRetired()
+  await apply(declared)
+  assert.deepEqual(await readAcls(), expected)
+})
+
+scenario('odradek acl revoke fails if the kept roles need all the ACLs', async ({ cluster }) => {
+  await odradek(cluster, 'acl grant ann queue-worker --queue mail')
+  await cluster.sleep(100)
+  const { code, text } = await odradek(cluster, 'acl revoke ann queue-producer --queue mail --keep queue-worker')
+  assert.equal(code, 1)
+  assert.match(text, /Nothing was revoked/)
 })
 
 scenario('odradek acl revoke asks about a shared ACL, and its dry run changes nothing', async ({ cluster }) => {

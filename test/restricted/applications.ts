@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { json, type Kafka, type KafkaOptions, retryTopics, string, topic } from '@odradek/client'
 import type { Grant } from '@odradek/security'
+import { KafkaStreams, StreamsBuilder, type StreamsOptions, TimeWindows } from '@odradek/streams'
 import type { World } from '@odradek/world'
-import { KafkaStreams, StreamsBuilder, type StreamsOptions, TimeWindows } from 'odradek/streams'
 import { Publisher } from '../../packages/outbox/src/publisher.ts'
 
 export interface Site {

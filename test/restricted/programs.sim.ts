@@ -3,9 +3,8 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { replayProgressGroup } from '@odradek/base'
-import { hasNarrowForm, ROLE_NAMES } from '@odradek/security'
+import { ROLE_NAMES } from '@odradek/security'
 import { awaitValue, send } from './applications.ts'
-import { NARROW_SERVICES } from './services.ts'
 import { type AnyProgram, declareAcls, listAcls, PROGRAMS, runTrial } from './trial.ts'
 
 const QUIET = { error: undefined, complaints: [] }
@@ -27,13 +26,6 @@ for (const program of PROGRAMS) {
   test(`${name} needs no Create permission for topics that exist`, async () => {
     const acls = listAcls(program).filter(({ operation }) => operation !== 'CREATE')
     assert.deepEqual(await runTrial(program, { isPrepared: true, user: declareAcls(name, acls) }), QUIET)
-  })
-}
-
-for (const role of ROLE_NAMES.filter(hasNarrowForm)) {
-  test(`the narrow form of ${role} suffices for its job`, async () => {
-    const program = NARROW_SERVICES.find(({ grants }) => grants[0].role === role) ?? assert.fail('it has no program')
-    assert.deepEqual(await runTrial(program), QUIET)
   })
 }
 

@@ -28,7 +28,10 @@ function isNamedIn(line: string, { operation, resourceType, resourceName }: Role
 export function testRemovals(program: AnyProgram): void {
   const all = listAcls(program)
 
-  for (const acl of all) {
+  // The other roles of this program have their own.
+  const tested = program.name === 'mirrorAcls' ? all.filter(({ resourceType }) => resourceType === 'CLUSTER') : all
+
+  for (const acl of tested) {
     const others = all.filter((other) => other !== acl)
     const implying = others.map((other) => formatAcl(other).replace(/^\w+/, (name) => IMPLIED[name] ?? ''))
     if (implying.includes(formatAcl(acl))) continue

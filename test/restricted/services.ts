@@ -105,12 +105,12 @@ const connect: Program<SimulatedSite> = {
   }
 }
 
-/** Copies a topic, a later partition and setting, an ACL and a group. The other cluster has no restrictions. */
+/** Copies a topic, a later partition and setting, a group and optionally an ACL. The other cluster has no restrictions. */
 async function mirror(
   site: SimulatedSite,
   restricted: 'west' | 'east',
   username: string,
-  copiesAcls = true
+  copiesAcls = false
 ): Promise<void> {
   const settings = {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
@@ -140,7 +140,7 @@ async function mirror(
     ...Object.fromEntries(login.map(([name, value]) => [`${restricted}.${name}`, value])),
     'west->east.enabled': 'true',
     'sync.group.offsets.enabled': 'true',
-    'sync.topic.acls.enabled': String(copiesAcls),
+    ...(copiesAcls && { 'sync.topic.acls.enabled': 'true' }),
     'offset.flush.interval.ms': '1000',
     'offset.storage.partitions': '1',
     ...Object.fromEntries(often.map((name) => [`${name}.interval.seconds`, '2']))
@@ -196,6 +196,13 @@ const mirrorTarget: Program<SimulatedSite> = {
   // The reconciler would undo the copied settings of a declared topic.
   prepare: ({ cluster }) => cluster.createTopics({ 'west.orders': 1, 'west.heartbeats': 1 }),
   run: (site) => mirror(site, 'east', 'mirrorTarget')
+}
+
+const mirrorAcls: Program<SimulatedSite> = {
+  ...mirrorTarget,
+  name: 'mirrorAcls',
+  grants: [...mirrorTarget.grants, { role: 'mirror-acls', names: {} }],
+  run: (site) => mirror(site, 'east', 'mirrorAcls', true)
 }
 
 const registry: Program<SimulatedSite> = {
@@ -269,15 +276,4 @@ const backup: Program<SimulatedSite> = {
   }
 }
 
-export const SERVICES = [connect, mirrorSource, mirrorTarget, registry, http, backup]
-
-const narrow = (program: Program<SimulatedSite>): Program<SimulatedSite> => ({
-  ...program,
-  grants: program.grants.map((grant) => ({ ...grant, isNarrow: true }))
-})
-
-export const NARROW_SERVICES: readonly Program<SimulatedSite>[] = [
-  { ...narrow(mirrorSource), run: (site) => mirror(site, 'west', 'mirrorSource', false) },
-  { ...narrow(mirrorTarget), run: (site) => mirror(site, 'east', 'mirrorTarget', false) },
-  { ...narrow(backup), expectedWarning: /will not reflect this backup/ }
-]
+export const SERVICES = [connect, mirrorSource, mirrorTarget, mirrorAcls, registry, http, backup]

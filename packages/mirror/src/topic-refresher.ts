@@ -2,6 +2,7 @@
 // the worker stops polling while records for a deleted target topic are pending, and only recreating that topic
 // unblocks the worker.
 
+import { KafkaError } from '@odradek/client'
 import { type SourceContext, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { Deliveries } from './deliveries.ts'
@@ -110,7 +111,21 @@ export class TopicRefresher {
       const copied = this.#copied
       if (copied === undefined || this.#pair.task !== 0) continue
       await this.#runIfDue('sync.topic.configs', () => this.#topics.syncConfigs(copied.keys()))
-      await this.#runIfDue('sync.topic.acls', () => this.#topics.syncAcls())
+      await this.#runIfDue('sync.topic.acls', () => this.#syncAcls())
+    }
+  }
+
+  /** The roles of a mirror cannot copy ACLs, so a denial is a failure only if the user has asked for the copies. */
+  async #syncAcls(): Promise<void> {
+    try {
+      await this.#topics.syncAcls()
+    } catch (error) {
+      const isDenied = error instanceof KafkaError && error.code === 'CLUSTER_AUTHORIZATION_FAILED'
+      if (!isDenied || 'sync.topic.acls.enabled' in this.#pair.settings) throw error
+      const { source, target } = this.#pair
+      this.#log(
+        `ACLs are not copied: that needs Describe on the cluster ${source}, and the role mirror-acls in ${target}`
+      )
     }
   }
 

@@ -13,6 +13,7 @@ const consumer = (topic: string, group: string): Grant => ({
 const PRODUCER: Grant = { role: 'producer', names: { topic: ['a'] } }
 const WORKER: Grant = { role: 'queue-worker', names: MAIL }
 const MIRROR: Grant = { role: 'mirror-target', names: { source: ['west'], group: ['g'] } }
+const ACL_COPIER: Grant = { role: 'mirror-acls', names: {} }
 const GRANTS: readonly Grant[] = [
   PRODUCER,
   { role: 'producer', names: { topic: ['a'], transactionalId: ['t'] } },
@@ -37,7 +38,7 @@ const GRANTS: readonly Grant[] = [
   { role: 'connect-worker', names: { group: ['g'], topic: ['configs', 'offsets'] } },
   { role: 'mirror-source', names: { target: ['east'] }, prefixes: { topic: ['a'] } },
   MIRROR,
-  { role: 'mirror-target', names: { source: ['north'] }, isNarrow: true },
+  { role: 'mirror-target', names: { source: ['north'] } },
   { role: 'outbox-relay', names: { topic: ['a'] } },
   { role: 'schema-registry', names: {} },
   { role: 'http-service', names: { topic: ['a'] } },
@@ -56,7 +57,7 @@ const revoke = (grant: Grant, held: readonly Grant[], keep?: string[]) =>
   planRevocation({ principal, grant }, toAcls([grant, ...held]), keep)
 
 test("a user's only role is recognized, and revoked completely without a question", () => {
-  assert.deepEqual(new Set(GRANTS.map(({ role }) => role)), new Set(ROLE_NAMES))
+  assert.deepEqual(new Set([...GRANTS, ACL_COPIER].map(({ role }) => role)), new Set(ROLE_NAMES))
   for (const grant of GRANTS) {
     assert.deepEqual(findHeldGrants(toAcls([grant])).map(formatGrant), [formatGrant(grant)])
     const { removed, question, remarks } = revoke(grant, [])
@@ -103,30 +104,60 @@ test('one of several grants of a role is kept by its label, and an unknown label
   assert.throws(() => revoke(consumer('a', 'g'), held, ['producer']), { code: 'CONFLICT' })
 })
 
-test('keeping the narrow form removes only the permission on the cluster', () => {
-  const { removed } = revoke(MIRROR, [], ['mirror-target'])
-  assert.deepEqual(removed.map(roleAclKey), ['CLUSTER LITERAL ALTER kafka-cluster'])
+test('a revocation removes the ACL that the role had in 0.11, and only that one if the role is kept', () => {
+  const east: Grant = { role: 'mirror-target', names: { source: ['east'] } }
+  const alter = 'CLUSTER LITERAL ALTER kafka-cluster'
+  for (const held of [[ACL_COPIER], [ACL_COPIER, east]])
+    assert.deepEqual(revoke(MIRROR, held, ['mirror-target']).removed.map(roleAclKey), [alter])
+  assert.ok(revoke(MIRROR, [ACL_COPIER]).removed.map(roleAclKey).includes(alter))
+  assert.deepEqual(revoke(MIRROR, [ACL_COPIER], ['mirror-acls']).kept.map(roleAclKey), [alter])
 })
 
-test('keeping the narrow form also narrows the grants of that role with other names', () => {
-  const withoutGroup: Grant = { role: 'mirror-target', names: { source: ['west'] } }
-  const east: Grant = { role: 'mirror-target', names: { source: ['east'] } }
-  for (const [grant, other] of [
-    [withoutGroup, MIRROR],
-    [MIRROR, east]
-  ]) {
-    const { removed, others } = revoke(grant, [other], ['mirror-target'])
-    assert.deepEqual(removed.map(roleAclKey), ['CLUSTER LITERAL ALTER kafka-cluster'])
-    assert.ok(others.every(({ isBroken }) => !isBroken))
-  }
+const STREAMS: Grant = { role: 'streams-application', names: { applicationId: ['app'], input: ['orders-eu'] } }
 
-  const { kept } = revoke(MIRROR, [east], ['mirror-target --source east'])
-  assert.ok(kept.map(roleAclKey).includes('CLUSTER LITERAL ALTER kafka-cluster'))
+test('a revocation invents no role from the names of two others', () => {
+  const orders = consumer('orders', 'g1')
+  for (const [grant, other] of [
+    [orders, consumer('payroll', 'g2')],
+    [orders, STREAMS],
+    [STREAMS, orders]
+  ]) {
+    const { removed, question, others, remarks } = revoke(grant, [other])
+    assert.deepEqual({ removed, question, others }, { removed: expandGrant(grant), question: undefined, others: [] })
+    assert.match(remarks.join(), new RegExp(`keeps ${formatGrant(other)},`))
+  }
+  assert.deepEqual(revoke(orders, [consumer('payroll', 'g2')], ['consumer']).kept, [])
+  assert.deepEqual(revoke(orders, [STREAMS], ['streams-application']).kept.map(roleAclKey), [
+    'TOPIC LITERAL READ orders'
+  ])
+})
+
+test('among many roles, only the granted ones are shown, and none is evidence for keeping an unshared ACL', () => {
+  const grants: Grant[] = [
+    { role: 'producer', names: { topic: ['events'] } },
+    consumer('orders', 'g1'),
+    { role: 'dead-letter-consumer', names: { topic: ['events'], group: ['g2'], deadLetterTopic: ['dead'] } },
+    WORKER,
+    STREAMS
+  ]
+  for (let subset = 1; subset < 2 ** grants.length; subset++) {
+    const held = grants.filter((_, at) => subset & (1 << at))
+    assert.deepEqual(findHeldGrants(toAcls(held)).map(formatGrant), held.map(formatGrant))
+    for (const grant of held) {
+      const evident = revoke(grant, held).others.filter(({ isEvident }) => isEvident)
+      assert.deepEqual(
+        evident.map(({ label }) => label),
+        [],
+        formatGrant(grant)
+      )
+    }
+  }
+  assert.deepEqual(findHeldGrants(toAcls([ACL_COPIER])), [])
 })
 
 test('a role that the user does not hold is not revoked without a decision', () => {
-  const administrator = toAcls([MIRROR]).filter(({ resourceType }) => resourceType === 'CLUSTER')
-  assert.match(String(planRevocation({ principal, grant: MIRROR }, administrator).question), /only some/)
+  const partial = toAcls([MIRROR]).filter(({ resourceType }) => resourceType === 'GROUP')
+  assert.match(String(planRevocation({ principal, grant: MIRROR }, partial).question), /only some/)
 
   const foreign = [{ principal: 'User:bob' }, { host: '10.0.0.1' }, { permission: 'DENY' as const }]
   const acls = foreign.flatMap((more) => toAcls([MIRROR], more))
@@ -136,16 +167,14 @@ test('a role that the user does not hold is not revoked without a decision', () 
 test('a revocation reports what other ACLs still allow, and a grant what they deny', () => {
   const grant = consumer('a', 'g')
   for (const more of [{ principal: 'User:*' }, { host: '10.0.0.1' }, { patternType: 'PREFIXED' as const }]) {
-    assert.equal(planRevocation({ principal, grant }, [...toAcls([grant]), ...toAcls([grant], more)]).remarks.length, 3)
+    const { remarks } = planRevocation({ principal, grant }, [...toAcls([grant]), ...toAcls([grant], more)])
+    assert.equal(remarks.filter((remark) => remark.includes('still allowed')).length, 3)
     assert.equal(listGrantConflicts({ principal, grant }, toAcls([grant], { ...more, permission: 'DENY' })).length, 3)
   }
   assert.deepEqual(
     listGrantConflicts({ principal, grant }, toAcls([grant], { principal: 'User:bob', permission: 'DENY' })),
     []
   )
-
-  const narrow = { principal, grant: { ...MIRROR, isNarrow: true } }
-  assert.match(listGrantConflicts(narrow, toAcls([MIRROR])).join(), /^ALTER on CLUSTER .* is still allowed/)
 })
 
 test("a principal type in the wrong case and a queue's topic are doubtful", () => {

@@ -11,8 +11,6 @@ export interface Grant {
   readonly names: Names
   /** Further names, which are prefixes even without `isPrefix`. */
   readonly prefixes?: Names
-  /** Omits the risky permissions that the program can run without. */
-  readonly isNarrow?: boolean
   /** Each name stands for all names that start with it. */
   readonly isPrefix?: boolean
 }
@@ -57,9 +55,6 @@ export const PREFIX_PARAMETER_NAMES = ROLE_PARAMETER_NAMES.filter((parameter) =>
   ROLE_NAMES.some((role) => listRoleParameters(role).includes(parameter) && allowsPattern(role, parameter))
 )
 
-export const hasNarrowForm = (role: RoleName): boolean =>
-  ROLES[role].permissions.some(({ whenOmitted }) => whenOmitted !== undefined)
-
 /** `deadLetterTopic` is --dead-letter-topic on the command line. */
 export const toFlag = (parameter: string): string => formatPlaceholder(parameter).toLowerCase().replaceAll('_', '-')
 
@@ -75,12 +70,13 @@ export function expandGrant(grant: Grant, spell: (parameter: RoleParameter) => s
 
 /** Does not validate the names. */
 export function listGrantAcls(grant: Grant): RoleAcl[] {
-  const acls = listPermissions(grant).flatMap((permission) => expandPermission(permission, grant))
+  const acls = ROLES[grant.role].permissions.flatMap((permission) => expandPermission(permission, grant))
   return [...new Map(acls.map((acl) => [roleAclKey(acl), acl])).values()]
 }
 
-function listPermissions({ role, isNarrow }: Pick<Grant, 'role' | 'isNarrow'>): RolePermission[] {
-  return ROLES[role].permissions.filter(({ whenOmitted }) => !isNarrow || whenOmitted === undefined)
+export function listRetiredAcls(role: RoleName): RoleAcl[] {
+  const { retired }: Role = ROLES[role]
+  return retired === undefined ? [] : expandPermission(retired, { names: {} })
 }
 
 export function expandPermission(permission: RolePermission, grant: Omit<Grant, 'role'>): RoleAcl[] {
@@ -107,18 +103,14 @@ export interface Risk {
   readonly text: string
   /** The ACLs that cause the risk. */
   readonly acls: readonly RoleAcl[]
-  readonly isAvoidable: boolean
 }
 
-/** What a grant allows beyond its job. `narrow` is the caller's name for the option that selects the narrow form. */
-export function listRisks(grant: Grant, narrow: string): Risk[] {
-  return listPermissions(grant).flatMap((permission) => {
-    const { risk, whenOmitted } = permission
-    if (risk === undefined) return []
-
-    const remedy = whenOmitted === undefined ? '' : `. To omit that permission, use ${narrow}. ${whenOmitted}`
-    const text = `With ${grant.role}, the user can also ${risk}${remedy}`
-    return { text, acls: expandPermission(permission, grant), isAvoidable: whenOmitted !== undefined }
+/** What a grant allows beyond its job. */
+export function listRisks(grant: Grant): Risk[] {
+  return ROLES[grant.role].permissions.flatMap((permission) => {
+    if (permission.risk === undefined) return []
+    const text = `With ${grant.role}, the user can also ${permission.risk}`
+    return { text, acls: expandPermission(permission, grant) }
   })
 }
 

@@ -7,8 +7,8 @@ import {
   allowsPattern,
   expandPermission,
   type Grant,
-  hasNarrowForm,
   listGrantAcls,
+  listRetiredAcls,
   listRoleParameters,
   type Names,
   ROLE_NAMES,
@@ -33,30 +33,85 @@ export interface Overlap {
 }
 
 /** The arguments of `odradek acl grant` after the user. */
-export function formatGrant({ role, names, prefixes, isPrefix, isNarrow }: Grant): string {
+export function formatGrant({ role, names, prefixes, isPrefix }: Grant): string {
   const flags = listRoleParameters(role).flatMap((parameter) => [
     ...(names[parameter] ?? []).map((name) => `--${toFlag(parameter)} ${name}`),
     ...(prefixes?.[parameter] ?? []).map((name) => `--${toFlag(parameter)}-prefix ${name}`)
   ])
-  return [role, ...flags, ...(isPrefix ? ['--prefix'] : []), ...(isNarrow ? ['--narrow'] : [])].join(' ')
+  return [role, ...flags, ...(isPrefix ? ['--prefix'] : [])].join(' ')
 }
 
-/** Each role whose ACLs are among `acls`, with all the names that fit. Omits a role that is part of another. */
+/**
+ * The roles that explain `acls`. The ACLs of several roles often add up to further roles and names, which nobody has
+ * granted. So a role or a name is omitted if the rest of the result accounts for all its ACLs.
+ */
 export function findHeldGrants(acls: readonly AclFields[]): Grant[] {
   const keys = new Set(acls.map(roleAclKey))
-  const grants = ROLE_NAMES.flatMap((role) => {
+  const listHeld = (some: readonly RoleAcl[]) => [...new Set(some.map(roleAclKey)).intersection(keys)]
+  const candidates = ROLE_NAMES.flatMap((role) => {
     const names = findNames(role, acls, keys)
-    return names === undefined ? [] : toGrant(role, names, keys)
+    return names === undefined ? [] : { role, names, held: listHeld(listGrantAcls(toGrant(role, names))) }
   })
 
-  const sets = grants.map((grant) => new Set(listGrantAcls(grant).map(roleAclKey)).intersection(keys))
-  return grants.filter((_, at) => !sets.some((other) => other.size > sets[at].size && other.isSupersetOf(sets[at])))
+  // The number of roles that account for each ACL.
+  const counts = new Map<string, number>()
+  const count = ({ held }: Holding, change: number) => {
+    for (const key of held) counts.set(key, (counts.get(key) ?? 0) + change)
+  }
+  const isRedundant = ({ held }: Holding) => held.every((key) => (counts.get(key) ?? 0) > 1)
+  for (const candidate of candidates) count(candidate, 1)
+
+  const roles = new Set(candidates)
+  for (const candidate of candidates.toSorted(byAclCount)) {
+    if (!isRedundant(candidate)) continue
+    roles.delete(candidate)
+    count(candidate, -1)
+  }
+
+  const parameters = [...roles].flatMap(({ role, names }) =>
+    listRoleParameters(role).map((parameter) => {
+      const { required }: Role = ROLES[role]
+      const others = names.filter((name) => name.parameter !== parameter)
+      const ofOthers = new Set(others.flatMap((other) => listNameAcls(role, other)).map(roleAclKey))
+      const uses = names
+        .filter((name) => name.parameter === parameter)
+        .map((name) => ({ name, held: listHeld(listNameAcls(role, name, others)).filter((key) => !ofOthers.has(key)) }))
+      return { uses, isRequired: required.includes(parameter), held: uses[0]?.held ?? [] }
+    })
+  )
+
+  // A required parameter loses names only once one of them is certain. Each omission can make another name certain.
+  const omitted = new Set<Name>()
+  const pending = new Set(parameters.toSorted(byAclCount))
+  for (let round = 0; round < parameters.length; round++) {
+    const next = [...pending].find(({ uses, isRequired }) => !isRequired || !uses.every(isRedundant))
+    if (next === undefined) break
+
+    pending.delete(next)
+    for (const use of next.uses.filter(isRedundant)) {
+      omitted.add(use.name)
+      count(use, -1)
+    }
+  }
+  return Array.from(roles, ({ role, names }) =>
+    toGrant(
+      role,
+      names.filter((name) => !omitted.has(name))
+    )
+  )
 }
+
+/** A role or a name, with the keys of the ACLs that it accounts for. */
+interface Holding {
+  readonly held: readonly string[]
+}
+
+const byAclCount = (a: Holding, b: Holding): number => a.held.length - b.held.length
 
 /** The other roles that `acls` add up to, and that would lose an ACL with `revoked`. */
 export function findOverlaps(revoked: Grant, acls: readonly AclFields[]): Overlap[] {
   const keys = new Set(acls.map(roleAclKey))
-  const revokedKeys = new Set(listGrantAcls(revoked).map(roleAclKey))
+  const revokedKeys = new Set([...listGrantAcls(revoked), ...listRetiredAcls(revoked.role)].map(roleAclKey))
   const isRevoked = (acl: RoleAcl) => revokedKeys.has(roleAclKey(acl))
 
   return ROLE_NAMES.flatMap((role) => {
@@ -74,7 +129,7 @@ export function findOverlaps(revoked: Grant, acls: readonly AclFields[]): Overla
     }
 
     return combinations.flatMap((chosen) => {
-      const grant = toGrant(role, chosen, keys)
+      const grant = toGrant(role, chosen)
       const needed = listGrantAcls(grant).filter((acl) => keys.has(roleAclKey(acl)))
       const shared = needed.filter(isRevoked)
       const isIncluded = shared.length === needed.length
@@ -83,12 +138,7 @@ export function findOverlaps(revoked: Grant, acls: readonly AclFields[]): Overla
   })
 }
 
-function toGrant(role: RoleName, names: readonly Name[], keys: ReadonlySet<string>): Grant {
-  const grant = { role, ...groupNames(names) }
-  const omissible = ROLES[role].permissions.filter(({ whenOmitted }) => whenOmitted !== undefined)
-  const isWide = omissible.flatMap((row) => expandPermission(row, grant)).every((acl) => keys.has(roleAclKey(acl)))
-  return { ...grant, isNarrow: hasNarrowForm(role) && !isWide }
-}
+const toGrant = (role: RoleName, names: readonly Name[]): Grant => ({ role, ...groupNames(names) })
 
 function groupNames(names: readonly Name[]): { names: Names; prefixes: Names } {
   const select = (isPrefix: boolean) => {
@@ -105,17 +155,21 @@ function groupNames(names: readonly Name[]): { names: Names; prefixes: Names } {
 
 const mentions = ({ template }: RolePermission, parameter: RoleParameter) => template.includes(`{${parameter}}`)
 
-function listNameAcls(role: RoleName, name: Name): RoleAcl[] {
+/** `others` are the names of other parameters, for the templates that have two. */
+function listNameAcls(role: RoleName, name: Name, others: readonly Name[] = []): RoleAcl[] {
   const rows = ROLES[role].permissions.filter((row) => mentions(row, name.parameter))
-  return rows.flatMap((row) => expandPermission(row, groupNames([name])))
+  const names = groupNames([name, ...others])
+  return rows.flatMap((row) => expandPermission(row, names))
 }
 
 /** Undefined if the user does not hold the role for any names. */
 function findNames(role: RoleName, acls: readonly AclFields[], keys: ReadonlySet<string>): Name[] | undefined {
-  const { required, permissions }: Role = ROLES[role]
+  // Every administrator has the ACL of this role.
+  if (role === 'mirror-acls' && findNames('mirror-target', acls, keys) === undefined) return undefined
+
+  const { required, permissions: rows }: Role = ROLES[role]
   // Administrators omit Create for topics that exist.
   const isHeld = (acl: RoleAcl) => acl.operation === 'CREATE' || keys.has(roleAclKey(acl))
-  const rows = permissions.filter(({ whenOmitted }) => whenOmitted === undefined)
   if (!rows.flatMap((row) => expandPermission(row, { names: {} })).every(isHeld)) return undefined
 
   const isReserved = findReservedNames(role, acls, keys)
@@ -134,7 +188,7 @@ function findNames(role: RoleName, acls: readonly AclFields[], keys: ReadonlySet
     const own = plainRows.flatMap((row) => expandPermission(row, groupNames([name])))
     return own.length === 0 || !own.every((acl) => derived.has(roleAclKey(acl)))
   })
-  return hasRequired(given) ? given : candidates
+  return hasRequired(given) ? given : undefined
 }
 
 /** Reads the names out of the ACLs that match the parameter's first row. */
@@ -168,7 +222,9 @@ function findReservedNames(
         ...(operated.has(name) ? [failedTopic] : [])
       ])
     )
-    return ({ text, isPrefix }) => !isPrefix && topics.has(text)
+    // So do an application's ACLs on its internal topics.
+    const prefixes = new Set(listCandidates('streams-application', 'applicationId', acls).map(({ text }) => `${text}-`))
+    return ({ text, isPrefix }) => (isPrefix ? prefixes : topics).has(text)
   }
   if (!listRoleParameters(role).includes('group')) return () => false
 

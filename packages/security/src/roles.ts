@@ -36,8 +36,6 @@ export interface RolePermission {
   readonly purpose: string | undefined
   /** What the permission allows beyond the role's job. Completes the sentence "The user can also …". */
   readonly risk?: string
-  /** Set if the narrow form of the role omits the permission. Says how the program runs without it. */
-  readonly whenOmitted?: string
 }
 
 export interface Role {
@@ -47,6 +45,8 @@ export interface Role {
   /** Without such a name, the permissions that mention it are omitted. */
   readonly optional?: readonly RoleParameter[]
   readonly permissions: readonly RolePermission[]
+  /** The permission that the role also had in 0.11. No grant adds it, and a revocation removes it. */
+  readonly retired?: RolePermission
 }
 
 /** A template that ends with `…` is a prefix. */
@@ -64,16 +64,13 @@ const group = on('GROUP')
 const transactionalId = on('TRANSACTIONAL_ID')
 const cluster = on('CLUSTER').bind(undefined, CLUSTER_NAME)
 
-function risky(permission: RolePermission, risk: string, whenOmitted?: string): RolePermission {
-  return { ...permission, risk, ...(whenOmitted !== undefined && { whenOmitted }) }
-}
+const risky = (permission: RolePermission, risk: string): RolePermission => ({ ...permission, risk })
 
 const queue = queueNames('{queue}')
 const parked = setAsideTopic(queue.topic)
 const results = resultsTopic(queue.name)
 const CREATING = 'creating a missing topic'
 const CHANGING_QUEUE = "change any setting of the queue's topic, such as a retention that deletes waiting jobs"
-const WITHOUT_ACL_COPIES = 'Set sync.topic.acls.enabled=false, and declare the ACLs in both clusters'
 
 /** The state of the flow from the cluster `alias`, which MirrorMaker keeps in the flow's target. */
 function flowState(alias: string, purpose?: string): RolePermission[] {
@@ -250,10 +247,10 @@ export const ROLES = {
       group('{group}', ['DESCRIBE'], 'copying committed offsets'),
       topic('mm2-offset-syncs.{target}.internal', ['READ', 'WRITE']),
       topic('mm2-offset-syncs.{target}.internal', ['CREATE'], CREATING),
-      risky(cluster(['DESCRIBE'], 'copying ACLs'), 'list all ACLs, users and groups', WITHOUT_ACL_COPIES),
       topic('heartbeats', ['READ', 'DESCRIBE_CONFIGS'], 'heartbeats'),
       ...flowState('{target}', 'heartbeats')
-    ]
+    ],
+    retired: cluster(['DESCRIBE'])
   },
   'mirror-target': {
     summary: 'runs MirrorMaker, in the target cluster',
@@ -264,13 +261,14 @@ export const ROLES = {
       topic('{source}.…', ['READ', 'WRITE', 'DESCRIBE_CONFIGS']),
       topic('{source}.…', ['CREATE'], CREATING),
       topic('{source}.…', ['ALTER', 'ALTER_CONFIGS'], 'copying new partitions and changed settings'),
-      group('{group}', ['READ'], 'copying committed offsets'),
-      risky(
-        cluster(['ALTER'], 'copying ACLs'),
-        "act as an administrator: grant itself any permission, set any user's password, and move replicas",
-        WITHOUT_ACL_COPIES
-      )
-    ]
+      group('{group}', ['READ'], 'copying committed offsets')
+    ],
+    retired: cluster(['ALTER'])
+  },
+  'mirror-acls': {
+    summary: 'administers the target cluster, so that MirrorMaker can copy ACLs to it',
+    required: [],
+    permissions: [risky(cluster(['ALTER']), "grant itself any permission, set any user's password, and move replicas")]
   },
   'schema-registry': {
     summary: 'runs a schema registry',
@@ -297,18 +295,14 @@ export const ROLES = {
     summary: 'backs up the whole cluster',
     required: [],
     permissions: [
-      cluster(['DESCRIBE', 'DESCRIBE_CONFIGS']),
-      risky(
-        cluster(['ALTER_CONFIGS'], "recording the backup's time, which also detects rollbacks"),
-        "act as an administrator: change quotas and dynamic broker settings, including the default retention and a listener's passwords and trusted certificates",
-        'Each backup then warns that the doctor and the metrics do not reflect it, and cannot detect a rollback by its timestamp'
-      ),
+      risky(cluster(['DESCRIBE', 'DESCRIBE_CONFIGS']), 'report a backup to the doctor that it has not taken'),
       risky(
         topic(WILDCARD, ['READ', 'DESCRIBE_CONFIGS']),
         "read secrets in any topic, such as the passwords in Connect's config topic"
       ),
       group(WILDCARD, ['DESCRIBE', 'DESCRIBE_CONFIGS'])
-    ]
+    ],
+    retired: cluster(['ALTER_CONFIGS'])
   }
 } as const satisfies Record<string, Role>
 

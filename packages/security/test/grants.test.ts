@@ -69,12 +69,12 @@ test('a prefix for one name leaves the other names literal', () => {
     assert.throws(() => expand({ role: 'producer', names: {}, prefixes: { topic: [prefix] } }), { code: 'USAGE' })
 })
 
-test('a role that can change the cluster reports it, and its narrow form cannot', () => {
+test('only mirror-acls can change the cluster, and it reports that', () => {
   const isAdministrative = (acl: RoleAcl) => acl.resourceType === 'CLUSTER' && !acl.operation.startsWith('DESCRIBE')
   for (const role of ROLE_NAMES) {
     const grant = { role, names: Object.fromEntries(listRoleParameters(role).map((name) => [name, ['a']])) }
-    const reported = listRisks(grant, '--narrow').flatMap(({ acls }) => acls)
+    const reported = listRisks(grant).flatMap(({ acls }) => acls)
     assert.deepEqual(reported.filter(isAdministrative), expandGrant(grant).filter(isAdministrative), role)
-    assert.deepEqual(expandGrant({ ...grant, isNarrow: true }).filter(isAdministrative), [], role)
+    assert.equal(expandGrant(grant).some(isAdministrative), role === 'mirror-acls', role)
   }
 })

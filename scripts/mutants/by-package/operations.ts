@@ -20,14 +20,11 @@ export const operationsMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/operations/test/roles.test.ts', title: 'a revocation never breaks another role' }
   },
   {
-    name: 'access: a narrowed role keeps its permission on the cluster through another grant',
-    breaks: 'a client does only what its ACLs allow',
+    name: 'access: a revocation keeps ACLs for a role that nobody granted',
+    breaks: 'revoking a role removes its access',
     file: 'packages/operations/src/access/roles.ts',
-    edits: [['.map(narrow)', '']],
-    killedBy: {
-      file: 'packages/operations/test/roles.test.ts',
-      title: 'keeping the narrow form also narrows the grants of that role with other names'
-    }
+    edits: [['isHeld(acl) && !isExplained(acl)', 'isHeld(acl)']],
+    killedBy: { file: 'packages/operations/test/roles.test.ts', title: 'a revocation invents no role' }
   },
   {
     name: 'deployed pauses: a file may declare a pause',

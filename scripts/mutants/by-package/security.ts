@@ -50,11 +50,11 @@ export const securityMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/security/test/grants.test.ts', title: 'a grant is refused if a name is missing' }
   },
   {
-    name: 'restricted: the narrow form of a role keeps its permission on the cluster',
-    breaks: 'the narrow form of a role cannot administer the cluster',
-    file: 'packages/security/src/grants.ts',
-    edits: [['!isNarrow || whenOmitted === undefined', 'true']],
-    killedBy: { file: 'packages/security/test/grants.test.ts', title: 'a role that can change the cluster reports it' }
+    name: 'restricted: the role of a backup can change broker settings',
+    breaks: 'a role cannot administer the cluster',
+    file: 'packages/security/src/roles.ts',
+    edits: [["cluster(['DESCRIBE', 'DESCRIBE_CONFIGS'])", "cluster(['DESCRIBE', 'ALTER_CONFIGS'])"]],
+    killedBy: { file: 'packages/security/test/grants.test.ts', title: 'only mirror-acls can change the cluster' }
   },
   {
     name: 'roles: a prefix widens the fixed names of a role',

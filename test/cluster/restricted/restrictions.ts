@@ -48,10 +48,9 @@ export function saslLogin(username: string) {
 
 /** A KafkaUser with quotas. `acls` has the format of the file. */
 export function declareUser(name: string, grants: readonly Grant[], acls: readonly object[] = []): string {
-  const roles = grants.map(({ role, names, isPrefix, isNarrow }) => ({
+  const roles = grants.map(({ role, names, isPrefix }) => ({
     role,
     ...names,
-    ...(isNarrow && { narrow: true }),
     patternType: isPrefix ? 'prefix' : 'literal'
   }))
   return user(name, { authorization: { type: 'simple', roles, acls }, quotas: QUOTAS })

@@ -125,6 +125,7 @@ async function stock(teams: Teams): Promise<void> {
     )
   }
   for (const name of ['target-queue', 'payroll.queue']) await kafka.queue(name, { results: {} }).submit('salary')
+  await kafka.queue('target-queue', { results: {} }).add('salary', { id: 'job', delayMs: 3_600_000 })
   // An empty topic of failed jobs is listed without the Read permission.
   await kafka.producer().send('target-queue.jobs.failed', { value: 'salary' })
 
@@ -153,7 +154,8 @@ scenario(
       const route = `${method} ${path}`
       const fields = findRequest(FIELDS, route) ?? {}
       const form = String(new URLSearchParams(Object.entries(fields).map(([name, value]) => [name, String(value)])))
-      const filled = fillPath(path, { ...PARAMS, id: path.includes('brokers') ? '1' : 'target-till' })
+      const partition = path.includes('/transactions/') ? '1' : '0'
+      const filled = fillPath(path, { ...PARAMS, partition, id: path.includes('brokers') ? '1' : 'target-till' })
       const url = method === 'GET' ? `${filled}?${form}` : filled
       const body = method === 'GET' ? '' : path.startsWith('/api/') ? fields : `${form}&confirmed=yes`
       return {

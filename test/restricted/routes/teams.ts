@@ -6,8 +6,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type AclBinding, Kafka } from '@odradek/client'
 import { Registry, type Rights } from '@odradek/registry-server'
+import { CLUSTER_NAME, expandGrant, listRoleParameters, ROLE_NAMES, type RoleName } from '@odradek/security'
 import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import type { World } from '@odradek/world'
+import { createAclRules } from '../../../packages/operations/src/cluster/acl-rules.ts'
 import { listChanges, readFacts } from '../../../packages/operations/test/support/facts.ts'
 import { Jobs } from '../../../packages/registry-server/src/jobs.ts'
 import { restrictedOptions, saslLogin } from '../../cluster/restricted/restrictions.ts'
@@ -15,14 +17,43 @@ import { restrictedOptions, saslLogin } from '../../cluster/restricted/restricti
 // A simulation cannot wait for a module to load.
 await new Jobs().load('AVRO')
 
-/** `nobody` has no permissions, `shop` has all on its own prefix, and `viewer` may describe everything. */
-const STRANGERS = ['nobody', 'shop', 'viewer'] as const
+/**
+ * `nobody` has no permissions, `shop` has all on its own prefix, and `viewer` may describe everything. `backup` has that
+ * role. `roles` has all other roles except the administrator's, for its own names: what it cannot do, none of them can.
+ */
+const STRANGERS = ['nobody', 'shop', 'viewer', 'roles', 'backup'] as const
 export type Stranger = (typeof STRANGERS)[number]
+
+function listRoleAcls(user: Stranger, roles: readonly RoleName[]): AclBinding[] {
+  return roles.flatMap((role) => {
+    const names = Object.fromEntries(listRoleParameters(role).map((name) => [name, ['own']]))
+    return expandGrant({ role, names }).map((acl) => ({ ...acl, principal: `User:${user}` }))
+  })
+}
+
+const ROLE_ACLS = [
+  ...listRoleAcls(
+    'roles',
+    ROLE_NAMES.filter((role) => role !== 'backup' && role !== 'mirror-acls')
+  ),
+  ...listRoleAcls('backup', ['backup'])
+]
+
+function createRoleRights(user: Stranger): Rights {
+  const decide = createAclRules(ROLE_ACLS, { superUsers: new Set(), allowsWithoutAcl: false })
+  return (operation, topic) =>
+    decide(
+      { principal: `User:${user}`, host: '10.0.0.1' },
+      { operation, resourceType: topic === undefined ? 'CLUSTER' : 'TOPIC', resourceName: topic ?? CLUSTER_NAME }
+    ).isAllowed
+}
 
 export const RIGHTS: Readonly<Record<Stranger, Rights>> = {
   nobody: () => false,
   shop: (_, topic) => topic?.startsWith('shop.') === true,
-  viewer: (operation) => operation === 'DESCRIBE'
+  viewer: (operation) => operation === 'DESCRIBE',
+  roles: createRoleRights('roles'),
+  backup: createRoleRights('backup')
 }
 
 export const record = (name: string, type = 'long'): string =>
@@ -113,6 +144,9 @@ export async function walk(teams: Teams, probes: readonly Probe[]): Promise<void
   const everything = ['TOPIC *', 'GROUP *', 'TRANSACTIONAL_ID *', 'CLUSTER kafka-cluster']
   await teams.allow('viewer', ...everything.map((resource) => `DESCRIBE ${resource}`))
 
+  await teams.cluster.admin.createAcls(ROLE_ACLS)
+  await teams.cluster.sleep(100)
+
   const problems: string[] = []
   for (const user of STRANGERS) {
     const changes = await teams.watch(async () => {
@@ -131,6 +165,14 @@ export async function walk(teams: Teams, probes: readonly Probe[]): Promise<void
 function judge({ permission, request }: Probe, user: Stranger, response: { status: number; text: string }) {
   const { status, text } = response
   if (permission === undefined) return 'declares no permission'
+
+  // A backup reads everything. The walk checks that it changes nothing.
+  if (user === 'backup') {
+    const isReading = /^(none|own session|connect worker)$|filtered$|describe|read (topic|subject)/i.test(permission)
+    // An abort stops earlier, because the role cannot check that the transaction hangs.
+    const isRefused = isRefusal(status, text) || (status === 409 && /needs the Describe permission/.test(text))
+    return isReading || isRefused ? undefined : `is not refused without "${permission}"`
+  }
 
   const names = user === 'viewer' ? [] : request.includes('target') ? ['payroll'] : ['payroll', 'target']
   const revealed = [...names, 'salary'].find((word) => text.includes(word))

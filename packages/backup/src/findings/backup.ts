@@ -202,7 +202,7 @@ export const BACKUP_RULES: Rules<BackupFindings> = {
     severity: 'warning',
     when: 'The cluster rejects the time of the backup or the list of holds.',
     message: ({ isDenied, problem }) =>
-      `odradek doctor and the broker metrics will not reflect this backup: ${isDenied ? 'that needs the AlterConfigs permission on the cluster.' : problem}`
+      `odradek doctor and the broker metrics will not reflect this backup: ${isDenied ? 'that needs the role backup and nodes of 0.12 or later, or the AlterConfigs permission on the cluster.' : problem}`
   },
   SOURCE_EXPIRED: {
     severity: 'note',

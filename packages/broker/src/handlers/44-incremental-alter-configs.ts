@@ -1,6 +1,8 @@
 import type { AlterOp } from '@odradek/config'
 import { CONFIG_RESOURCE_BROKER_LOGGER, CONFIG_RESOURCE_TOPIC } from '@odradek/metadata'
 import {
+  CommandSetting,
+  ConfigResourceType,
   ErrorCode,
   IncrementalAlterConfigsRequest,
   IncrementalAlterConfigsResponse,
@@ -8,7 +10,19 @@ import {
   parsePauseRequest,
   QueueSetting
 } from '@odradek/protocol'
-import { ALTER_CONFIGS, configsCode, forEachItem, GROUP, READ, TOPIC, WRITE } from '../access/access.ts'
+import { CLUSTER_NAME, WILDCARD } from '@odradek/security'
+import {
+  ALTER_CONFIGS,
+  CLUSTER,
+  configsCode,
+  DESCRIBE,
+  DESCRIBE_CONFIGS,
+  forEachItem,
+  GROUP,
+  READ,
+  TOPIC,
+  WRITE
+} from '../access/access.ts'
 import type { Gate } from '../access/gate.ts'
 import {
   alterBrokerLoggers,
@@ -24,6 +38,8 @@ import { defineHandler, type RequestContext } from '../request/handler.ts'
 type Resource = IncrementalAlterConfigsRequest['resources'][number]
 
 const OPERATIONS: readonly (AlterOp['op'] | undefined)[] = ['SET', 'DELETE', 'APPEND', 'SUBTRACT']
+const { BACKUP_INTERVAL, BACKUP_MARKS, HELD_BACKUPS, LAST_BACKUP, RESTORE_STATE } = CommandSetting
+const BACKUP_STATUS: readonly string[] = [BACKUP_INTERVAL, BACKUP_MARKS, HELD_BACKUPS, LAST_BACKUP]
 
 export const incrementalAlterConfigsHandler = defineHandler<
   NodeContext,
@@ -31,7 +47,9 @@ export const incrementalAlterConfigsHandler = defineHandler<
   IncrementalAlterConfigsResponse
 >(IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, handleIncrementalAlterConfigs, {
   access: forEachItem('resources', (resource, asked) =>
-    isWorkersPause(resource, asked.gate) ? ErrorCode.NONE : configsCode(ALTER_CONFIGS)(resource, asked)
+    isWorkersPause(resource, asked.gate) || isBackupStatus(resource, asked.gate)
+      ? ErrorCode.NONE
+      : configsCode(ALTER_CONFIGS)(resource, asked)
   ),
   failure: (request, errorCode) => ({
     responses: request.resources.map(({ resourceType, resourceName }) => ({ errorCode, resourceType, resourceName }))
@@ -48,6 +66,22 @@ function isWorkersPause({ resourceType, resourceName, configs }: Resource, gate:
 
   const mayUseTopic = gate.shows(READ, TOPIC, resourceName) && gate.shows(WRITE, TOPIC, resourceName)
   return mayUseTopic && gate.shows(READ, GROUP, resourceName)
+}
+
+/** A user who may back up the whole cluster may record its backups, and that the cluster is in use. */
+function isBackupStatus({ resourceType, resourceName, configs }: Resource, gate: Gate): boolean {
+  if (resourceType !== ConfigResourceType.BROKER || resourceName !== '' || configs.length === 0) return false
+
+  const isStatus = configs.every(({ name, configOperation, value }) => {
+    if (name === RESTORE_STATE) return OPERATIONS[configOperation] === 'SET' && value === 'used'
+    // A variable would make the nodes read from a config provider.
+    return BACKUP_STATUS.includes(name) && !value?.includes('${')
+  })
+  return (
+    isStatus &&
+    [DESCRIBE, DESCRIBE_CONFIGS].every((operation) => gate.shows(operation, CLUSTER, CLUSTER_NAME)) &&
+    gate.shows(READ, TOPIC, WILDCARD)
+  )
 }
 
 async function handleIncrementalAlterConfigs(

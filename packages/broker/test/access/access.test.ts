@@ -18,7 +18,7 @@ import {
   PatternType,
   ResourceType
 } from '@odradek/protocol'
-import { Identity } from '@odradek/security'
+import { expandGrant, Identity, listRoleParameters, ROLE_NAMES, type RoleName } from '@odradek/security'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { handleAdmitted } from '../../src/access/access.ts'
 import { brokerHandlers, controllerHandlers } from '../../src/node/handler-tables.ts'
@@ -479,4 +479,88 @@ test("decide who gets the secret of another user's token", async () => {
       [true, false]
     )
   }
+})
+
+// These tests come last, because their many denials exhaust the rate limit of the log.
+
+/** What a role may do to the cluster and to the resources of others. test/restricted runs each role's own job. */
+const BEYOND_OWN_NAMES: Partial<Record<RoleName, string>> = {
+  backup: `Fetch ListOffsets Metadata OffsetFetch FindCoordinator DescribeGroups ListGroups OffsetForLeaderEpoch
+    DescribeAcls DescribeConfigs DescribeLogDirs ListPartitionReassignments DescribeClientQuotas
+    DescribeUserScramCredentials DescribeQuorum DescribeProducers ConsumerGroupDescribe ShareGroupDescribe
+    StreamsGroupDescribe DescribeShareGroupOffsets ListConfigResources DescribeTopicPartitions`,
+  'mirror-acls': `ListGroups WriteTxnMarkers DescribeAcls CreateAcls DeleteAcls AlterReplicaLogDirs DescribeLogDirs
+    ElectLeaders AlterPartitionReassignments ListPartitionReassignments DescribeUserScramCredentials
+    AlterUserScramCredentials DescribeQuorum AddRaftVoter RemoveRaftVoter UpdateFeatures UnregisterBroker
+    UnregisterController DescribeCluster`
+}
+
+async function grantRole(role: RoleName): Promise<{ isWriter: boolean }> {
+  const acls = expandGrant({ role, names: Object.fromEntries(listRoleParameters(role).map((name) => [name, ['own']])) })
+  await clear()
+  await create(
+    ...acls.map(({ operation, resourceType, resourceName, patternType }) =>
+      entry({ operation: AclOperation[operation], type: ResourceType[resourceType], name: resourceName }, ALLOW, {
+        resourcePatternType: PatternType[patternType]
+      })
+    )
+  )
+  return { isWriter: acls.some(({ operation, resourceType }) => operation === 'WRITE' && resourceType === 'TOPIC') }
+}
+
+describe('a role', () => {
+  // DeleteTopics reports a missing topic before a denial. An earlier test may have created it.
+  before(async () => await createTopic(await broker.connect(), 'doomed').catch(() => {}))
+
+  const cases = [
+    ...Array.from(brokerHandlers().values(), (handler) => ({ handler, found: brokerAccess[handler.api.name] })),
+    ...Array.from(controllerHandlers().values(), (handler) => {
+      const { name } = handler.api
+      // The other APIs of a controller share their handlers with the brokers, or are forwarded to it.
+      return { handler, found: controllerAccess[name] }
+    })
+  ].filter(({ found }) => found !== undefined && found.ways[0].length > 0)
+
+  for (const role of ROLE_NAMES) {
+    test(`${role} is refused by every API that its job does not need`, async () => {
+      const { isWriter } = await grantRole(role)
+      const allowed: string[] = []
+      for (const { handler, found } of cases) {
+        const { name } = handler.api
+        const { version = handler.maxVersion, body = requestBodies({ topicId })[name](version).good, shows } = found
+        const response = await respond(handler, 'alice', { version, body })
+        const isRefused = codesIn(response).some((code) => code.endsWith('AUTHORIZATION_FAILED'))
+        if (shows?.(response as Record<string, unknown[]>) ?? !isRefused) allowed.push(name)
+      }
+      const expected = [...(BEYOND_OWN_NAMES[role]?.split(/\s+/) ?? []), ...(isWriter ? ['InitProducerId'] : [])]
+      assert.deepEqual(allowed.sort(), expected.sort())
+    })
+  }
+
+  const status = [['odradek.backup.last.ms', '5']]
+  const changes: readonly (readonly [settings: string[][], isStatus: boolean, brokerId?: string])[] = [
+    [status, true],
+    [[['odradek.restore.state', 'used']], true],
+    [status, false, '1'],
+    [[['log.retention.ms', '1000']], false],
+    [[...status, ['log.retention.ms', '1000']], false],
+    [[['odradek.backup.max.age.ms', '-1']], false],
+    [[['odradek.restore.state', 'new']], false],
+    [[['odradek.backup.held', `$\{env:HOME}`]], false]
+  ]
+
+  test('changes no broker setting, except that backup records its status', async () => {
+    for (const role of ROLE_NAMES) {
+      await grantRole(role)
+      for (const [settings, isStatus, resourceName = ''] of changes) {
+        const configs = settings.map(([name, value]) => ({ name, value, configOperation: 0 }))
+        const body = { resources: [{ resourceType: 4, resourceName, configs }], validateOnly: true }
+        const found = await Promise.all(
+          [33, 44].map((key) => ask(brokerHandlers().get(key), 'alice', { version: 1, body }))
+        )
+        const denied = codes[ResourceType.CLUSTER]
+        assert.deepEqual(found.flat(), [denied, isStatus && role === 'backup' ? 'NONE' : denied], `${role} ${settings}`)
+      }
+    }
+  })
 })

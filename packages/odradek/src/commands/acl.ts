@@ -15,7 +15,6 @@ import {
   authorizerSettings,
   CLUSTER_NAME,
   expandGrant,
-  hasNarrowForm,
   listRisks,
   listRoleParameters,
   PREFIX_PARAMETER_NAMES,
@@ -82,7 +81,7 @@ const roleOptions: Readonly<Record<string, OptionSpec>> = {
     ])
   ),
   prefix: { help: 'treat each name as a prefix' },
-  narrow: { help: `without the risky permission on the cluster, for ${ROLE_NAMES.filter(hasNarrowForm).join(', ')}` }
+  narrow: { help: 'has no effect: every role has only the permissions for its job' }
 }
 
 function parseGrant(args: Arguments): UserGrant & { readonly acls: RoleAcl[] } {
@@ -96,8 +95,7 @@ function parseGrant(args: Arguments): UserGrant & { readonly acls: RoleAcl[] } {
     role,
     names: Object.fromEntries(ROLE_PARAMETER_NAMES.map((name) => [name, args.texts(toFlag(name))])),
     prefixes: Object.fromEntries(PREFIX_PARAMETER_NAMES.map((name) => [name, args.texts(`${toFlag(name)}-prefix`)])),
-    isPrefix: args.has('prefix'),
-    isNarrow: args.has('narrow')
+    isPrefix: args.has('prefix')
   }
   return { principal, grant, acls: expandGrant(grant, (name) => `--${toFlag(name)}`) }
 }
@@ -133,9 +131,7 @@ const grant: Verb = {
 
     printAcls(`${args.has('dry-run') ? 'would allow' : 'allowed'} for ${principal}`, acls, io)
     for (const warning of warnings) io.err(`WARNING: ${warning}.\n`)
-    const narrow = `--narrow, or after a grant, acl revoke with --keep ${wanted.grant.role}`
-    for (const { text, isAvoidable } of listRisks(wanted.grant, narrow))
-      io.err(`${isAvoidable ? 'WARNING: ' : ''}${text}.\n`)
+    for (const { text } of listRisks(wanted.grant)) io.err(`${text}.\n`)
     return 0
   }
 }

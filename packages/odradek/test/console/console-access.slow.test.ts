@@ -217,6 +217,24 @@ test('a revocation keeps what another role needs, and removes only what its conf
   assert.equal(await countAcls('User:both'), 10)
 })
 
+test('a revocation with the default choices removes the access of one of two consumers', async () => {
+  for (const [TOPIC, GROUP] of [
+    ['orders', 'g1'],
+    ['payroll', 'g2']
+  ])
+    await shown.submit('/access/acls/preset', { preset: 'consumer', principal: 'twice', TOPIC, GROUP })
+
+  const form = { principal: 'User:twice', role: 'consumer', topic: 'orders', group: 'g1' }
+  const page = await shown.submit('/access/revoke', form)
+  assert.match(page, /This removes 3 ACLs/)
+  assert.doesNotMatch(page, /name="keep"/)
+
+  const plan = (/name="plan" value="(.*?)"/.exec(page)?.[1] ?? '').replaceAll('&quot;', '"')
+  const after = await shown.page(await shown.submit('/access/revoke', { ...form, plan, confirmed: 'true' }))
+  assert.match(after, /in a group: topic payroll, group g2\./)
+  assert.equal(await countAcls('User:twice'), 3)
+})
+
 test("a DENY for every user shows in a search for one user, and on that user's page", async () => {
   const acl = { operation: 'READ', resourceType: 'TOPIC', resourceName: 'payroll' }
   await shown.submit('/access/acls', { ...acl, principal: 'User:<b>' })

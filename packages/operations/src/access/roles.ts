@@ -5,12 +5,16 @@ import { ErrorCode, findQueueCandidate } from '@odradek/protocol'
 import {
   type AclFields,
   expandGrant,
+  findHeldGrants,
   findOverlaps,
   formatGrant,
   type Grant,
-  hasNarrowForm,
+  listGrantAcls,
+  listRetiredAcls,
+  listRoleParameters,
   type Overlap,
   type RoleAcl,
+  type RoleParameter,
   roleAclKey
 } from '@odradek/security'
 import { Refusal } from '../refusal.ts'
@@ -52,18 +56,13 @@ export function listDoubts(
   return doubts
 }
 
-/** Where the cluster's other ACLs make a grant allow less, or its narrow form allow more, than the role says. */
+/** Where the cluster's other ACLs make a grant allow less than the role says. */
 export function listGrantConflicts({ principal, grant }: UserGrant, acls: readonly Acl[]): string[] {
-  const granted = expandGrant(grant)
   const findDenial = createCoverFinder(acls, { principal, permission: 'DENY' })
-  const denied = granted.flatMap((acl) => {
+  return expandGrant(grant).flatMap((acl) => {
     const rule = findDenial(acl)
     return rule === undefined ? [] : `${formatAcl(acl)} is overridden by ${rule}`
   })
-
-  const isGranted = isAmong(granted)
-  const omitted = expandGrant({ ...grant, isNarrow: false }).filter((acl) => !isGranted(acl))
-  return [...denied, ...listStillAllowed(omitted, acls, principal)]
 }
 
 function listStillAllowed(unwanted: readonly RoleAcl[], acls: readonly Acl[], principal: string): string[] {
@@ -77,6 +76,8 @@ function listStillAllowed(unwanted: readonly RoleAcl[], acls: readonly Acl[], pr
 export interface OtherRole extends Overlap {
   /** Identifies the role and its names in `keep`. */
   readonly label: string
+  /** The user has ACLs that only this role explains. Otherwise, nothing suggests that it was granted. */
+  readonly isEvident: boolean
   /** It loses an ACL. */
   readonly isBroken: boolean
 }
@@ -87,7 +88,7 @@ export interface Revocation {
   readonly others: readonly OtherRole[]
   /** Why the administrator must state the roles to keep, before anything is removed. */
   readonly question: string | undefined
-  /** The removed permissions that other ACLs allow too. */
+  /** The removed permissions that other ACLs allow too, and the names with which similar roles remain. */
   readonly remarks: readonly string[]
 }
 
@@ -101,30 +102,42 @@ export function planRevocation(
 ): Revocation {
   const granted = listGranted(acls, principal)
   const isHeld = isAmong(granted)
-  const present = expandGrant(grant).filter(isHeld)
-  if (present.length === 0) throw new Refusal('NOT_FOUND', `${principal} has none of the ACLs of ${formatGrant(grant)}`)
+  const current = expandGrant(grant).filter(isHeld)
+  if (current.length === 0) throw new Refusal('NOT_FOUND', `${principal} has none of the ACLs of ${formatGrant(grant)}`)
+  const retired = listRetiredAcls(grant.role).filter(isHeld)
+  const present = [...current, ...retired]
 
   // A shared Describe that a remaining ACL implies needs no decision: keeping it allows nothing more.
   const isPresent = isAmong(present)
   const isRemaining = (acl: RoleAcl) => isHeld(acl) && !isPresent(acl)
   const isImplied = (acl: RoleAcl) =>
     acl.operation === 'DESCRIBE' && IMPLYING_DESCRIBE.some((operation) => isRemaining({ ...acl, operation }))
-  const narrowForm = listNarrowForm(grant, present)
-  // All grants of a role share the permission that its narrow form omits, so keeping that form narrows them all.
-  const isNarrowing = narrowForm.length > 0 && keep?.includes(grant.role)
-  const narrow = (other: Overlap): Overlap => {
-    if (!isNarrowing || other.grant.role !== grant.role || keep?.includes(formatGrant(other.grant))) return other
-    const shared = other.shared.filter(isAmong(narrowForm[0].shared))
-    return { ...other, grant: { ...other.grant, isNarrow: true }, shared }
-  }
-  const overlaps = [...findOverlaps(grant, granted).map(narrow), ...narrowForm]
-  const others = overlaps
+  // Keeping the revoked role itself removes only its retired ACL.
+  const itself = retired.length === 0 ? [] : [{ grant, shared: current, isIncluded: true }]
+  const overlaps = [...findOverlaps(grant, granted), ...itself]
+
+  const intact = findHeldGrants([...granted.filter((acl) => !isPresent(acl)), ...present.filter(isImplied)])
+  const isExplained = isAmong([...present, ...intact.flatMap(listGrantAcls)])
+  const possible = overlaps
     .filter(({ shared }) => !shared.every(isImplied))
-    .map((other) => ({ ...other, label: formatGrant(other.grant) }))
+    .map((other) => ({
+      ...other,
+      label: formatGrant(other.grant),
+      isEvident: listGrantAcls(other.grant).some((acl) => isHeld(acl) && !isExplained(acl))
+    }))
+
+  // Revoking one of two consumers must not offer the topic of one with the group of the other as a third role.
+  const isInvented = ({ grant: other, isEvident, isIncluded }: (typeof possible)[number]) =>
+    !isEvident && !isIncluded && intact.every((each) => each.role !== other.role || isSoleGrant(each, other))
+  const others = possible.filter((other) => !isInvented(other))
 
   const chosen = (keep ?? []).flatMap((text) => {
-    const matches = others.filter((other) => text === other.label || text === other.grant.role)
-    if (matches.length > 0) return matches
+    const named = text === grant.role ? others : possible
+    const matches = [
+      ...possible.filter(({ label }) => label === text),
+      ...named.filter((other) => other.grant.role === text)
+    ]
+    if (matches.length > 0 || intact.some((each) => text === each.role || text === formatGrant(each))) return matches
     const known = others.map(({ label }) => label).join('; ') || 'none'
     throw new Refusal('CONFLICT', `Cannot keep ${text}. The roles of ${principal} that need these ACLs are: ${known}`)
   })
@@ -136,8 +149,11 @@ export function planRevocation(
   const isRemoved = isAmong(removed)
   const gone = new Set(granted.filter(isRemoved))
 
+  const losing = possible.filter((other) => isInvented(other) && other.shared.some(isRemoved))
+  const similar = intact.filter(({ role }) => losing.some((other) => other.grant.role === role))
+
   const isShared = others.some(({ isIncluded }) => !isIncluded)
-  const isPartial = expandGrant({ ...grant, isNarrow: true }).some((acl) => acl.operation !== 'CREATE' && !isHeld(acl))
+  const isPartial = expandGrant(grant).some((acl) => acl.operation !== 'CREATE' && !isHeld(acl))
   const question = isShared
     ? `${principal} may use some of these ACLs in another role`
     : `${principal} has only some of the role's ACLs, and may have them for another purpose`
@@ -146,21 +162,25 @@ export function planRevocation(
     kept: present.filter(isKept),
     others: others.map((other) => ({ ...other, isBroken: other.shared.some(isRemoved) })),
     question: keep === undefined && (isShared || isPartial) ? question : undefined,
-    remarks: listStillAllowed(
-      removed,
-      acls.filter((acl) => !gone.has(acl)),
-      principal
-    )
+    remarks: [
+      ...listStillAllowed(
+        removed,
+        acls.filter((acl) => !gone.has(acl)),
+        principal
+      ),
+      ...similar.map(
+        (each) => `${principal} keeps ${formatGrant(each)}, but cannot use that role with the revoked names`
+      )
+    ]
   }
 }
 
-/** Keeping the narrow form removes only the permissions that it omits. */
-function listNarrowForm(grant: Grant, present: readonly RoleAcl[]): Overlap[] {
-  if (grant.isNarrow || !hasNarrowForm(grant.role)) return []
-
-  const narrow = { ...grant, isNarrow: true }
-  const shared = present.filter(isAmong(expandGrant(narrow)))
-  return shared.length === present.length ? [] : [{ grant: narrow, shared, isIncluded: true }]
+/** True if `intact` has exactly one name for each parameter that `other` uses. */
+function isSoleGrant(intact: Grant, other: Grant): boolean {
+  const countNames = ({ names, prefixes }: Grant, parameter: RoleParameter) =>
+    (names[parameter]?.length ?? 0) + (prefixes?.[parameter]?.length ?? 0)
+  const used = listRoleParameters(other.role).filter((parameter) => countNames(other, parameter) > 0)
+  return used.every((parameter) => countNames(intact, parameter) === 1)
 }
 
 export async function requireAclPermission(admin: Admin): Promise<void> {
@@ -172,7 +192,9 @@ export async function requireAclPermission(admin: Admin): Promise<void> {
 }
 
 export async function removeRoleAcls(admin: Admin, principal: string, acls: readonly RoleAcl[]): Promise<void> {
-  if (acls.length === 0) return
+  if (acls.length === 0) {
+    throw new Refusal('CONFLICT', `Nothing was revoked: the roles that ${principal} keeps need all of these ACLs`)
+  }
 
   const filters = acls.map((acl) => ({ ...acl, principal, host: '*', permission: 'ALLOW' as const }))
   for (const { failed } of (await admin.deleteAcls(filters)).values()) {

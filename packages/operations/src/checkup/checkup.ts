@@ -18,6 +18,7 @@ import { passwordHashNotices } from './password-hashes.ts'
 import { pauseFindings } from './queue-limits.ts'
 import { queueNotices } from './queues.ts'
 import { quorumFindings } from './quorum.ts'
+import { findRoleAdministrators } from './role-administrators.ts'
 import { settingFindings } from './settings.ts'
 import { probeOtherHalves, splitBrainFindings } from './split-brain.ts'
 import { spreadFindings } from './spread.ts'
@@ -112,7 +113,11 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
   if (unserved.length > 0 || unreachable.length > 0) return checkup
 
   const topics = partitions.map(({ topic }) => topic)
-  const notices = [...(await findQueueNotices(clients, topics)), ...(await passwordHashNotices(clients, topics))]
+  const notices = [
+    ...(await findRoleAdministrators(clients)),
+    ...(await findQueueNotices(clients, topics)),
+    ...(await passwordHashNotices(clients, topics))
+  ]
   return notices.length === 0 ? checkup : { ...checkup, notices }
 }
 

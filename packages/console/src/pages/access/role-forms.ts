@@ -67,7 +67,7 @@ async function grantRole({ clients, request }: Call): Promise<Page | Redirect> {
 
   // The user's page shows what else the role allows, and which ACLs a DENY overrides.
   const conflicts = listGrantConflicts({ principal, grant }, await clients.admin.describeAcls().catch(() => []))
-  return { location: listRisks(grant, '').length + conflicts.length > 0 ? userPath(principal) : '/access' }
+  return { location: listRisks(grant).length + conflicts.length > 0 ? userPath(principal) : '/access' }
 }
 
 function parseGrant(role: RoleName, field: (name: string) => string): Grant {
@@ -84,15 +84,12 @@ function parseGrant(role: RoleName, field: (name: string) => string): Grant {
         .map((parameter) => [parameter, readNames(parameter)])
     )
   const isPrefix = field('patternType') === 'PREFIXED'
-  return { role, names: select(false), prefixes: select(true), isPrefix, isNarrow: field('narrow') === 'true' }
+  return { role, names: select(false), prefixes: select(true), isPrefix }
 }
 
 const prefixField = (parameter: RoleParameter): string => `${formatPlaceholder(parameter)}-prefix`
 
-export const riskNotes = (grant: Grant): Part =>
-  listRisks(grant, 'the narrow form: revoke the role, and select Keep for its --narrow form').map(
-    ({ text, isAvoidable }) => html`<p class="${isAvoidable ? 'note warning' : 'hint'}">${text}.</p>`
-  )
+export const riskNotes = (grant: Grant): Part => listRisks(grant).map(({ text }) => html`<p class="hint">${text}.</p>`)
 
 function roleInput(role: RoleName, parameter: RoleParameter): Html {
   const { label, isTopicLike } = ROLE_PARAMETERS[parameter]

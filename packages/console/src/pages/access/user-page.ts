@@ -107,7 +107,7 @@ ${reason}.${caveat && html`<br><small>${caveat}. Brokers do not expose these set
 const ASKED_OPERATIONS = operations.filter((name) => name !== 'ALL')
 
 function rolePart(principal: string, grant: Grant): Html {
-  const { role, isNarrow } = grant
+  const { role } = grant
   const names = listRoleParameters(role).flatMap((parameter) => {
     const label = ROLE_PARAMETERS[parameter].label.toLowerCase()
     return [
@@ -119,9 +119,9 @@ function rolePart(principal: string, grant: Grant): Html {
       }))
     ]
   })
-  const form = html`<form method="post" action="${rooted(REVOKE)}">${hidden('principal', principal)}${hidden('role', role)}${isNarrow && hidden('narrow', 'true')}
+  const form = html`<form method="post" action="${rooted(REVOKE)}">${hidden('principal', principal)}${hidden('role', role)}
 ${names.map(({ field, name, text }) => checkbox(field, name, text, true))}<button class="bad">Show what is removed</button></form>`
-  return html`<h3>${role}${isNarrow && ' (narrow)'}</h3><p>The user ${ROLES[role].summary.replaceAll('`', '')}${names.length > 0 && `: ${names.map(({ text }) => text).join(', ')}`}.</p>
+  return html`<h3>${role}</h3><p>The user ${ROLES[role].summary.replaceAll('`', '')}${names.length > 0 && `: ${names.map(({ text }) => text).join(', ')}`}.</p>
 ${riskNotes(grant)}<div class="buttons">${action(`Revoke ${role}`, form, 'bad')}</div>`
 }
 
@@ -132,12 +132,12 @@ async function revokeRole({ clients, request }: Call): Promise<Page | Redirect> 
   const role = parseRole(form.get('role'))
   const read = (suffix: string) =>
     Object.fromEntries(listRoleParameters(role).map((parameter) => [parameter, form.getAll(parameter + suffix)]))
-  const grant = { role, names: read(''), prefixes: read('-prefix'), isNarrow: form.has('narrow') }
+  const grant = { role, names: read(''), prefixes: read('-prefix') }
 
-  // Until the administrator has chosen, every other role with ACLs of its own is kept.
+  // Until the administrator has chosen, only the roles that the user evidently has are kept.
   const acls = await clients.admin.describeAcls()
   const { others } = planRevocation({ principal, grant }, acls)
-  const proposed = others.flatMap(({ label, isIncluded }) => (isIncluded ? [] : label))
+  const proposed = others.flatMap(({ label, isEvident }) => (isEvident ? label : []))
   const keep = form.has('plan') ? form.getAll('keep') : proposed
   const plan = planRevocation({ principal, grant }, acls, keep)
 
@@ -177,15 +177,23 @@ function revocationPage({ principal, grant, form, keep }: Request, plan: Revocat
     )
   const choice =
     others.length > 0 &&
-    html`<p class="hint">These roles need some of the same ACLs. Select each one that the user still needs. If that changes the lists above, you will be asked again.</p>
+    html`<p class="hint">A cluster does not record roles. These would need some of the same ACLs, so select each one that the user still needs. If that changes the lists above, you will be asked again.</p>
 ${others.map(({ label }) => checkbox('keep', label, `Keep ${label}`, keep.includes(label)))}`
+
+  const isEmpty = removed.length === 0
+  const effect = isEmpty
+    ? `The roles that are kept need all ACLs of ${formatGrant(grant)}, so there is nothing to revoke`
+    : `This removes ${counted(removed.length, 'ACL')} of ${formatGrant(grant)}`
+  const button = isEmpty
+    ? html`<button class="main">Show what is removed</button>`
+    : html`<button class="main bad" name="confirmed" value="true">Revoke</button>`
 
   const title = `Revoke ${grant.role} from ${principal}`
   return {
     title,
-    main: html`<h1>${title}</h1><p class="note warning">Nothing has changed yet. This removes ${counted(removed.length, 'ACL')} of ${formatGrant(grant)}.</p>
+    main: html`<h1>${title}</h1><p class="note warning">Nothing has changed yet. ${effect}.</p>
 <h2>Removed</h2>${list(removed)}${remarks.map((remark) => html`<p class="note warning">${remark}.</p>`)}${kept.length > 0 && html`<h2>Kept for other roles</h2>${list(kept)}`}
 <form method="post" action="${rooted(REVOKE)}">${fields.map(([name, value]) => hidden(name, value))}${hidden('plan', summarize(plan))}${choice}
-<div class="buttons"><button class="main bad" name="confirmed" value="true">Revoke</button><a class="button" href="${rooted(userPath(principal))}">Cancel</a></div></form>`
+<div class="buttons">${button}<a class="button" href="${rooted(userPath(principal))}">Cancel</a></div></form>`
   }
 }

@@ -94,7 +94,7 @@ function noteRoles(draft: Draft, { user, added }: UserChange): void {
   const isAdded = (acls: readonly RoleAcl[]) => acls.some((acl) => keys.has(roleAclKey(acl)))
 
   const texts = (user.grants ?? []).flatMap((grant) => [
-    ...listRisks(grant, 'narrow: true').flatMap(({ text, acls }) => (isAdded(acls) ? text : [])),
+    ...listRisks(grant).flatMap(({ text, acls }) => (isAdded(acls) ? text : [])),
     ...(isAdded(expandGrant(grant)) ? listDoubts({ principal: `User:${user.name}`, grant }) : [])
   ])
   for (const text of new Set(texts)) draft.notes.push({ kind: 'user', name: user.name, text })

@@ -141,7 +141,8 @@ function readGrant(entry: Field): Grant | undefined {
   })
   const role = entry.isMap || entry.isAbsent ? fields.role.required().choice(ROLE_NAMES) : undefined
   const isPrefix = fields.patternType.choice(['literal', 'prefix']) === 'prefix'
-  const isNarrow = fields.narrow.isTrue()
+  // The field has no effect, but must be a boolean.
+  fields.narrow.isTrue()
   const readNames = (field: Field) =>
     (field.isList ? field.items().map((item) => item.required()) : [field]).flatMap((item) => item.name() ?? [])
   const names = Object.fromEntries(ROLE_PARAMETER_NAMES.map((name) => [name, readNames(fields[name])]))
@@ -149,7 +150,7 @@ function readGrant(entry: Field): Grant | undefined {
   if (role === undefined) return undefined
 
   try {
-    const grant = { role, names, prefixes, isPrefix, isNarrow }
+    const grant = { role, names, prefixes, isPrefix }
     expandGrant(grant)
     return grant
   } catch (error) {
