@@ -628,12 +628,12 @@ scenario('an export lists in its output what it cannot express', async ({ cluste
 
 scenario('an ACL that no request can match is reported', async ({ apply }) => {
   const rule = (name: string, more = {}) => ({ resource: { type: 'topic', name }, operations: ['Read'], ...more })
-  const acls = [rule('pay*'), rule('a', { type: 'deny', host: 'laptop' }), rule('b', { host: '10.0.0.1' })]
+  const acls = [rule('pay*'), rule('a', { host: 'laptop' }), rule('b', { host: '10.0.0.1' })]
 
   const output = await apply(user('ann', { authorization: { type: 'simple', acls } }))
   assert.deepEqual(output.match(/(?<=").*(?=" has no effect)/g)?.sort(), [
-    'allow Read on topic pay*',
-    'deny Read on topic a from laptop'
+    'allow Read on topic a from laptop',
+    'allow Read on topic pay*'
   ])
 })
 
@@ -658,6 +658,7 @@ scenario('hosts and names that only look right are reported', async ({ apply }) 
 
 scenario('no permission is granted without the denial that limits it', async ({ cluster, apply, refuse }) => {
   const denying = (host: string) => withAcls('ann', reading({}), reading({ type: 'deny', host }))
+  await refuse(denying('localhost'), /would deny nothing: a host must be an IP address/)
   await refuse(denying('10.0.0.0/8'), /a subnet needs metadata.version 4.4-IV1/)
   await refuse(denying('10.0.0/8'), /a subnet is written as/, '--dry-run')
 

@@ -196,10 +196,7 @@ test('the deletion of a user with a delegation token needs consent', async () =>
   await kafka.admin().createDelegationToken({ owner: 'User:eve' })
   await eventually(async () => assert.equal((await kafka.admin().describeDelegationToken()).length, 1))
 
-  assert.match(
-    await apply(user('eve deleted', ''), '--allow-delete'),
-    /^1 .*! it can still log in with 1 delegation token/s
-  )
+  assert.match(await apply(user('eve deleted', ''), '--allow-delete'), /^1 .*! it has 1 delegation token/s)
   assert.match(await apply(user('eve deleted', ''), '--allow-delete --allow-loss'), /^0/)
 })
 

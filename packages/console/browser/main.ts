@@ -5,6 +5,7 @@ import { all, colourValues, parsePage } from './dom.ts'
 import { prepareForms, sendForms } from './forms.ts'
 import { offerJump } from './jump.ts'
 import { LiveRecords } from './live.ts'
+import { offerLogout } from './logout.ts'
 import { offerRanges } from './ranges.ts'
 import { openRowsInPlace, searchOn, showTrees } from './records.ts'
 import { prepareTables } from './tables.ts'
@@ -62,6 +63,7 @@ document.documentElement.classList.add('scripted')
 prepare(document)
 sendForms(show)
 offerJump()
+offerLogout()
 // On a phone the menus scroll sideways.
 for (const link of all<HTMLElement>('nav [aria-current]', document))
   link.parentElement?.scrollTo(link.offsetLeft - innerWidth / 2, 0)

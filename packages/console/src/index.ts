@@ -2,7 +2,7 @@
 // server passes to it. All data comes from the cluster, with the permissions of the given clients.
 
 import { Shares } from '@odradek/base'
-import { Router } from '@odradek/http'
+import { parseBasicCredentials, Router } from '@odradek/http'
 import type { Clients, LiveEvent } from '@odradek/operations'
 import { apiRoutes } from './api/api.ts'
 import { readFields, rejectMisspelledParameters, successStatus } from './api/openapi.ts'
@@ -16,7 +16,7 @@ import {
   readCredentials,
   requireSameOrigin
 } from './http.ts'
-import { type Frame, framed } from './pages/frame.ts'
+import { type Frame, framed, LOGGED_OUT } from './pages/frame.ts'
 import type { Page, Redirect } from './pages/page-parts.ts'
 import { pageRoutes } from './pages/pages.ts'
 import { type Call, findRoute } from './router.ts'
@@ -29,11 +29,16 @@ const pageRouter = new Router(pageRoutes)
 export interface ConsoleOptions extends Pick<Frame, 'name' | 'clusters' | 'isReadOnly' | 'basePath'> {
   /**
    * The clients that all users share, or a login function that returns a user's clients (undefined for a wrong
-   * password).
+   * password). `trustMs` limits the age of a cached login.
    */
   readonly clients:
     | Clients
-    | ((credentials: Credentials, address?: string, signal?: AbortSignal) => Promise<Clients | undefined>)
+    | ((
+        credentials: Credentials,
+        address?: string,
+        signal?: AbortSignal,
+        trustMs?: number
+      ) => Promise<Clients | undefined>)
   /** Additional allowed host names, besides localhost and IP addresses. */
   readonly hostNames?: readonly string[]
 }
@@ -64,6 +69,8 @@ const assets: Readonly<Record<string, ConsoleResponse>> = {
 const READS_RECORDS =
   /^(\/api)?\/(topics|groups)\/[^/]+\/(records|replay|keys|rebalances|checkup|skip)|^(\/api)?\/search$|^\/events$/
 const IS_STREAM = /^\/api\/topics\/[^/]+\/(live|export)$/
+/** Unlike other changes, these may use a cached login, because they are frequent. */
+const SENDS_RECORDS = /^\/api\/topics\/[^/]+\/(records|import)$/
 const READERS_MAX = 32
 const READERS_PER_USER_MAX = 16
 
@@ -97,15 +104,23 @@ export class Console {
       if (request.exceededBytes !== undefined)
         throw new HttpError(413, `The request body exceeds the limit of ${request.exceededBytes} bytes`)
       if (Object.hasOwn(assets, path)) return assets[path]
-      clients = await this.#clientsFor(request)
-      if (this.#options.isReadOnly && request.method !== 'GET' && request.method !== 'HEAD')
-        throw new HttpError(403, 'This console is read-only')
+      if (path === '/logout' && typeof this.#options.clients === 'function') return this.#logOut(request)
+
+      const isChange = request.method !== 'GET' && request.method !== 'HEAD'
+      const isSend = request.method === 'POST' && SENDS_RECORDS.test(path)
+      clients = await this.#clientsFor(request, isChange && !isSend ? 0 : undefined)
+      if (this.#options.isReadOnly && isChange) throw new HttpError(403, 'This console is read-only')
       const call = { clients, query: parseQuery(request), request }
       return await this.#withinLimits(call, path, () =>
         isApi ? serveApi(call, path) : servePage(call, { ...this.#options, path, clients })
       )
     } catch (thrown) {
-      const failure = describeFailure(thrown)
+      let failure = describeFailure(thrown)
+      if (clients !== undefined && failure.code === 'SASL_AUTHENTICATION_FAILED') {
+        // The cached login is outdated. Checking it again ends it, and makes the browser ask for a password.
+        failure = await this.#clientsFor(request, 0).then(() => failure, describeFailure)
+        if (failure.status === 401) clients = undefined
+      }
       const { status, code, message } = failure
       const response = isApi
         ? json(status, { code, message, ...failure.details })
@@ -141,11 +156,21 @@ export class Console {
     }
   }
 
-  async #clientsFor(request: ConsoleRequest): Promise<Clients> {
+  /**
+   * A browser keeps a Basic login until it is rejected or replaced. This path rejects every real login, and accepts the
+   * empty password with which the page's script replaces it.
+   */
+  #logOut({ headers }: ConsoleRequest): ConsoleResponse {
+    if (parseBasicCredentials(headers.authorization)?.password !== '')
+      throw new HttpError(401, 'To log out, cancel the password prompt and close the browser')
+    return pageResponse(200, LOGGED_OUT, { ...this.#options, path: '/logout', clients: undefined })
+  }
+
+  async #clientsFor(request: ConsoleRequest, trustMs: number | undefined): Promise<Clients> {
     const { clients } = this.#options
     if (typeof clients !== 'function') return clients
     const credentials = readCredentials(request)
-    const own = credentials && (await clients(credentials, request.address, request.signal))
+    const own = credentials && (await clients(credentials, request.address, request.signal, trustMs))
     if (own === undefined) throw new HttpError(401, 'Log in with the name and password of a user of the cluster')
     return own
   }

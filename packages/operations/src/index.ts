@@ -1,4 +1,6 @@
 // Administrative operations on any Kafka cluster, through the client library. The commands and the console share them.
+export { explainIneffectiveAcl } from './access/ineffective-acls.ts'
+export { describeExistingUser, removeUser, setPassword } from './access/users.ts'
 export { brokerFindings } from './checkup/brokers.ts'
 export { type Checkup, examineCluster } from './checkup/checkup.ts'
 export { type Finding, namedExamples } from './checkup/finding.ts'
@@ -17,9 +19,7 @@ export {
   quotaNames,
   readAccess,
   readAcls,
-  removeUser,
   resourceTypes,
-  setPassword,
   setQuota,
   type User
 } from './cluster/access.ts'

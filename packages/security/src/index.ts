@@ -46,7 +46,7 @@ export { authenticationFailed, type SaslExchange, type SaslMechanism } from './s
 export { type OAuthToken, oauthBearerMechanism, type TokenSource } from './sasl/oauthbearer.ts'
 export { oauthBearerServer } from './sasl/oauthbearer-server.ts'
 export { plainMechanism } from './sasl/plain.ts'
-export { type PlainUsers, plainServer, plainUsers } from './sasl/plain-server.ts'
+export { PLAIN_USER_QUERY, type PlainUsers, plainServer, plainUsers } from './sasl/plain-server.ts'
 export { type ScramMechanismName, scramMechanism } from './sasl/scram.ts'
 export { type ScramKeys, ScramServer, type ScramServerOptions, type ScramUser } from './sasl/scram-server.ts'
 export type { SaslProof, SaslServer } from './sasl/server.ts'

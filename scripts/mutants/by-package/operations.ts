@@ -164,6 +164,16 @@ export const operationsMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'access: a change relies on a cached login',
+    breaks: 'an old password changes nothing through the console',
+    file: 'packages/console/src/index.ts',
+    edits: [['isChange && !isSend ? 0 : undefined', 'undefined']],
+    killedBy: {
+      file: 'packages/console/test/removed-access.slow.test.ts',
+      title: 'a change in the console never relies on a cached login'
+    }
+  },
+  {
     name: 'access: a session accepts any password of its user',
     breaks: 'a service serves only authorized callers',
     file: 'packages/operations/src/cluster/logins.ts',

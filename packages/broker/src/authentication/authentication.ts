@@ -14,6 +14,7 @@ import {
   oauthBearerServer,
   plainServer,
   principalMapper,
+  type SaslProof,
   type ScramMechanismName,
   ScramServer,
   type ScramUser,
@@ -66,6 +67,8 @@ export class Authentication {
   readonly #counts = new Map<string, LoginCounts>()
   /** Failures in a row and the time of the last one, by address. */
   readonly #failures = new Map<string, { count: number; atMs: number }>()
+  /** The sources of credentials at the last `closeRevoked`. All are immutable. */
+  #checkedSources: readonly unknown[] = []
 
   constructor(options: AuthenticationOptions) {
     this.#options = options
@@ -178,6 +181,35 @@ export class Authentication {
 
   onSuccess(host: string): void {
     this.#failures.delete(host)
+  }
+
+  /**
+   * Closes the connections whose credentials no longer exist. Called for each metadata image. A changed password closes
+   * nothing, so that a rotation does not interrupt clients.
+   */
+  closeRevoked(servers: readonly { readonly connections: Iterable<ServerConnection> }[]): void {
+    const { scramCredentials, delegationTokens } = this.#options.image()
+    const sources = [scramCredentials, delegationTokens, this.#options.config.dynamic]
+    if (sources.every((source, index) => source === this.#checkedSources[index])) return
+    this.#checkedSources = sources
+
+    for (const connection of servers.flatMap(({ connections }) => [...connections])) {
+      const { id, listenerName } = connection
+      const session = this.#sessions.get(connection)
+      if (!session?.credentials.some((proof) => this.#isRevoked(listenerName, session.mechanism, proof))) continue
+      this.#log.log('INFO', 'revoked', `Closing connection ${id}: its credentials were removed`)
+      connection.closeAfterResponses()
+    }
+  }
+
+  #isRevoked(listenerName: string, mechanism: string, { user, tokenId, expiresAtMs = 0 }: SaslProof): boolean {
+    if (tokenId !== undefined) {
+      // If the token's life was shortened, the client must log in again to get a shorter session.
+      const token = this.#options.image().delegationTokens.get(tokenId)
+      return token === undefined || token.expirationTimestamp < expiresAtMs
+    }
+    if (mechanism === 'PLAIN') return this.listeners.hasPlainUser(listenerName, user) === false
+    return Object.hasOwn(scramTypes, mechanism) && this.#scramUser(mechanism as ScramMechanismName, user) === undefined
   }
 
   #listener(listenerName: string): SaslListener {

@@ -41,7 +41,7 @@ export class TokenLogins {
     const known = keys.get(mechanism) ?? this.#make(tokenSecret(secretKey, token.tokenId).toString('base64'), mechanism)
     keys.set(mechanism, known)
     const expiresAtMs = Math.min(token.maxTimestamp, token.expirationTimestamp, Number.MAX_SAFE_INTEGER)
-    return { keys: known, proof: { user: parsePrincipal(token.owner).name, isByToken: true, expiresAtMs } }
+    return { keys: known, proof: { user: parsePrincipal(token.owner).name, tokenId: token.tokenId, expiresAtMs } }
   }
 
   #make(password: string, mechanism: ScramMechanismName): ScramUser['keys'] {

@@ -90,6 +90,19 @@ export class ListenerSecurity {
     return users
   }
 
+  /** Undefined if the listener does not offer PLAIN, or if its list of users is invalid. */
+  hasPlainUser(listenerName: string, user: string): boolean | undefined {
+    const hasSasl = this.#config.securityProtocols.get(listenerName)?.startsWith('SASL') === true
+    if (!hasSasl || !this.#config.getForListener(listenerName, 'sasl.enabled.mechanisms').includes('PLAIN'))
+      return undefined
+    try {
+      return this.plainUsers(listenerName).has(user)
+    } catch {
+      // Settings that were stored through a controller are not validated.
+      return undefined
+    }
+  }
+
   kerberos(listenerName: string): KerberosListener {
     const { dynamic } = this.#config
     const known = this.#kerberos.get(listenerName)

@@ -61,6 +61,7 @@ export class SaslSession {
   readonly #client: Authenticated
   readonly #clock: { now(): number; monotonicMs(): number }
   #exchange: ServerExchange | undefined
+  #proof: SaslProof | undefined
   #mechanism = ''
   #renewedAtMs = Number.NEGATIVE_INFINITY
   /** After a handshake of version 0, SASL messages arrive without a request header. */
@@ -79,6 +80,11 @@ export class SaslSession {
 
   get mechanism(): string {
     return this.#mechanism
+  }
+
+  /** The credentials that this connection relies on: those of its login, and those of an unfinished exchange. */
+  get credentials(): SaslProof[] {
+    return [this.#proof, this.#exchange?.claim].filter((proof) => proof !== undefined)
   }
 
   /** The reason for a rejection that will be sent in response to the client's next message. */
@@ -153,7 +159,8 @@ export class SaslSession {
     return typeof error.cause === 'string' ? { ...refusal, cause: error.cause, isUndecided: error.retriable } : refusal
   }
 
-  #finish({ user, isByToken, expiresAtMs }: SaslProof): number {
+  #finish(proven: SaslProof): number {
+    const { user, tokenId, expiresAtMs } = proven
     this.#exchange = undefined
     this.#takesTokens = false
     const principal = { type: 'User', name: user }
@@ -164,6 +171,8 @@ export class SaslSession {
     const lifetimeMs = this.#lifetimeMs(expiresAtMs)
     const sessionEndMs = lifetimeMs === undefined ? undefined : this.#clock.monotonicMs() + lifetimeMs
     const proof = this.#mechanism as Identity['proof']
+    const isByToken = tokenId !== undefined
+    this.#proof = proven
     this.#client.identity = new Identity({ principal, host: this.#client.host, proof, isByToken, sessionEndMs })
     return lifetimeMs ?? 0
   }

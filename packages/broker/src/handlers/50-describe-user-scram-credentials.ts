@@ -1,6 +1,7 @@
 // DescribeUserScramCredentials returns mechanisms and iterations, and nothing that helps to log in.
 import { type MetadataImage, scramCredentialKey, scramMechanisms } from '@odradek/metadata'
 import { DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse, ErrorCode } from '@odradek/protocol'
+import { PLAIN_USER_QUERY } from '@odradek/security'
 import { DESCRIBE, needsCluster } from '../access/access.ts'
 import type { NodeContext } from '../node/node-context.ts'
 import { defineHandler } from '../request/handler.ts'
@@ -14,11 +15,12 @@ export const describeUserScramCredentialsHandler = defineHandler<
 >(
   DescribeUserScramCredentialsRequest,
   DescribeUserScramCredentialsResponse,
-  ({ image }, { users }) => {
+  (node, { users }) => {
+    const { image } = node
     const results = users?.length
       ? Array.from(
           Map.groupBy(users, ({ name }) => name),
-          ([user, mentions]) => describeUser(image, user, mentions.length)
+          ([user, mentions]) => findPlainUser(node, user) ?? describeUser(image, user, mentions.length)
         )
       : describeAllUsers(image)
     return { errorCode: ErrorCode.NONE, errorMessage: null, results }
@@ -40,6 +42,13 @@ function describeAllUsers({ scramCredentials }: MetadataImage): Result[] {
     else known.credentialInfos = [...known.credentialInfos, info].sort((a, b) => a.mechanism - b.mechanism)
   }
   return [...results.values()]
+}
+
+function findPlainUser({ config, authentication }: NodeContext, query: string): Result | undefined {
+  if (!query.startsWith(PLAIN_USER_QUERY)) return undefined
+  const name = query.slice(PLAIN_USER_QUERY.length)
+  const exists = config.listeners.some(({ listenerName }) => authentication.listeners.hasPlainUser(listenerName, name))
+  return exists ? { user: query, errorCode: ErrorCode.NONE, errorMessage: null, credentialInfos: [] } : undefined
 }
 
 function describeUser({ scramCredentials }: MetadataImage, user: string, mentions: number): Result {

@@ -110,6 +110,7 @@ export async function openNode(options: NodeOptions, startup: Startup, owner: Lo
       authorizer?.onImage(accessImage, accessImage === image ? delta : undefined)
     }
   })
+  metadata.addPublisher({ name: 'logins', onImage: () => authentication.closeRevoked(listeners.servers) })
 
   const context: NodeContext = {
     world,

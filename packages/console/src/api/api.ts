@@ -497,17 +497,22 @@ export const apiRoutes: readonly ApiRoute[] = [
     path: '/api/users/{user}',
     permission: 'broker: Alter cluster',
     about: 'Sets the SCRAM password of a user',
-    fields: { password: text('the new password') },
+    fields: { password: text('the new password'), sha256: flag('true: for SCRAM-SHA-256 too') },
     required: ['password'],
     run: async ({ clients, params, fields }) => ({
-      body: await setPassword(clients, params.user, String(fields.password ?? ''))
+      body: await setPassword(
+        clients,
+        params.user,
+        String(fields.password ?? ''),
+        fieldReader(fields)('sha256') === 'true'
+      )
     })
   },
   {
     method: 'DELETE',
     path: '/api/users/{user}',
     permission: 'broker: Alter cluster',
-    about: 'Removes the SCRAM passwords of a user',
+    about: 'Removes the SCRAM passwords of a user, and the ACLs that allow it anything',
     run: async ({ clients, params }) => ({ body: await removeUser(clients, params.user) })
   },
   {

@@ -16,6 +16,11 @@ export interface Frame {
   readonly clients: Clients | undefined
 }
 
+export const LOGGED_OUT: Page = {
+  title: 'Logged out',
+  main: html`<h1>You have logged out</h1><p><a href="${ROOT}/">Log in</a></p>`
+}
+
 const menu = [
   ['/', 'Cluster'],
   ['/nodes', 'Nodes'],
@@ -71,7 +76,8 @@ export function framed({ title, main, isLive }: Page, { name, clusters = [], isR
       ? html`<select class="cluster" aria-label="Cluster">${clusters.map((one) => html`<option value="${one.path}/"${one.name === name && html` selected`}>${one.name}</option>`)}</select>`
       : name !== undefined && html`<span class="cluster" title="${name}">${name}</span>`)
   const brand = html`<a class="brand" href="${ROOT}/"><img src="${ROOT}/icon.svg" alt="">Odradek</a>`
-  const user = clients?.user !== undefined && html`<small>${clients.user}</small>`
+  const user =
+    clients?.user !== undefined && html`<small>${clients.user} <a href="${ROOT}/logout" data-logout>Log out</a></small>`
   return html`<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
 <title>${title} – Odradek</title><link rel="icon" href="${ROOT}/icon.svg"><link rel="stylesheet" href="${ROOT}/style.css"><script src="${ROOT}/script.js" defer></script></head>

@@ -156,6 +156,14 @@ export function removeExpiredTokens({ image, wallClockMs }: ControllerState): Co
   return { records: expired.slice(0, SWEPT_MAX).map(removal), response: undefined }
 }
 
+/** Removes the tokens whose secrets these principals know, as their owner or requester. */
+export function removeTokensOf({ image }: ControllerState, principals: ReadonlySet<string>): MetadataRecord[] {
+  if (principals.size === 0) return []
+  return image.delegationTokens
+    .valuesWhere(({ owner, requester }) => principals.has(owner) || principals.has(requester))
+    .map(removal)
+}
+
 export function isExpired({ maxTimestamp, expirationTimestamp }: DelegationToken, wallClockMs: number): boolean {
   return Math.min(maxTimestamp, expirationTimestamp) < wallClockMs
 }

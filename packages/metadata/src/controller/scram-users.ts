@@ -6,6 +6,7 @@ import { type MetadataRecord, metadataRecord } from '../records.ts'
 import { MAX_SCRAM_ITERATIONS, scramKeys, scramMechanisms } from '../scram-credentials.ts'
 import { type ApiError, apiError, NO_ERROR } from './api-error.ts'
 import { type ControllerOutcome, type ControllerState, MAX_RECORDS_PER_OPERATION } from './controller-state.ts'
+import { removeTokensOf } from './delegation-tokens.ts'
 
 type Request = AlterUserScramCredentialsRequest
 type Upsertion = Request['upsertions'][number]
@@ -38,7 +39,19 @@ export function alterScramUsers(
   if (records.length > MAX_RECORDS_PER_OPERATION)
     return apiError('POLICY_VIOLATION', 'Unable to perform excessively large batch operation.')
   const results = Array.from(outcomes, ([user, outcome]) => ({ user, ...('type' in outcome ? NO_ERROR : outcome) }))
-  return { records, response: { throttleTimeMs: 0, results } }
+
+  // The tokens come first: many records are split into several batches, and a retry needs the credential to exist.
+  const removedUsers = request.deletions
+    .filter((deletion) => 'type' in (outcomes.get(deletion.name) ?? {}) && isLastCredential(state, deletion))
+    .map(({ name }) => `User:${name}`)
+  const tokenRecords = removeTokensOf(state, new Set(removedUsers))
+  return { records: [...tokenRecords, ...records], response: { throttleTimeMs: 0, results } }
+}
+
+function isLastCredential({ image }: ControllerState, { name, mechanism }: Deletion): boolean {
+  return scramMechanisms.every(
+    ({ type }) => type === mechanism || !image.scramCredentials.has(scramCredentialKey(type, name))
+  )
 }
 
 export function refusedScramUsers(

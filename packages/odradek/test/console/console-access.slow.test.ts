@@ -32,7 +32,10 @@ test('ACLs, users and quotas are made and removed by forms', async () => {
     patternType: 'PREFIXED'
   }
   assert.equal(await shown.submit('/access/acls', acl), '/access')
-  assert.equal(await shown.submit('/access/users', { name: 'alice', password: 'secret' }), '/access')
+  assert.equal(
+    await shown.submit('/access/users', { name: 'alice', password: 'secret', confirmed: 'true', sha256: 'true' }),
+    '/access'
+  )
   assert.equal(
     await shown.submit('/access/quotas', {
       entity: 'user=alice, client-id=*',
@@ -47,7 +50,7 @@ test('ACLs, users and quotas are made and removed by forms', async () => {
     /User:alice<\/a>.*topic orders….*SCRAM-SHA-256, SCRAM-SHA-512.*user=alice, client-id=\*<\/td>.*1,048,576/s
   )
   assert.ok(!text.includes('secret'))
-  assert.match(await shown.submit('/access/acls', { principal: 'alice' }), /^400 .*A principal is written User:alice/s)
+  assert.match(await shown.submit('/access/acls', { principal: 'User:' }), /^400 .*A principal is written User:alice/s)
   assert.match(await shown.submit('/access/acls', { ...acl, operation: 'REED' }), /^400 .*did you mean READ/s)
   assert.equal(await shown.submit('/access/acls/remove', { ...acl, permission: 'ALLOW', host: '*' }), '/access')
   assert.equal(await shown.submit('/access/users/remove', { name: 'alice' }), '/access')

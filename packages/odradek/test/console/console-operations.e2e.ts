@@ -403,7 +403,7 @@ test('with --login each visitor has the permissions of a Kafka user', patient, a
   const figures = await direct.admin().describeConfigs([{ type: 'BROKER', name: '1' }], { names })
   assert.deepEqual([...(figures.get('BROKER:1')?.entries.keys() ?? [])], [names[0]])
   const authorization = `Basic ${btoa('admin:secret')}`
-  const body = new URLSearchParams({ name: 'alice', password: ' changed ' })
+  const body = new URLSearchParams({ name: 'alice', password: ' changed ', confirmed: 'true' })
   await fetch(`${url}/access/users`, { method: 'POST', headers: { authorization }, body })
   while ((await as('alice: changed ')('/api/topics')).startsWith('401')) await setTimeout(20)
   const { now } = Date

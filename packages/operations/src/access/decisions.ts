@@ -3,6 +3,7 @@ import type { AclBinding } from '@odradek/client'
 import { AclOperation, AclPermissionType, PatternType, ResourceType } from '@odradek/protocol'
 import type { AuthorizerSettings, Decision } from '@odradek/security'
 import { createAclRules, type Right } from '../cluster/acl-rules.ts'
+import { explainIneffectiveAcl } from './ineffective-acls.ts'
 
 export const EVERYONE = 'User:*'
 
@@ -58,7 +59,9 @@ export function createCoverFinder(
   acls: readonly Required<AclBinding>[],
   { principal, permission }: { readonly principal: string; readonly permission: 'ALLOW' | 'DENY' }
 ): (acl: Right & Pick<AclBinding, 'patternType'>) => string | undefined {
-  const own = acls.filter((acl) => acl.permission === permission && [principal, EVERYONE].includes(acl.principal))
+  const own = acls
+    .filter((acl) => acl.permission === permission && [principal, EVERYONE].includes(acl.principal))
+    .filter((acl) => explainIneffectiveAcl(acl) === undefined)
   const rules = createAclRules(own)
   const hosts = new Set(['', ...own.map(({ host }) => host.split('/')[0])])
 

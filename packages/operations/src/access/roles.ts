@@ -19,6 +19,7 @@ import {
 } from '@odradek/security'
 import { Refusal } from '../refusal.ts'
 import { createCoverFinder } from './decisions.ts'
+import { explainUserList } from './ineffective-acls.ts'
 
 type Acl = Required<AclBinding>
 
@@ -53,7 +54,7 @@ export function listDoubts(
   const [, type, name] = /^(user):(.*)/is.exec(principal) ?? []
   if (type !== undefined && type !== 'User')
     doubts.push(`Principals are case-sensitive, so ${principal} is not User:${name}`)
-  return doubts
+  return doubts.concat(explainUserList(principal) ?? [])
 }
 
 /** Where the cluster's other ACLs make a grant allow less than the role says. */

@@ -1,6 +1,8 @@
 // Access to the cluster: ACLs, users with passwords (SCRAM) and quotas.
 import { isDeepStrictEqual } from 'node:util'
 import type { AclBinding, ClientQuota, QuotaEntity, ScramCredentialInfo } from '@odradek/client'
+import { toPrincipal } from '../access/decisions.ts'
+import { explainIneffectiveAcl, explainMistypedPrincipal } from '../access/ineffective-acls.ts'
 import { Refusal } from '../refusal.ts'
 import type { Clients } from './clients.ts'
 import { firstCause } from './groups.ts'
@@ -77,7 +79,7 @@ function describeError(error: unknown): string {
 
 /** Parses an ACL from form or JSON fields. The admin client rejects unknown enum names and suggests corrections. */
 export function parseAcl(field: (name: string) => string): Required<AclBinding> {
-  const principal = field('principal')
+  const principal = field('principal') && toPrincipal(field('principal'))
   if (!/^\w+:./.test(principal))
     throw new Refusal('USAGE', `A principal is written User:alice, not ${principal || 'empty'}`)
   const resourceType = (field('resourceType') || 'TOPIC') as AclBinding['resourceType']
@@ -95,6 +97,9 @@ export function parseAcl(field: (name: string) => string): Required<AclBinding> 
 }
 
 export async function createAcl(clients: Clients, acl: Required<AclBinding>): Promise<void> {
+  const cause = acl.permission === 'DENY' && (explainMistypedPrincipal(acl.principal) ?? explainIneffectiveAcl(acl))
+  if (cause) throw new Refusal('USAGE', `This ACL would deny nothing: ${cause}`)
+
   await clients.admin.createAcls([acl])
   await untilPropagated(clients, async () => (await clients.admin.describeAcls(acl)).length > 0)
 }
@@ -105,31 +110,6 @@ export async function deleteAcl(clients: Clients, acl: Required<AclBinding>) {
   if (found.deleted.length > 0)
     await untilPropagated(clients, async () => (await clients.admin.describeAcls(acl)).length === 0)
   return found
-}
-
-async function countCredentials({ admin }: Clients, user: string): Promise<number> {
-  const { values, errors } = await admin.describeUserScramCredentials([user]).outcomes()
-  const error = errors.get(user)
-  if (error !== undefined && firstCause(error).code !== 'RESOURCE_NOT_FOUND') throw error
-  return values.get(user)?.length ?? 0
-}
-
-export async function setPassword(clients: Clients, user: string, password: string): Promise<void> {
-  const { admin } = clients
-  if (user === '') throw new Refusal('USAGE', 'The user has no name')
-  if (password === '') throw new Refusal('USAGE', 'The password is empty')
-  const mechanisms = ['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
-  for (const mechanism of mechanisms) await admin.alterUserScramCredentials([{ user, mechanism, upsert: { password } }])
-  await untilPropagated(clients, async () => (await countCredentials(clients, user)) >= mechanisms.length)
-}
-
-export async function removeUser(clients: Clients, user: string): Promise<void> {
-  const { admin } = clients
-  const found = (await admin.describeUserScramCredentials([user])).get(user) ?? []
-  for (const { mechanism } of found) {
-    if (mechanism !== 'UNKNOWN') await admin.alterUserScramCredentials([{ user, mechanism }])
-  }
-  await untilPropagated(clients, async () => (await countCredentials(clients, user)) === 0)
 }
 
 /** Parses `user=alice, client-id=*`, where `*` selects the default quota for that entity type. */
@@ -144,6 +124,7 @@ export function parseQuotaEntity(text: string): QuotaEntity {
         'USAGE',
         `A quota entity must be user=NAME, client-id=NAME, both separated by a comma, or ip=ADDRESS, not ${text || 'nobody'}`
       )
+    if (Object.hasOwn(entity, type)) throw new Refusal('USAGE', `A quota is for one ${type}: set each one separately`)
     entity[type] = name === '*' ? null : name
   }
   return entity
@@ -159,9 +140,13 @@ export async function setQuota(
   clients: Clients,
   { entity, name, value }: { entity: string; name: string; value: string }
 ): Promise<void> {
-  const limit = value.trim() === '' ? null : Number(value)
+  // The console prints numbers as 1,000.
+  const digits = /^\s*[1-9]\d{0,2}(,\d{3})+(\.\d+)?\s*$/.test(value) ? value.replaceAll(',', '') : value
+  const limit = value.trim() === '' ? null : Number(digits)
   if (limit !== null && !(limit > 0)) throw new Refusal('USAGE', `A quota must be a number above 0, not ${value}`)
   const parsed = parseQuotaEntity(entity)
+  if (limit !== null && parsed.user?.startsWith('User:'))
+    throw new Refusal('USAGE', `A quota takes a user's name without User:, not ${parsed.user}`)
   await clients.admin.alterClientQuotas([{ entity: parsed, ops: { [name]: limit } }])
   await untilPropagated(clients, async () => {
     const quotas = await clients.admin.describeClientQuotas({ components: {} })

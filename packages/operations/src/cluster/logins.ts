@@ -101,9 +101,10 @@ export class Logins<Clients extends object> implements AsyncDisposable {
     this.#timers = timers
   }
 
-  /** Undefined if the cluster rejects the password. */
+  /** Undefined if the cluster rejects the password. With a `trustMs` of 0, no earlier check counts. */
   async clientsFor(credentials: Credentials, visitor: Visitor = {}, trustMs = TRUST_MS): Promise<Clients | undefined> {
     const key = sessionKey(credentials)
+    if (trustMs === 0) await this.#checks.get(key)?.catch(() => {})
     const known = this.#sessions.get(key)
     if (known !== undefined) {
       this.#sessions.delete(key)

@@ -68,8 +68,12 @@ const GUARDED_CHANGES: Change[] = [
   ['/reassignments topic=orders&partition=0&brokers=2,3', ['replicas orders-0 2,3']],
   ['/reassignments topic=orders&partition=0&cancel', ['replicas orders-0 2,1'], moving('orders-0', [2, 3])],
   [`/access/acls/remove ${ACL_FORM}`, [`no acl ${READ_ACL}`], USERS],
-  ['/access/users name=+cy&password=+x', ['user cy SCRAM-SHA-256 4096', 'user cy SCRAM-SHA-512 4096']],
-  ['/access/users/remove name=ann', ['no user ann SCRAM-SHA-256', 'no user ann SCRAM-SHA-512'], USERS]
+  ['/access/users name=+cy&password=+x', ['user cy SCRAM-SHA-512 4096']],
+  [
+    '/access/users/remove name=ann',
+    [`no acl ${READ_ACL}`, 'no user ann SCRAM-SHA-256', 'no user ann SCRAM-SHA-512'],
+    USERS
+  ]
 ]
 
 for (const [line, changes, ...setups] of GUARDED_CHANGES) {
@@ -156,8 +160,8 @@ const SESSIONS: Record<string, { setups: Setup[]; forms: Record<string, string[]
       )
     ],
     forms: {
-      '/access/acls principal=+User:cy&resourceType=CLUSTER&permission=DENY&host=h&operation=ALTER': [
-        'acl DENY User:cy h ALTER CLUSTER LITERAL kafka-cluster'
+      '/access/acls principal=+User:cy&resourceType=CLUSTER&permission=DENY&host=10.0.0.1&operation=ALTER': [
+        'acl DENY User:cy 10.0.0.1 ALTER CLUSTER LITERAL kafka-cluster'
       ],
       '/access/acls/preset preset=consumer&principal=User:cy&TOPIC=a&GROUP=*&patternType=PREFIXED': [
         'READ TOPIC PREFIXED a',

@@ -12,6 +12,12 @@ const MESSAGE_BYTES_MAX = 64 * 1024
 /** The password of each user, or the password and its alternate. */
 export type PlainUsers = ReadonlyMap<string, string | readonly [string, string]>
 
+/**
+ * Kafka's protocol cannot list PLAIN users. An Odradek node describes this prefix and a name as a SCRAM user without
+ * credentials if the name has a PLAIN password. Any other broker reports an unknown user.
+ */
+export const PLAIN_USER_QUERY = 'odradek.plain\0'
+
 /** Reads the users from the options of a login module. */
 export function plainUsers(options: Readonly<Record<string, string>>): PlainUsers {
   const users = new Map<string, string | [string, string]>()

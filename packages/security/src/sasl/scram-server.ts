@@ -56,6 +56,10 @@ export class ScramServer implements SaslServer {
     this.#options = options
   }
 
+  get claim(): SaslProof | undefined {
+    return this.#started?.user.proof
+  }
+
   step(response: Buffer): Buffer {
     const started = this.#started
     if (this.#isOver || response.length > MAX_MESSAGE_BYTES) throw this.#refused()

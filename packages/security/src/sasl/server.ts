@@ -3,8 +3,8 @@
 
 export interface SaslProof {
   readonly user: string
-  /** The principal is the owner of a delegation token. */
-  readonly isByToken?: boolean
+  /** The delegation token that the client used. `user` is its owner. */
+  readonly tokenId?: string
   /** The wall clock time in ms at which the credentials expire. */
   readonly expiresAtMs?: number
 }
@@ -14,6 +14,8 @@ export interface SaslServer<Challenge = Buffer> {
   step(response: Buffer): Challenge
   /** The identity of the client after successful authentication. */
   readonly proof: SaslProof | undefined
+  /** The credentials that an unfinished exchange has already looked up. */
+  readonly claim?: SaslProof | undefined
   /** The error that the next step will throw, in a mechanism that announces a refusal first. */
   readonly refusal?: Error | undefined
 }

@@ -127,9 +127,9 @@ function open(options: ConsoleHostOptions): Opened {
   })
   const clients =
     own === undefined || hasLogin
-      ? (credentials: Credentials, address?: string, signal?: AbortSignal) => {
+      ? (credentials: Credentials, address?: string, signal?: AbortSignal, trustMs?: number) => {
           if (signal !== undefined) logins.watch(credentials, signal)
-          return logins.clientsFor(credentials, { address, signal })
+          return logins.clientsFor(credentials, { address, signal }, trustMs)
         }
       : { ...own, ...shared, ...schemaClients(registry) }
   return {

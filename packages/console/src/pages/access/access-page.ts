@@ -5,7 +5,9 @@ import {
   type Clients,
   createAcl,
   deleteAcl,
+  describeExistingUser,
   entityText,
+  explainIneffectiveAcl,
   operations,
   paginate,
   parseAcl,
@@ -20,6 +22,7 @@ import {
 } from '@odradek/operations'
 import { EVERYONE } from '@odradek/operations/acl-decisions'
 import type { AclFields } from '@odradek/security'
+import { HttpError } from '../../http.ts'
 import type { Route } from '../../router.ts'
 import { type Html, html, type Part, ROOT } from '../html.ts'
 import {
@@ -67,12 +70,18 @@ export const accessRoutes: readonly Route<Page | Redirect>[] = [
   },
   change('acls', 'broker: Alter cluster', (clients, field) => createAcl(clients, parseAcl(field))),
   change('acls/remove', 'broker: Alter cluster', (clients, field) => deleteAcl(clients, parseAcl(field))),
-  change('users', 'broker: Alter cluster', (clients, field) => setPassword(clients, field('name'), field('password'))),
+  change('users', 'broker: Alter cluster', saveUser),
   change('users/remove', 'broker: Alter cluster', (clients, field) => removeUser(clients, field('name'))),
   change('quotas', 'broker: AlterConfigs cluster', (clients, field) =>
     setQuota(clients, { entity: field('entity'), name: field('name'), value: field('value') })
   )
 ]
+
+async function saveUser(clients: Clients, field: Form): Promise<void> {
+  const existing = field('confirmed') === '' && (await describeExistingUser(clients, field('name')))
+  if (existing) throw new HttpError(409, `${existing}. If you intend that, select "The name is in use"`)
+  await setPassword(clients, field('name'), field('password'), field('sha256') !== '')
+}
 
 const options = (names: readonly string[]): Html[] => names.map((name) => html`<option>${name}</option>`)
 
@@ -114,6 +123,11 @@ function accessPage({ acls, users, quotas }: Access, query: URLSearchParams): Pa
   }
 }
 
+function permissionTag(acl: Required<AclBinding>): Html {
+  const cause = explainIneffectiveAcl(acl)
+  return html`<span class="tag ${acl.permission === 'DENY' ? 'error' : 'good'}">${acl.permission}</span>${cause && html` <small>has no effect: ${cause}</small>`}`
+}
+
 export const ACLS: List<Required<AclBinding>> = {
   noun: 'ACL',
   columns: ['Principal', 'Permission', 'Operation', 'Resource', 'Host', ''],
@@ -121,7 +135,7 @@ export const ACLS: List<Required<AclBinding>> = {
   searchText: (acl) => [acl.principal, acl.permission, acl.operation, describeResource(acl), acl.host].join(' '),
   row: (acl) => [
     userLink(acl.principal),
-    html`<span class="tag ${acl.permission === 'DENY' ? 'error' : 'good'}">${acl.permission}</span>`,
+    permissionTag(acl),
     acl.operation,
     describeResource(acl),
     acl.host,
@@ -166,22 +180,24 @@ export const describeResource = ({ resourceType, resourceName, patternType }: Om
 const USERS: List<Exclude<Access['users'], string>[number]> = {
   noun: 'user',
   columns: ['User', 'Mechanisms', ''],
-  whenEmpty: 'No user has a SCRAM password. Passwords for PLAIN are in the settings of the brokers.',
+  whenEmpty: 'No user has a SCRAM password.',
   searchText: ({ name, mechanisms }) => [name, ...mechanisms].join(' '),
   row: ({ name, mechanisms }) => [
     userLink(`User:${name}`, name),
     mechanisms.join(', '),
-    remove('users/remove', `the passwords of ${name}`, { name })
+    remove('users/remove', `${name}, with its passwords and ALLOW entries`, { name })
   ]
 }
 
 function userPart(users: Access['users'], query: URLSearchParams): Html {
   if (typeof users === 'string') return empty(users)
-  return html`${listTable(users, USERS, query)}
+  return html`${listTable(users, USERS, query)}<p class="hint">Passwords for PLAIN are in the settings of the brokers, and are not listed here.</p>
 ${action(
   'New user or password',
   html`<form method="post" action="${ROOT}/access/users"><label>Name<input name="name" autocomplete="off" required></label>
-<label>Password<input name="password" type="password" autocomplete="new-password" required></label><button class="main">Set</button></form>`
+<label>Password<input name="password" type="password" autocomplete="new-password" required></label>
+<label class="check"><input type="checkbox" name="confirmed" value="true">The name is in use: replace its password, and keep its ACLs</label>
+<label class="check"><input type="checkbox" name="sha256" value="true">Allow SCRAM-SHA-256 besides SCRAM-SHA-512</label><button class="main">Set</button></form>`
 )}`
 }
 

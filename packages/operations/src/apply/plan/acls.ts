@@ -1,9 +1,9 @@
 // Formats the ACLs of declared users, adds validation that Kafka does not do, and orders the writes.
 import type { AclBinding } from '@odradek/client'
 import { aclKey } from '@odradek/client/internal'
-import { CLUSTER_NAME, javaAddress, parseSubnet } from '@odradek/security'
+import { CLUSTER_NAME, parseSubnet } from '@odradek/security'
+import { explainIneffectiveAcl } from '../../access/ineffective-acls.ts'
 import type { DeclaredUser } from '../declarations.ts'
-import { findTopicNameProblem } from '../read/values.ts'
 import { ACL_OPERATIONS, ACL_RESOURCES, strimziName } from '../user-names.ts'
 import { type Draft, inBatches } from './draft.ts'
 
@@ -31,33 +31,13 @@ export function formatAcl({ permission, operation, resourceType, patternType, re
   return `${rule} on ${resource}${patternType === 'PREFIXED' ? ' (prefix)' : ''}${host === '*' ? '' : ` from ${host}`}`
 }
 
-/** Explains why an ACL can never match a request. Kafka would store such an ACL without an error. */
-export function explainIneffectiveAcl({ resourceType, resourceName, patternType, host }: Acl): string | undefined {
-  const hostProblem = host === '*' || host.includes('/') ? undefined : explainInvalidHost(host)
-  if (hostProblem !== undefined) return hostProblem
-
-  const isPrefix = patternType === 'PREFIXED'
-  if (resourceName === '*' && !isPrefix) return undefined
-  if (resourceName.includes('*') && (isPrefix || resourceType === 'TOPIC')) {
-    return '* is a wildcard only as a whole literal name, so write the prefix with patternType: prefix'
+export function validateDenials(draft: Draft, changes: readonly AclChange[]): void {
+  for (const { user, added } of changes) {
+    for (const acl of added.filter(({ permission }) => permission === 'DENY')) {
+      const cause = explainIneffectiveAcl(acl)
+      if (cause !== undefined) draft.refuse(user, `"${formatAcl(acl)}" would deny nothing: ${cause}`, 'authorization')
+    }
   }
-
-  // `.` is not a valid topic name, but is a valid prefix.
-  const isOfNoTopic = resourceType === 'TOPIC' && !(isPrefix && /^\.\.?$/.test(resourceName))
-  return isOfNoTopic ? findTopicNameProblem(resourceName) : undefined
-}
-
-/** A broker compares the host string with the client's address as Java formats it. */
-function explainInvalidHost(host: string): string | undefined {
-  const [address] = host.split('%')
-  if (parseSubnet(`${address}/0`) === undefined) return 'a host must be an IP address, without a port'
-
-  const ipv4 = /^(?:::ffff:)?([\d.]+)$/i.exec(address)?.[1]
-  const printed = ipv4?.split('.').map(Number).join('.') ?? javaAddress(address)
-  if (printed === address) return undefined
-
-  // Odradek's brokers also match the short forms of IPv6.
-  return `${ipv4 === undefined ? 'on Apache Kafka, ' : ''}a broker knows this address as ${printed}`
 }
 
 export async function validateSubnets(draft: Draft, changes: readonly AclChange[]): Promise<void> {

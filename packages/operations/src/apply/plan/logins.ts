@@ -2,6 +2,7 @@
 // password cannot be read back from Kafka, so each run sets it.
 import { counted } from '@odradek/base'
 import type { ScramCredentialInfo, ScramMechanismName } from '@odradek/client'
+import { describePlainUser, findPlainUsers } from '../../access/users.ts'
 import { Refusal } from '../../refusal.ts'
 import type { DeclaredUser } from '../declarations.ts'
 import { type Change, type Draft, inBatches, operational, type PlannedConnector, type Report } from './draft.ts'
@@ -65,6 +66,20 @@ export function markDeletedUsers(draft: Draft, connector: PlannedConnector): voi
   const names = listLoginNames(connector)
   for (const deletion of listUserDeletions(draft).filter(({ name }) => names.includes(name))) {
     draft.addLoss(deletion, `the connector ${connector.name} logs in as it, and would fail`)
+  }
+}
+
+/** A SCRAM password would not replace a PLAIN one. Startup only creates users, so it claims no replacement. */
+export async function refusePlainUsers(draft: Draft, users: readonly DeclaredUser[]): Promise<void> {
+  const changed = draft.onlyMissing ? [] : users.filter(({ isDeleted }) => !isDeleted)
+  const plain = await findPlainUsers(
+    draft.clients.admin,
+    changed.map(({ name }) => name)
+  ).catch(operational)
+  if (plain instanceof Error) return draft.fail(changed[0], 'cannot read the users', plain)
+
+  for (const user of changed.filter(({ name }) => plain.has(name))) {
+    draft.refuse(user, describePlainUser(user.name), 'authentication')
   }
 }
 
@@ -132,7 +147,7 @@ export async function markDelegationTokens(draft: Draft): Promise<void> {
     if (length === 0) continue
     draft.addLoss(
       deletion,
-      `it can still log in with ${counted(length, 'delegation token')}, and use the ACLs of User:*`
+      `it has ${counted(length, 'delegation token')}. Odradek deletes tokens with a SCRAM password; otherwise they can still log in`
     )
   }
 }

@@ -4,6 +4,7 @@ import type { OdradekError } from '@odradek/base'
 import type { ScramCredentialInfo } from '@odradek/client'
 import { findDifferences, findLackingAcls, quotaEntityKey, toPresent } from '@odradek/client/internal'
 import { expandGrant, listRisks, type RoleAcl, roleAclKey } from '@odradek/security'
+import { explainIneffectiveAcl, explainShortAddress } from '../../access/ineffective-acls.ts'
 import { listDoubts } from '../../access/roles.ts'
 import type { DeclaredUser } from '../declarations.ts'
 import { QUOTAS, strimziName } from '../user-names.ts'
@@ -12,14 +13,14 @@ import {
   type AclChange,
   addGrants,
   addRevocations,
-  explainIneffectiveAcl,
   formatAcl,
   isExpressible,
+  validateDenials,
   validateSubnets
 } from './acls.ts'
 import { type Draft, inBatches, operational } from './draft.ts'
 import { checkLockOut } from './lock-out.ts'
-import { type Login, markDelegationTokens, writePasswords } from './logins.ts'
+import { type Login, markDelegationTokens, refusePlainUsers, writePasswords } from './logins.ts'
 
 interface UserState {
   readonly acls: readonly Acl[]
@@ -66,6 +67,11 @@ export async function planUsers(
 
   const renewed = draft.onlyMissing ? [] : compared.filter((each) => hasPassword(each) && !isFirstPassword(each))
   await validate(draft, { changes, renewed })
+  validateDenials(draft, changes)
+  await refusePlainUsers(
+    draft,
+    compared.filter(hasPassword).map(({ user }) => user)
+  )
   await validateSubnets(draft, changes)
   await markDelegationTokens(draft)
   addSteps(draft, changes)
@@ -201,7 +207,7 @@ function compare(draft: Draft, user: DeclaredUser, access: Access): UserChange {
     note('keeps quotas for client ids, which a file cannot express, and which take precedence over its own')
   }
   for (const acl of isDeleted ? [] : user.acls) {
-    const cause = explainIneffectiveAcl(acl)
+    const cause = explainIneffectiveAcl(acl) ?? explainShortAddress(acl.host)
     if (cause !== undefined) note(`"${formatAcl(acl)}" has no effect: ${cause}`)
   }
   if (!isDeleted && name === '*' && Object.keys(user.quotas).length > 0) {

@@ -1,6 +1,7 @@
 // Converts the objects that `topic()` and `kafka.queue()` return into declarations.
 import { closest } from '@odradek/base'
 import type { LimitChanges } from '@odradek/client'
+import { findTopicNameProblem } from '../../access/ineffective-acls.ts'
 import {
   type Declarations,
   type DeclaredQueue,
@@ -11,7 +12,7 @@ import {
   type Problem,
   requireNoProblems
 } from '../declarations.ts'
-import { findTopicNameProblem, parseTopicSetting } from './values.ts'
+import { parseTopicSetting } from './values.ts'
 
 export interface TopicObject {
   readonly name: string

@@ -2,10 +2,11 @@
 import { dirname, isAbsolute, join } from 'node:path'
 import { errorText } from '@odradek/base'
 import type { ProviderSources } from '@odradek/config'
+import { findTopicNameProblem } from '../../access/ineffective-acls.ts'
 import { COMPATIBILITY_LEVELS } from '../../schema-difference.ts'
 import type { Declared, DeclaredConnector, DeclaredSubject, DeclaredTopic } from '../declarations.ts'
 import type { Field } from './field.ts'
-import { exactInteger, findTopicNameProblem, parseTopicSetting } from './values.ts'
+import { exactInteger, parseTopicSetting } from './values.ts'
 
 export interface Resource {
   readonly kind: string

@@ -26,11 +26,6 @@ export function keepsDigits(text: string, value: number): boolean {
   return isDecimal && Number.isFinite(value) && digits(text) === digits(String(value))
 }
 
-export function findTopicNameProblem(name: string): string | undefined {
-  if (/^[\w.-]{1,249}$/.test(name) && name !== '.' && name !== '..') return undefined
-  return `"${name}" is not a valid topic name: use 1 to 249 of the characters a-z, A-Z, 0-9, '.', '_' and '-'`
-}
-
 /**
  * Checks only the type of a value, because the names and ranges of settings differ between versions and vendors. The
  * cluster validates names and ranges.
