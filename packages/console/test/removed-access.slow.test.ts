@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import type { BrokerServer } from '@odradek/broker'
 import { Kafka, type SaslOptions } from '@odradek/client'
-import { createConsoleServer, listenForConsole, Visits } from '@odradek/server/console'
 import { firstCause } from '@odradek/operations'
+import { createConsoleServer, listenForConsole, Visits } from '@odradek/server/console'
 import { startKafka } from 'odradek'
 
 const PLAIN =
@@ -124,10 +124,7 @@ test('the tokens that a deleted user owns or has requested end, with their conne
   await propagate()
   await using clients = new AsyncDisposableStack()
   const asks = []
-  for (const { tokenId, hmac } of tokens)
-    asks.push(
-      await openConnections(clients.use(connectByToken(tokenId, hmac)))
-    )
+  for (const { tokenId, hmac } of tokens) asks.push(await openConnections(clients.use(connectByToken(tokenId, hmac))))
 
   for (const name of ['owner', 'issuer']) assert.match(await submit('users/remove', { name }), /^303/)
   assert.deepEqual(await Promise.all(asks.map((ask) => ask())), [REFUSED, REFUSED, SERVED])
