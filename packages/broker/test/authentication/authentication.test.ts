@@ -283,7 +283,7 @@ test('stops a broker from starting when a listener has no usable credentials, an
   )
 })
 
-test('ends the session of a deleted user at its next authentication', async () => {
+test('closes the idle connection of a deleted user', async () => {
   const client = await RawClient.connect(port)
   const mechanism = 'SCRAM-SHA-512'
   await login(client, mechanism)
@@ -292,8 +292,6 @@ test('ends the session of a deleted user at its next authentication', async () =
     'alterUserScramCredentials',
     AlterUserScramCredentialsRequest.create({ deletions })
   )
-  assert.equal((await client.call(MetadataRequest, MetadataResponse, 9, { topics: [] })).brokers.length, 1)
-  await assert.rejects(login(client, mechanism), /Authentication failed/)
   assert.equal(await client.isEndedByBroker(), true)
 })
 
