@@ -28,6 +28,8 @@ import { removals } from './removals.ts'
 import { retries } from './retries.ts'
 import { schemas } from './schemas.ts'
 import { journal } from './storage/journal.ts'
+import { producerGaps } from './storage/producer-gaps.ts'
+import { savedRetention } from './storage/saved-retention.ts'
 import { successors } from './successors.ts'
 import { tables } from './tables.ts'
 import { tieredStorage } from './tiered-storage.ts'
@@ -60,6 +62,8 @@ export const dataFormats = [
   jobResults,
   queueRates,
   journal,
+  savedRetention,
+  producerGaps,
   schemas,
   changelogs,
   successors,

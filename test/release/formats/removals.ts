@@ -9,7 +9,11 @@ import { readJson, writeJson } from './format.ts'
 import { startNode, type TestNode } from './test-node.ts'
 
 const WAIT_MS = 60_000
-const CLUSTER = { dataDir: 'data', brokers: 2, config: { 'log.cleaner.backoff.ms': 50, 'min.insync.replicas': 1 } }
+export const CLUSTER = {
+  dataDir: 'data',
+  brokers: 2,
+  config: { 'log.cleaner.backoff.ms': 50, 'min.insync.replicas': 1 }
+}
 export const CONFIGS = {
   'cleanup.policy': 'compact',
   'delete.retention.ms': '0',
@@ -62,7 +66,7 @@ export function compactUntil({ producer }: TestNode, check: () => unknown): Prom
   }, WAIT_MS)
 }
 
-function expectInSync({ admin }: TestNode): Promise<void> {
+export function expectInSync({ admin }: TestNode): Promise<void> {
   return eventually(async () => {
     assert.equal((await admin.describeTopics(['users'])).get('users')?.partitions[0].isr.length, 2)
   }, WAIT_MS)
