@@ -36,7 +36,14 @@ export {
 } from './client-definitions.ts'
 export { defaultBackupAgeMsMax } from './cluster/backup-age.ts'
 export { findWeakenedSettings } from './cluster/durability.ts'
-export { followsMachines, type GrowingSetting, growthProperties } from './cluster/growth.ts'
+export {
+  followsMachines,
+  GROWING_TOPICS,
+  GROWN_REPLICAS_MAX,
+  type GrowingSetting,
+  growthProperties,
+  isGrowingTopic
+} from './cluster/growth.ts'
 export {
   inherit,
   isInheritanceCurrent,

@@ -3,13 +3,13 @@
 // Growth never makes a topic refuse a creation or a write. A minimum ISR of 2 is only set while every partition has two
 // replicas in sync. Existing topics of users are left alone, because copying them could fill disks.
 import {
-  GROUP_METADATA_TOPIC,
-  isOwnedByRegistry,
-  REMOTE_LOG_METADATA_TOPIC,
-  SHARE_STATE_TOPIC,
-  TRANSACTION_STATE_TOPIC
-} from '@odradek/base'
-import { type BrokerConfig, followsMachines, type GrowingSetting } from '@odradek/config'
+  type BrokerConfig,
+  followsMachines,
+  GROWING_TOPICS,
+  GROWN_REPLICAS_MAX,
+  type GrowingSetting,
+  isGrowingTopic
+} from '@odradek/config'
 import { countMachines, placeReplicas, planReplicaCount } from '@odradek/placement'
 import { hasUncordonedDirectory, isActive } from '../image/cluster.ts'
 import { CONFIG_RESOURCE_TOPIC, type TopicImage } from '../image/metadata-image.ts'
@@ -20,18 +20,7 @@ import type { ControllerState } from './controller-state.ts'
 import { partitionChange } from './leadership.ts'
 import { partitionChangeRecord, reassignmentTo } from './partition-change.ts'
 
-const REPLICAS_MAX = 3
 const MIN_ISR = 'min.insync.replicas'
-const SCHEMAS_TOPIC = '_schemas'
-
-/** The settings that decide the replication factor and the minimum ISR of each internal topic. */
-const INTERNAL_TOPICS = new Map<string, readonly [factor: GrowingSetting, minIsr: GrowingSetting]>([
-  [GROUP_METADATA_TOPIC, ['offsets.topic.replication.factor', MIN_ISR]],
-  [TRANSACTION_STATE_TOPIC, ['transaction.state.log.replication.factor', 'transaction.state.log.min.isr']],
-  [SHARE_STATE_TOPIC, ['share.coordinator.state.topic.replication.factor', 'share.coordinator.state.topic.min.isr']],
-  [REMOTE_LOG_METADATA_TOPIC, ['offsets.topic.replication.factor', MIN_ISR]],
-  [SCHEMAS_TOPIC, ['default.replication.factor', MIN_ISR]]
-])
 
 const configOf = ({ options, image }: ControllerState): BrokerConfig => options.configRules.brokerConfig(image)
 
@@ -47,7 +36,7 @@ export function placeOnMachines(
   const brokers = [...state.image.brokers.values()]
     .filter(hasUncordonedDirectory)
     .map((broker) => ({ ...broker, fenced: !isActive(broker) }))
-  const replicationFactor = Math.min(REPLICAS_MAX, countMachines(brokers))
+  const replicationFactor = Math.min(GROWN_REPLICAS_MAX, countMachines(brokers))
   if (replicationFactor < 2) return undefined
 
   const randomBelow = (bound: number): number => state.randomBelow(bound)
@@ -61,33 +50,26 @@ export function grownMinIsr(
   partitions: readonly { readonly isr: readonly number[] }[],
   { replicas, setting = MIN_ISR }: { replicas: number; setting?: GrowingSetting }
 ): Map<string, string> {
-  const isSafe = replicas === REPLICAS_MAX && partitions.every(({ isr }) => isr.length >= 2)
+  const isSafe = replicas === GROWN_REPLICAS_MAX && partitions.every(({ isr }) => isr.length >= 2)
   return new Map(isSafe && followsMachines(configOf(state), setting) ? [[MIN_ISR, '2']] : [])
 }
 
 /** Starts the reassignments that add one replica to each internal topic that has fewer than the running machines. */
 export function growInternalTopics(state: ControllerState): MetadataRecord[] {
   const config = configOf(state)
-  return [...INTERNAL_TOPICS].flatMap(([name, [factor, minIsr]]) => {
+  return [...GROWING_TOPICS].flatMap(([name, [, minIsr]]) => {
     const topic = state.image.topic(name)
-    if (topic === undefined || !followsMachines(config, factor)) return []
-
     const overrides = state.image.configs(CONFIG_RESOURCE_TOPIC, name)
-    if (name === SCHEMAS_TOPIC && !isOwnedByRegistry(name, overrides)) return []
-    if (name === REMOTE_LOG_METADATA_TOPIC && hasRemoteMetadataReplication(config)) return []
-    return addReplica(state, topic, minIsr)
+    return topic !== undefined && isGrowingTopic(config, name, overrides) ? addReplica(state, topic, minIsr) : []
   })
 }
-
-const hasRemoteMetadataReplication = ({ staticTexts }: BrokerConfig): boolean =>
-  staticTexts.keys().some((name) => /remote\.log\.metadata\.topic\.(replication\.factor|min\.isr)$/.test(name))
 
 /** With one replica at a time, the second is in sync when the third raises the minimum ISR. */
 function addReplica(state: ControllerState, topic: TopicImage, setting: GrowingSetting): MetadataRecord[] {
   const entries = [...topic.partitions.entries()]
   const registrations = entries.map(([, partition]) => partition)
   const count = Math.min(...registrations.map(({ replicas }) => replicas.length)) + 1
-  if (count > REPLICAS_MAX || registrations.some(isReassigning)) return []
+  if (count > GROWN_REPLICAS_MAX || registrations.some(isReassigning)) return []
 
   const brokers = [...state.image.brokers.values()].map((broker) => ({
     id: broker.id,

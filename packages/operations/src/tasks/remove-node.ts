@@ -1,11 +1,20 @@
 // Removes a running or dead node from the cluster: its replicas, its vote and its registration.
-import { counted } from '@odradek/base'
+import { counted, topicPartitionKey } from '@odradek/base'
 import { machineId, planDrain } from '@odradek/placement'
 import { sleep } from '@odradek/world'
 import { untilPropagated } from '../cluster/propagation.ts'
 import { Refusal } from '../refusal.ts'
 import { planCordon } from './cordon.ts'
-import { type PartitionState, readBrokerSettings, readBrokers, readLayout, readMinimums, readStates } from './layout.ts'
+import { findGrowingTopics } from './growing-topics.ts'
+import {
+  MIN_ISR,
+  type PartitionState,
+  readBrokerSettings,
+  readBrokers,
+  readLayout,
+  readMinimums,
+  readStates
+} from './layout.ts'
 import { moveSteps, withRunningMoves } from './move-step.ts'
 import { type ClusterNode, findNode, type Membership, otherVoters, readMembership, unknownNodeError } from './nodes.ts'
 import { applyMoves, sharingWarnings, type Target } from './sharing.ts'
@@ -39,14 +48,18 @@ export async function planRemoval(clients: TaskClients, removal: Removal): Promi
   const moves = await planNodeDrain(clients, removal)
   if (node === undefined && moves.length === 0) throw unknownNodeError(membership, id)
 
-  const steps = orderSteps(clients, removal, { node, moves, canDropVote })
+  const shrunk = new Set(moves.filter(({ from, to }) => to.length < from.length).map(({ topic }) => topic))
+  const steps = [
+    ...(await lowerMinimums(clients, shrunk)),
+    ...orderSteps(clients, removal, { node, moves, canDropVote })
+  ]
   const warnings = [...voterWarnings(membership, node), ...sharingWarnings(moves, await readBrokers(clients.admin))]
   const targets = applyMoves(await readStates(clients.admin), moves)
-  const note = await describeSpareNodes(clients, targets)
+  const note = await describeSpareNodes(clients, targets, shrunk)
   const task = { moves, steps, warnings, note, result: `Node ${id} is removed.` }
 
   const isLeaving = (broker: number) => machineId(broker) === id
-  const cordon = await planCordon(clients, { isLeaving, targets, isLasting: false })
+  const cordon = await planCordon(clients, { isLeaving, targets, isLasting: false, shrinksTopics: shrunk.size > 0 })
   if (cordon === undefined) return task
 
   // The controller drops the cordon when it unregisters the broker, so only an unfinished removal must lift it.
@@ -59,6 +72,16 @@ function checkSuccessor(membership: Membership, { id, successor }: Removal): voi
 
   const isUsable = findNode(membership, successor).isRunning && successor !== id
   if (!isUsable) throw new Refusal('CONFLICT', `Node ${id} can only be replaced with another running node`)
+}
+
+/** With fewer than three replicas, a minimum ISR of 2 would reject writes whenever a node is down. */
+async function lowerMinimums({ admin }: TaskClients, topics: ReadonlySet<string>): Promise<Step[]> {
+  if (topics.size === 0) return []
+  const raised = [...(await readMinimums(admin, topics))].filter(([, { minIsr }]) => minIsr > 1)
+  return raised.map(([name, { minIsr }]) => ({
+    text: `Set ${MIN_ISR} of ${name} to 1 (it was ${minIsr})`,
+    run: async () => await admin.incrementalAlterConfigs([{ type: 'TOPIC', name, ops: [{ name: MIN_ISR, value: 1 }] }])
+  }))
 }
 
 function orderSteps(
@@ -91,10 +114,14 @@ function voterWarnings(membership: Membership, node: ClusterNode | undefined): s
     : []
 }
 
-async function describeSpareNodes({ admin }: TaskClients, targets: readonly Target[]): Promise<string | undefined> {
+async function describeSpareNodes(
+  { admin }: TaskClients,
+  targets: readonly Target[],
+  shrunk: ReadonlySet<string>
+): Promise<string | undefined> {
   try {
     const minimums = await readMinimums(admin, new Set(targets.map(({ topic }) => topic)))
-    const tolerance = describeTolerance(targets, (topic) => minimums.get(topic)?.minIsr)
+    const tolerance = describeTolerance(targets, (topic) => (shrunk.has(topic) ? 1 : minimums.get(topic)?.minIsr))
     return tolerance && `After the removal: ${tolerance}`
   } catch (error) {
     // The removal itself does not need permission to read the minimum ISR settings.
@@ -155,8 +182,12 @@ async function planNodeDrain({ admin }: TaskClients, { id, successor }: Removal)
   const fits = (replicas: readonly number[], brokers: typeof usable): boolean =>
     brokers.filter((broker) => !replicas.includes(broker.id)).length >= replicas.filter(isLeaving).length
   const crowded = held.filter(({ replicas }) => !fits(replicas, staying))
-  if (crowded.length > 0)
-    throw new Refusal('CONFLICT', `No other broker can take the replicas of ${namePartitions(crowded)}`, {
+  const shrinking = staying.length === 0 ? [] : await planShrinking(admin, crowded, isLeaving, staying[0].id)
+  const shrinkingKeys = new Set(shrinking.map(topicPartitionKey))
+  const isShrinking = (one: PartitionState): boolean => shrinkingKeys.has(topicPartitionKey(one))
+  const stuck = crowded.filter((one) => !isShrinking(one))
+  if (stuck.length > 0)
+    throw new Refusal('CONFLICT', `No other broker can take the replicas of ${namePartitions(stuck)}`, {
       command: 'add a node with odradek start --join HOST:PORT, or keep fewer replicas with odradek cluster replicas',
       page: 'add a node or change the replication factor, on the Nodes page'
     })
@@ -167,14 +198,30 @@ async function planNodeDrain({ admin }: TaskClients, { id, successor }: Removal)
   const goesToSuccessor = ({ replicas }: PartitionState): boolean =>
     replicas.some(isLeaving) && fits(replicas, ofSuccessor) && !replicas.some(isOfSuccessor)
   const inherited = partitions.filter(goesToSuccessor)
-  const spread = partitions.filter((one) => !goesToSuccessor(one))
+  const spread = partitions.filter((one) => !goesToSuccessor(one) && !isShrinking(one))
 
   // The planner also gets the brokers that take no replica, because it has to know their racks.
   const onto = (open: typeof usable) =>
     brokers.map((broker) => ({ ...broker, isClosed: !open.some((one) => one.id === broker.id) }))
   const leaving = [...new Set(held.flatMap(({ holders }) => holders.filter(isLeaving)))]
   const moves = [...planDrain(inherited, onto(ofSuccessor), leaving), ...planDrain(spread, onto(staying), leaving)]
-  return withRunningMoves(moves, held)
+  return withRunningMoves([...shrinking, ...moves], held)
+}
+
+/** An internal topic that has grown with the machines shrinks with them, if its other replicas are in sync. */
+async function planShrinking(
+  admin: TaskClients['admin'],
+  partitions: readonly PartitionState[],
+  isLeaving: (broker: number) => boolean,
+  brokerId: number
+): Promise<Move[]> {
+  const topics = partitions.map(({ topic }) => topic)
+  const growing = await findGrowingTopics(admin, topics, brokerId)
+  return partitions.flatMap(({ topic, partition, replicas: from, isr }) => {
+    const to = from.filter((broker) => !isLeaving(broker))
+    const isSafe = growing.includes(topic) && to.length > 0 && to.every((broker) => isr.includes(broker))
+    return isSafe ? { topic, partition, from, to, bytes: 0 } : []
+  })
 }
 
 /** New topics may still get replicas on the node while this waits, and those replicas are moved too. */

@@ -1,11 +1,13 @@
 // Changes the replication factor of some topics, or of the whole cluster with its internal and future topics.
 
 import { counted } from '@odradek/base'
+import { GROWN_REPLICAS_MAX } from '@odradek/config'
 import { coreNumber, countMachines, planReplicaCount } from '@odradek/placement'
 import { CommandSetting } from '@odradek/protocol'
 import { INTERNAL_TOPICS } from '../checkup/partitions.ts'
 import { readExtensions } from '../cluster/extensions.ts'
 import { Refusal } from '../refusal.ts'
+import { findGrowingTopics } from './growing-topics.ts'
 import { listVisibleTopics, MIN_ISR, readBrokerSettings, readLayout, readMinimums } from './layout.ts'
 import { moveSteps, withRunningMoves } from './move-step.ts'
 import { applyMoves, sharingWarnings } from './sharing.ts'
@@ -34,6 +36,8 @@ export async function planReplicationFactor(clients: TaskClients, change: Replic
 
   const copies = await planCopies(clients, change)
   const { moves, topics, brokers, usable } = copies
+  if (change.topics !== undefined && factor < Math.min(GROWN_REPLICAS_MAX, countMachines(usable)))
+    await checkNotGrowing(clients, topics, usable[0].id)
   const { before, after, warnings, minimums } = await planSettings(clients, change, topics, usable[0].id)
 
   const fewer = moves.filter(({ from }) => from.length > factor)
@@ -48,6 +52,19 @@ export async function planReplicationFactor(clients: TaskClients, change: Replic
     note: describeSpareNodes(copies, minimums, factor),
     result: `Every partition${change.topics ? ` of ${change.topics.join(', ')}` : ''} has ${counted(factor, 'replica')}.`
   }
+}
+
+async function checkNotGrowing({ admin }: TaskClients, topics: Iterable<string>, brokerId: number): Promise<void> {
+  const growing = await findGrowingTopics(admin, topics, brokerId)
+  if (growing.length === 0) return
+  throw new Refusal(
+    'CONFLICT',
+    `The controller would add the replicas of ${growing.join(', ')} again, because internal topics follow the number of nodes`,
+    {
+      command: 'first set the replication factor of the cluster with odradek cluster replicas',
+      page: 'first change the replication factor of the cluster, on the Nodes page'
+    }
+  )
 }
 
 async function planCopies(clients: TaskClients, change: ReplicationChange) {
