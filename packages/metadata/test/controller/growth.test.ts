@@ -114,3 +114,12 @@ test('an internal topic with one replica in sync grows without a higher minimum 
   grow(controller)
   assert.equal(shape(controller, GROUP_METADATA_TOPIC), '3/-')
 })
+
+test('an internal topic keeps a higher minimum ISR of its own', () => {
+  const controller = cluster([1, 2, 3])
+  controller.createTopic(GROUP_METADATA_TOPIC, { partitions: 4, replicationFactor: 2 })
+  const setting = { resourceType: CONFIG_RESOURCE_TOPIC, resourceName: GROUP_METADATA_TOPIC, name: MIN_ISR, value: '3' }
+  controller.append([metadataRecord('ConfigRecord', 0, setting)])
+  grow(controller)
+  assert.equal(shape(controller, GROUP_METADATA_TOPIC), '3/3')
+})
