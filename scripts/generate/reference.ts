@@ -10,7 +10,6 @@ import { connectorSettingsPage } from '../reference/connector-settings-page.ts'
 import { errorsPage } from '../reference/errors-page.ts'
 import { extensionsPage } from '../reference/extensions-page.ts'
 import { permissionsPage } from '../reference/permissions-page.ts'
-import { recommendedOptionsPage } from '../reference/recommended-options-page.ts'
 
 const pages = {
   'docs/reference/backup-findings.md': backupFindingsPage(),
@@ -18,7 +17,6 @@ const pages = {
   'docs/reference/extensions.md': extensionsPage(),
   'docs/reference/options.md': optionsPage(),
   'docs/reference/permissions.md': permissionsPage(),
-  'docs/reference/recommended-options.md': recommendedOptionsPage(),
   'docs/reference/connector-settings.md': connectorSettingsPage()
 }
 

@@ -1,4 +1,4 @@
-// The three programs of docs/reference/recommended-options.md, as real processes.
+// The three programs of examples/production, as real processes.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
