@@ -23,7 +23,9 @@ export function usesJournal(log: OpenLog): boolean {
 /** Copies the records between the synced and the written offset from the tail cache. */
 export function copyUnsynced(log: OpenLog, bytesMax: number): UnsyncedRecords | undefined {
   const { syncedOffset, writtenOffset, activeSegment: segment } = log.state
-  if (syncedOffset === writtenOffset || syncedOffset < log.tail.firstOffset || !needsOnlySegmentSync(log)) return
+  const { topicId } = log.files
+  if (topicId === undefined || !needsOnlySegmentSync(log)) return
+  if (syncedOffset === writtenOffset || syncedOffset < log.tail.firstOffset) return
 
   const limit = Math.min(bytesMax, JOURNALED_BYTES_MAX)
   const { buffers, nextOffset, release } = log.tail.collect(syncedOffset, limit, writtenOffset, false)
@@ -33,6 +35,7 @@ export function copyUnsynced(log: OpenLog, bytesMax: number): UnsyncedRecords | 
 
   return {
     log,
+    topicId,
     folder: log.path.slice(log.directory.path.length + 1),
     baseOffset: segment.baseOffset,
     position: segment.writtenSize - records.length,

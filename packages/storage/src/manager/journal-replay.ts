@@ -4,12 +4,19 @@
 // A log without its marker has been opened by Apache Kafka or an earlier release, which may have truncated it or reused
 // the offsets. It stays unchanged, and the records that it lacks are reported and saved beside it.
 
-import { atMost } from '@odradek/base'
+import { atMost, type Uuid } from '@odradek/base'
 import { iterateBatches, type RecordBatch } from '@odradek/protocol'
-import type { DiskFile } from '@odradek/world'
+import type { Disk, DiskFile } from '@odradek/world'
+import { parsePartitionMetadata } from '../directory/checkpoints.ts'
 import type { DirectoryCheckpoints } from '../directory/directory-files.ts'
 import { decodeJournal, type JournalEntry, parseJournalName } from '../directory/journal-format.ts'
-import { LOG_SUFFIX, offsetName, parsePartitionDirectory, partitionName } from '../directory/layout.ts'
+import {
+  LOG_SUFFIX,
+  offsetName,
+  PARTITION_METADATA,
+  parsePartitionDirectory,
+  partitionName
+} from '../directory/layout.ts'
 import type { LogDirectory } from '../directory/log-directory.ts'
 import { JOURNALED_FILE } from '../directory/own-files.ts'
 import { damagedPath } from '../segment/segment-damage.ts'
@@ -46,7 +53,9 @@ export async function replayJournal(
     const path = `${directory.path}/${segment}`
     if (!(await disk.exists(path))) return
 
-    const { folder } = ofSegment[0]
+    const { folder, topicId } = ofSegment[0]
+    if (await hasOtherTopic(disk, `${directory.path}/${folder}`, topicId)) return
+
     const isCurrent = await disk.exists(`${directory.path}/${folder}/${JOURNALED_FILE}`)
     const file = await disk.open(path, 'write')
     try {
@@ -59,6 +68,13 @@ export async function replayJournal(
   })
 
   for (const path of paths) await disk.unlink(path)
+}
+
+/** Another program may have deleted the topic and created it again. */
+async function hasOtherTopic(disk: Disk, folderPath: string, topicId: Uuid): Promise<boolean> {
+  const path = `${folderPath}/${PARTITION_METADATA}`
+  const found = (await disk.exists(path)) ? parsePartitionMetadata(await disk.readFile(path)) : undefined
+  return found !== undefined && found !== topicId
 }
 
 function joinEntries(entries: readonly JournalEntry[]): Run[] {

@@ -9,6 +9,7 @@ import { simulate, sweepSeeds } from '@odradek/testkit'
 import type { World } from '@odradek/world'
 import type { SimNode, Simulation } from '@odradek/world/sim'
 import { Cleaner } from '../../src/cleaner/cleaner.ts'
+import { formatPartitionMetadata } from '../../src/directory/checkpoints.ts'
 import { JOURNAL_FILE_BYTES } from '../../src/directory/journal.ts'
 import type { PartitionLog } from '../../src/log/partition-log.ts'
 import { deleteOldSegments } from '../../src/log/retention.ts'
@@ -355,6 +356,24 @@ test('a journal that another program has outdated is not replayed, and its missi
       [2 * batchOf(['c']).length]
     )
     assert.deepEqual(journals(node), [])
+  })
+})
+
+test('the records of a topic that another program has recreated are neither replayed nor saved', async () => {
+  await simulate({ seed: 1 }, async (sim) => {
+    const { node, logs, write } = await warmLogs(sim, 2)
+    await write('deleted')
+    cutPower(node, logs)
+
+    const world = node.restart()
+    const otherTopic = formatPartitionMetadata('b3RoZXItdG9waWMtaWQtMQ')
+    await sim.complete(world.disk.writeFileAtomic(`${logs[0].path}/partition.metadata`, otherTopic))
+    await sim.complete(openManager(world, { config: SYNC }))
+    const files = node.storage.list().filter((path) => !path.endsWith('/'))
+    assert.deepEqual(
+      files.filter((path) => node.storage.peek(path).includes('deleted')),
+      [segmentPath(logs[1])]
+    )
   })
 })
 
