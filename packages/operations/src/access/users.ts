@@ -11,7 +11,9 @@ const MECHANISMS: readonly ScramMechanismName[] = ['SCRAM-SHA-256', 'SCRAM-SHA-5
 /** Omits unknown users. */
 async function describeUsers(admin: Admin, users: readonly string[]) {
   const { values, errors } = await admin.describeUserScramCredentials(users).outcomes()
-  for (const error of errors.values()) if (firstCause(error).code !== 'RESOURCE_NOT_FOUND') throw error
+  for (const error of errors.values()) {
+    if (firstCause(error).code !== 'RESOURCE_NOT_FOUND') throw error
+  }
   return values
 }
 
