@@ -181,6 +181,9 @@ export class LogMoves {
 
 /** The log may have been replaced while the copy's directory was away. `LogMove` finds missed removals by their gaps. */
 function findUsableEnd(log: PartitionLog, future: PartitionLog): number {
+  // A crash can undo a deletion of records that the copy has skipped.
+  if (future.state.segments[0].baseOffset > log.localLogStartOffset) return 0
+
   const endOffset = commonEnd(log, future)
   const copy = describeCopy(future.state, endOffset)
   const facts = { ...describeSource(log.state), epochEnd: log.endOffsetForEpoch(copy.successors.epoch) }

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { sweepSeeds } from '@odradek/testkit'
 import type { World } from '@odradek/world'
 import type { LogManager } from '../../src/manager/log-manager.ts'
-import { append, batchOf, createLog, logConfig, NOW, openManager, values } from '../support.ts'
+import { append, batchOf, createLog, logConfig, NOW, openManager, settle, values } from '../support.ts'
 
 const A = '/disks/a'
 const B = '/disks/b'
@@ -62,3 +62,27 @@ sweepSeeds(
     }
   }
 )
+
+sweepSeeds('a resumed move copies the records whose deletion a crash has undone', { seeds: 1 }, async (sim) => {
+  const node = sim.node('a')
+  const logDirs = ['/a', '/b']
+  const manager = await sim.complete(openManager(node.world, { logDirs, settings: { moveMaxBytesPerSecond: 1 } }))
+  const log = await sim.complete(createLog(manager))
+  const written = ['a', 'b', 'c'.repeat(900_000), 'd'.repeat(900_000)]
+  for (const value of written) append(log, batchOf([value]))
+  await sim.complete(settle(log))
+  log.advanceLogStartOffset(2)
+  await sim.complete(manager.move(log.topicPartition, '/b'))
+  await sim.run({ until: () => manager.futures()[0].state.writtenOffset === 3 })
+  node.crash('kill')
+
+  const world = node.restart()
+  for (const path of node.storage.list().filter((path) => path.includes('log-start-offset'))) {
+    await sim.complete(world.disk.unlink(path))
+  }
+  const again = await sim.complete(openManager(world, { logDirs }))
+  await sim.complete(again.whenMoved(log.topicPartition))
+  const moved = again.get(log.topicPartition)
+  assert.equal(moved?.directory.path, '/b')
+  assert.equal((await sim.complete(values(moved))).length, written.length)
+})
