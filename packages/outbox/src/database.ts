@@ -5,6 +5,7 @@
 import { OdradekError } from '@odradek/base'
 import { endsWithin, type World } from '@odradek/world'
 import { explainSchemaError } from './schema.ts'
+import type { Tables } from './tables.ts'
 
 /** A connection in a transaction, such as a client of `pg`. */
 export interface Queryable {
@@ -19,6 +20,7 @@ export interface Pool {
 export interface Database {
   readonly pool: Pool
   readonly world: World
+  readonly tables: Tables
 }
 
 const TIMEOUT_MS = 60_000
@@ -46,9 +48,12 @@ export function literal(text: string): string {
 }
 
 /** Resolves to the rows of each statement whose first column is named `result`. */
-export async function runScript<R extends object[][]>({ pool, world }: Database, script: string): Promise<R> {
+export async function runScript<R extends object[][]>({ pool, world, tables }: Database, script: string): Promise<R> {
   type Result = { readonly fields: readonly { readonly name: string }[]; readonly rows: object[] }
-  const running = pool.query(script).catch((error) => Promise.reject(explainSchemaError(error)))
+  const running = tables
+    .locate(async (text) => Object(await pool.query(text)).rows)
+    .then(() => pool.query(tables.qualify(script)))
+    .catch((error) => Promise.reject(explainSchemaError(error)))
   if (!(await endsWithin(world, running, TIMEOUT_MS))) {
     throw new OdradekError('REQUEST_TIMEOUT', `PostgreSQL has not responded within ${TIMEOUT_MS} ms`)
   }

@@ -66,6 +66,7 @@ const REMOVE_OLD = `DELETE FROM odradek_inbox WHERE ctid = ANY (ARRAY(
 export class InboxReader {
   readonly #world: World
   readonly #pool: ClientPool
+  readonly #tables: Database['tables']
   readonly #name: string
   readonly #handler: Handler
   readonly #source: TransactionSource
@@ -81,6 +82,7 @@ export class InboxReader {
 
     this.#world = database.world
     this.#pool = database.pool as unknown as ClientPool
+    this.#tables = database.tables
     this.#name = name
     this.#handler = handler
     this.#source = toTransactionSource(options.db)
@@ -152,8 +154,12 @@ export class InboxReader {
     const { parts, serializeResult } = attempt.identity
     const key = [this.#name, hashParts(parts)]
     attempt.context.signal.throwIfAborted()
-    const claimed = await query(CLAIM, [...key, String(this.#settings.freezeTimeoutMs)]).catch(rejectExplained)
-    if (claimed.length === 0) return serializeResult && decodeResult((await query(READ_RESULT, key)).at(0)?.result)
+    await this.#tables.locate(query)
+    const claimed = await query(this.#tables.qualify(CLAIM), [...key, String(this.#settings.freezeTimeoutMs)]).catch(
+      rejectExplained
+    )
+    if (claimed.length === 0)
+      return serializeResult && decodeResult((await query(this.#tables.qualify(READ_RESULT), key)).at(0)?.result)
 
     attempt.context.signal.throwIfAborted()
     const result = await this.#callHandler(attempt, tx, query)
@@ -161,7 +167,7 @@ export class InboxReader {
 
     // A worker may crash between the commit and the write of the result, and the next one skips the handler.
     const bytes = serializeResult(result)
-    await query(STORE_RESULT, [...key, encodeResult(bytes)])
+    await query(this.#tables.qualify(STORE_RESULT), [...key, encodeResult(bytes)])
     return result
   }
 
@@ -210,7 +216,7 @@ export class InboxReader {
 
     Object.assign(cleanup, { dueMs: nowMs + CLEANUP.afterMs, messages: 0, isRunning: true })
     void this.#pool
-      .query(REMOVE_OLD, [this.#name, this.#settings.retentionMs])
+      .query(this.#tables.qualify(REMOVE_OLD), [this.#name, this.#settings.retentionMs])
       .catch((error) => {
         if (isDatabaseOutage(error) || this.#pool.ending) return
         const message = `Old inbox rows of ${this.#name} could not be removed: ${errorText(error)}`

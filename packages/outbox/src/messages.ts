@@ -28,8 +28,9 @@ import {
 } from '@odradek/client/internal'
 import type { World } from '@odradek/world'
 import { type Transaction, toQuery } from './adapters.ts'
-import { randomId } from './database.ts'
+import { type Database, randomId } from './database.ts'
 import { CHANNEL, explainSchemaError, MESSAGE_ID_HEADER } from './schema.ts'
+import type { Tables } from './tables.ts'
 
 export type OutboxJobOptions = Pick<JobOptions, 'key' | 'headers' | 'delayMs' | 'at'>
 
@@ -63,6 +64,7 @@ const INSERT_AND_NOTIFY = `WITH added AS (${INSERT}) SELECT 1 AS one FROM pg_not
 
 export class MessageWriter {
   readonly #world: World
+  readonly #tables: Tables
   readonly #preparer: RecordPreparer
   readonly #interceptors: Interceptors
   readonly #notifies: boolean
@@ -70,8 +72,9 @@ export class MessageWriter {
   readonly #turns = new WeakMap<object, Promise<unknown>>()
   #insertedAtMs = -Infinity
 
-  constructor(world: World, { producer, interceptorClasses, notify }: WriterOptions) {
+  constructor({ world, tables }: Database, { producer, interceptorClasses, notify }: WriterOptions) {
     this.#world = world
+    this.#tables = tables
     this.#preparer = createRecordPreparer(producer, world)
     this.#interceptors = new Interceptors(checkInterceptors(interceptorClasses), world.logger)
     this.#notifies = notify
@@ -138,7 +141,8 @@ export class MessageWriter {
     const text = this.#notifies && nowMs - this.#insertedAtMs >= NOTIFY_PAUSE_MS ? INSERT_AND_NOTIFY : INSERT
     this.#insertedAtMs = nowMs
     try {
-      await query(text, [id, name, job?.queue ?? null, partition ?? null, ...bytes, ...times])
+      await this.#tables.locate(query)
+      await query(this.#tables.qualify(text), [id, name, job?.queue ?? null, partition ?? null, ...bytes, ...times])
     } catch (error) {
       throw explainSchemaError(error)
     }

@@ -3,12 +3,28 @@ import { OdradekError } from '@odradek/base'
 
 export { MESSAGE_ID_HEADER } from '@odradek/client/internal'
 
+/** Instances of 0.11 require this version, so a step must not change it. */
 export const SCHEMA_VERSION = 1
 export const CHANNEL = 'odradek_outbox'
 
-/** The SQL that creates the tables, for your migrations. It is safe to run again, and needs PostgreSQL 13 or later. */
-export const schema: string = `-- The outbox and inbox of odradek/postgres, version ${SCHEMA_VERSION}
-CREATE TABLE IF NOT EXISTS odradek_outbox (
+export interface Step {
+  /** An SQL condition that reads only the catalog, so that it waits for no lock. */
+  readonly isDone: string
+  readonly sql: string
+}
+
+const exist = (...names: string[]): string => names.map((name) => `to_regclass('${name}') IS NOT NULL`).join(' AND ')
+
+const INSERT_RELAY = `INSERT INTO odradek_relay (version) SELECT ${SCHEMA_VERSION} WHERE NOT EXISTS (SELECT FROM odradek_relay) ON CONFLICT DO NOTHING;`
+
+/**
+ * Append a step, and never change a released one. A step only adds, so that older instances keep running. Step 1 is all
+ * that a database of 0.11 has until its owner migrates it, so the store must work without the later ones.
+ */
+export const STEPS: readonly Step[] = [
+  {
+    isDone: exist('odradek_outbox_parked_key', 'odradek_relay', 'odradek_inbox_at'),
+    sql: `CREATE TABLE IF NOT EXISTS odradek_outbox (
   position bigint GENERATED ALWAYS AS IDENTITY,
   id uuid NOT NULL,
   created_at timestamptz NOT NULL DEFAULT clock_timestamp(),
@@ -36,7 +52,7 @@ CREATE TABLE IF NOT EXISTS odradek_relay (
   epoch uuid,
   until timestamptz NOT NULL DEFAULT now()
 );
-INSERT INTO odradek_relay (version) VALUES (${SCHEMA_VERSION}) ON CONFLICT DO NOTHING;
+${INSERT_RELAY}
 
 CREATE TABLE IF NOT EXISTS odradek_inbox (
   reader text,
@@ -45,8 +61,75 @@ CREATE TABLE IF NOT EXISTS odradek_inbox (
   result bytea,
   PRIMARY KEY (reader, id)
 );
-CREATE INDEX IF NOT EXISTS odradek_inbox_at ON odradek_inbox (reader, at);
+CREATE INDEX IF NOT EXISTS odradek_inbox_at ON odradek_inbox (reader, at);`
+  },
+  {
+    // See history.ts. The grant saves a service that does not own its tables from needing a new permission.
+    isDone: exist('odradek_batches'),
+    sql: `CREATE SEQUENCE odradek_batches MINVALUE 0;
+GRANT SELECT, UPDATE ON SEQUENCE odradek_batches TO PUBLIC;`
+  }
+]
+
+/** The schema of the tables that the search_path shows, as a quoted identifier, or NULL. */
+export const VISIBLE_SCHEMA =
+  "(SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass('odradek_relay'))"
+
+/** Other sessions queue behind a step that waits for a lock, so it waits briefly, and tries again for a minute. */
+const LOCK = { timeoutMs: 50, pauseSeconds: 0.2, triesMax: 240 }
+
+const indent = (text: string, width: number): string => text.replace(/^(?=.)/gm, ' '.repeat(width))
+
+/** `Tables` has checked `name`. New tables beside existing ones would strand their messages. */
+function requireNoOtherTables(name: string): string {
+  return `
+    IF visible IS NOT NULL AND to_regclass('odradek_relay') IS NULL THEN
+      RAISE 'The tables of odradek/postgres are in the schema %, not in ${name}. Omit the option schema, or move them. To create a second outbox, run this SQL with an empty search_path', visible;
+    END IF;
+    IF to_regnamespace(target) IS NULL THEN CREATE SCHEMA "${name}"; END IF;`
+}
+
+/** One statement that applies the missing steps, in the schema `name`, or else where the search_path leads. */
+export function createSchemaSql(name?: string, steps = STEPS): string {
+  const numbered = steps.map(
+    ({ isDone, sql }, index) => `-- Step ${index + 1}\nIF NOT (${isDone}) THEN\n${indent(sql, 2)}\nEND IF;`
+  )
+  return `-- The outbox and inbox of odradek/postgres, version ${SCHEMA_VERSION}, steps 1 to ${steps.length}
+DO $odradek$
+DECLARE
+  old_path text := current_setting('search_path');
+  old_timeout text := current_setting('lock_timeout');
+  visible text := ${VISIBLE_SCHEMA};
+  target text := ${name === undefined ? "coalesce(visible, quote_ident(current_schema()), '')" : `'"${name}"'`};
+BEGIN
+  PERFORM set_config('search_path', target, true);
+  IF ${exist('odradek_relay')} THEN
+    ${INSERT_RELAY}
+  END IF;
+
+  IF NOT (${steps.map(({ isDone }) => isDone).join(' AND ')}) THEN
+    PERFORM pg_advisory_xact_lock(hashtext('odradek/postgres'));
+    -- Opening a table refreshes this session's cache of the catalog, which the lock's last holder may have changed.
+    PERFORM FROM pg_am;${name === undefined ? '' : requireNoOtherTables(name)}
+    PERFORM set_config('lock_timeout', '${LOCK.timeoutMs}', true);
+    FOR try IN 1..${LOCK.triesMax} LOOP
+      BEGIN
+${indent(numbered.join('\n\n'), 8)}
+        EXIT;
+      EXCEPTION WHEN lock_not_available THEN
+        IF try = ${LOCK.triesMax} THEN RAISE; END IF;
+        PERFORM pg_sleep(${LOCK.pauseSeconds});
+      END;
+    END LOOP;
+  END IF;
+  PERFORM set_config('search_path', old_path, true), set_config('lock_timeout', old_timeout, true);
+END
+$odradek$;
 `
+}
+
+/** The SQL of a store without the option `schema`. It is safe to run again, and needs PostgreSQL 13 or later. */
+export const schema: string = createSchemaSql()
 
 const UNDEFINED_TABLE = '42P01'
 const UNDEFINED_COLUMN = '42703'
@@ -54,7 +137,7 @@ const UNDEFINED_COLUMN = '42703'
 export function schemaError(found: number | undefined, cause?: unknown): OdradekError {
   const message =
     found === undefined
-      ? `The tables of odradek/postgres (version ${SCHEMA_VERSION}) are missing or incomplete. Run the SQL in store.schema as a migration, and check the search_path`
+      ? `The tables of odradek/postgres (version ${SCHEMA_VERSION}) are missing or incomplete. Run the SQL in store.schema as a migration, and check the option schema or the search_path`
       : `The tables of odradek/postgres have version ${found}, but this release needs version ${SCHEMA_VERSION}. Use the release that created them`
   return new OdradekError('OUTBOX_SCHEMA_MISMATCH', message, { cause })
 }

@@ -32,9 +32,12 @@ import {
   retryRefused
 } from './refused.ts'
 import { LOGGER, runRelay } from './relay.ts'
-import { schema } from './schema.ts'
+import { createSchemaSql } from './schema.ts'
+import { Tables } from './tables.ts'
 
 export interface PostgresStoreOptions {
+  /** The PostgreSQL schema of the tables, such as 'odradek'. Default: where the pool's search_path finds them. */
+  readonly schema?: string
   /** The settings of the relay's producer. Its serializers and its `maxRequestSize` apply when `send` is called. */
   readonly producer?: ProducerOptions
   /** Producer interceptors, such as `traceSends()`, that run when `send` is called. `add` uses those of the queue. */
@@ -47,7 +50,7 @@ type Target = string | Pick<Topic<unknown, unknown, never, never>, 'name' | 'key
 
 export class PostgresStore<Client = PlainClient> {
   /** The SQL that creates the tables, for your migrations. */
-  readonly schema: string = schema
+  readonly schema: string
   readonly #kafka: Kafka
   /** It also lists the store's waits in `kafka.health()`, and is closed with `kafka`. */
   readonly #admin: Admin
@@ -63,18 +66,19 @@ export class PostgresStore<Client = PlainClient> {
     if (typeof kafka?.admin !== 'function' || typeof pool?.query !== 'function') {
       throw invalidConfig('postgresStore() takes a Kafka object and a Pool of pg')
     }
-    requireNames('postgresStore()', options, { producer: true, interceptorClasses: true, notify: true })
-    const { producer = {}, interceptorClasses, notify = true } = options
+    requireNames('postgresStore()', options, { schema: true, producer: true, interceptorClasses: true, notify: true })
+    const { schema, producer = {}, interceptorClasses, notify = true } = options
 
     this.#kafka = kafka
     this.#admin = kafka.admin({ defaultApiTimeoutMs: CALL_TIMEOUT_MS, requestTimeoutMs: CALL_TIMEOUT_MS })
     const client = findSupervision(this.#admin)
     assert(client !== undefined, 'every client has a cluster')
     this.#client = client
-    this.#database = { pool, world: client.world }
+    this.#database = { pool, world: client.world, tables: new Tables(pool, client.world, schema) }
+    this.schema = createSchemaSql(schema)
     this.#backlog = new Backlog(this.#database)
     this.#options = { producer, notify }
-    this.#writer = new MessageWriter(client.world, { producer, interceptorClasses, notify })
+    this.#writer = new MessageWriter(this.#database, { producer, interceptorClasses, notify })
 
     // A program ends its pool after `kafka.close()`, so the relay must have released its lease by then.
     kafka[AFTER_CLOSE](() => Promise.allSettled(this.#relays))
