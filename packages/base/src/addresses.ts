@@ -15,6 +15,10 @@ export const isLocalOnly = (host: string): boolean => isLoopback(host) || isWild
 
 export const isIpAddress = (host: string): boolean => /^[\d.]+$|:/.test(host)
 
+/** Whether a stranger could register this host name. That excludes a name without a dot, such as a container's. */
+export const isRebindable = (name: string): boolean =>
+  name.includes('.') && !isIpAddress(name) && !name.endsWith('.localhost')
+
 /** `host:port`, with an IPv6 address in brackets. */
 export const formatAddress = ({ host, port }: Address): string =>
   `${host.includes(':') && !host.startsWith('[') ? `[${host}]` : host}:${port}`

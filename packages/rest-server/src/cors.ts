@@ -1,5 +1,5 @@
 // Decides which web pages may call the service. No response permits cookies or other ambient browser credentials.
-import { isIpAddress } from '@odradek/base'
+import { isRebindable } from '@odradek/base'
 import { HttpError, OriginGuard, readHeader } from '@odradek/http'
 import type { ServedRequest, ServedResponse } from '@odradek/world'
 import type { RestSettings } from './settings.ts'
@@ -9,9 +9,7 @@ const PREFLIGHT_SECONDS = '7200'
 export function createOriginGuard(settings: RestSettings): OriginGuard {
   const advertised = settings['advertised.listeners'].split(',').flatMap((url) => URL.parse(url)?.hostname ?? [])
   const names = new Set([...settings['host.names'], ...advertised, settings.address.host.toLowerCase()])
-  // An attacker cannot register a name without a dot, such as a container's host name.
-  const isOwnName = (name: string) =>
-    names.has(name) || !name.includes('.') || isIpAddress(name) || name.endsWith('.localhost')
+  const isOwnName = (name: string) => names.has(name) || !isRebindable(name)
   // DNS rebinding gains nothing where requests need credentials.
   const servesHost = settings.takesAnonymous ? isOwnName : undefined
   return new OriginGuard({ origins: settings['access.control.allow.origin'], servesHost })

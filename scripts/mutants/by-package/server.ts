@@ -53,6 +53,16 @@ export const serverMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'access: a web page can use a worker on loopback',
+    breaks: 'a service serves only authorized callers',
+    file: 'packages/server/src/connect/rest-listeners.ts',
+    edits: [['isLoopback(listener.host)', 'false']],
+    killedBy: {
+      file: 'packages/server/test/connect/web-pages.test.ts',
+      title: 'a worker on loopback refuses rebound host names and pages of other sites'
+    }
+  },
+  {
     name: 'access: file connectors cannot be disabled',
     breaks: 'a service serves only authorized callers',
     file: 'packages/server/src/connect/file-access.ts',

@@ -46,7 +46,7 @@ export function restWarnings(worker: Settings): string[] {
       : []),
     ...ignored
       .filter((name) => worker[name]?.trim())
-      .map((name) => `${name} is not supported; put a proxy in front of the worker`),
+      .map((name) => `${name}: the worker sends no CORS headers; put a proxy in front of it`),
     ...['rest.port', 'rest.host.name']
       .filter((name) => name in worker)
       .map((name) => `${name} has no effect since Kafka 3: set listeners`),

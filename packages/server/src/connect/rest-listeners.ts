@@ -1,10 +1,12 @@
 // Opens all listeners of a worker's REST API. If `admin.listeners` is set, /admin is served only on those listeners.
+import { isLoopback } from '@odradek/base'
 import { isForAdmin, type Settings } from '@odradek/connect'
 import type { TlsOptions, World } from '@odradek/world'
 import { advertisedListener, interWorkerListener, type Listener, listenerUrl, parseListeners } from './addresses.ts'
 import { responseHeaders } from './response-headers.ts'
 import { type Authenticator, type RequestHandler, RestBudgets, RestServer } from './rest-server.ts'
 import { listenerTlsLoader, storesLoader } from './rest-tls.ts'
+import { createPageCheck } from './web-pages.ts'
 
 const NOT_FOUND = { status: 404, body: { error_code: 404, message: 'HTTP 404 Not Found' } }
 
@@ -33,7 +35,8 @@ export async function openRest(world: World, worker: Settings, admits?: Authenti
       const { protocol, setting } = listener
       const renewTls = listenerTlsLoader(world, worker, setting)
       const tls = protocol === 'https' ? await renewTls() : undefined
-      const server = new RestServer({ world, admits, budgets, headers, tls, renewTls })
+      const checkPage = admits === undefined && isLoopback(listener.host) ? createPageCheck(worker) : undefined
+      const server = new RestServer({ world, admits, checkPage, budgets, headers, tls, renewTls })
       opened.push({ server, listener: { ...listener, ...(await server.listen(listener, setting)) } })
     }
     const listeners = opened.map(({ listener }) => listener)

@@ -9,6 +9,7 @@ import {
   responseText
 } from '@odradek/connect'
 import type { Listener, ServedRequest, ServedResponse, TlsListenerOptions, World } from '@odradek/world'
+import type { PageCheck } from './web-pages.ts'
 
 const LIMITS = { connectionsMax: 1000, connectionsPerAddressMax: 500, headersMs: 10_000, requestMs: 90_000 }
 const AUTH_FAILURES_LOGGED_PER_SECOND = 10
@@ -32,6 +33,7 @@ export class RestBudgets {
 export interface RestServerOptions {
   readonly world: Pick<World, 'network' | 'clock' | 'logger'>
   readonly admits?: Authenticator | undefined
+  readonly checkPage?: PageCheck | undefined
   readonly budgets?: RestBudgets
   /** Added to every response. */
   readonly headers?: ReadonlyMap<string, readonly string[]>
@@ -88,6 +90,8 @@ export class RestServer {
 
   async #handle(request: ServedRequest): Promise<ServedResponse> {
     const { method, url, headers, address = '' } = request
+    const refusal = this.#options.checkPage?.(request)
+    if (refusal !== undefined) return this.#encode(request, errorResponse(refusal.status, refusal.message))
     if (this.#options.admits?.({ method, url }, headers.authorization) === false) {
       this.#logAuthFailure(request)
       const challenge = { 'www-authenticate': 'Basic realm="Kafka Connect"' }
