@@ -1,6 +1,6 @@
 // Recognizes the transactions of pg, Drizzle, Kysely and Prisma by their shape, and imports none of these libraries.
 //
-// Invariant: an object that is known to run outside a transaction is rejected, because its statement would commit alone.
+// A pool or a database object gets a helpful error here. Whether a transaction is open is decided in inserts.ts.
 import { invalidConfig } from '@odradek/client/internal'
 import type { Queryable } from './database.ts'
 
@@ -69,18 +69,18 @@ export function toQuery(tx: unknown): Query {
   return toPgQuery(Object(session.client))
 }
 
-function toPgQuery(client: Queryable & { getTransactionStatus?(): unknown; readyForQuery?: boolean }): Query {
+function toPgQuery(client: Queryable): Query {
   if (typeof client.query !== 'function') {
     throw invalidConfig('The first argument must be a transaction of pg, Kysely, Prisma, or Drizzle with the driver pg')
   }
 
   const remedy = "a client from pool.connect(), after client.query('BEGIN')"
   if ('idleCount' in client) throw invalidConfig(`A pool is not a transaction: pass ${remedy}`)
-  // The status is outdated while a statement runs, which may be the BEGIN.
-  if (client.readyForQuery && client.getTransactionStatus?.() === 'I') {
-    throw invalidConfig(`The transaction has not begun, or has already ended: pass ${remedy}`)
+  return async (text, values) => {
+    // Wrappers such as TypeORM's return the rows themselves.
+    const result = await client.query(text, values)
+    return Array.isArray(result) ? result : Object(result).rows
   }
-  return async (text, values) => Object(await client.query(text, values)).rows
 }
 
 export function toTransactionSource(db: unknown): TransactionSource {

@@ -4,7 +4,7 @@
 // would stay on a server connection that others use.
 import { sleep, type World } from '@odradek/world'
 import type { Pool } from './database.ts'
-import { NOTIFY_PAUSE_MS } from './messages.ts'
+import { NOTIFY_PAUSE_MS } from './inserts.ts'
 import { CHANNEL } from './schema.ts'
 
 /** A `Client` of `pg`. */

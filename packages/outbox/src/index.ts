@@ -1,7 +1,7 @@
 export type { Transaction } from './adapters.ts'
 export type { Pool, Queryable } from './database.ts'
 export type { OnceOptions } from './inbox.ts'
-export type { OutboxJobOptions } from './messages.ts'
+export type { OutboxJob, OutboxJobOptions } from './messages.ts'
 export { isDatabaseOutage } from './outages.ts'
 export type { RefusedMessage } from './refused.ts'
 export { MESSAGE_ID_HEADER, SCHEMA_VERSION, schema } from './schema.ts'

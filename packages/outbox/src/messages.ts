@@ -1,4 +1,4 @@
-// `send` and `add`: checks and serializes a message as a producer or queue does, and inserts its bytes in the caller's
+// `send`, `add` and `addMany`: checks and serializes a message as a producer or queue does, and inserts its bytes in the caller's
 // transaction. The relay therefore needs no serde, and an invalid message fails before the transaction commits.
 import { QUEUE_OPTIONS } from '@odradek/base'
 import {
@@ -29,10 +29,14 @@ import {
 import type { World } from '@odradek/world'
 import { type Transaction, toQuery } from './adapters.ts'
 import { type Database, randomId } from './database.ts'
-import { CHANNEL, explainSchemaError, MESSAGE_ID_HEADER } from './schema.ts'
-import type { Tables } from './tables.ts'
+import { Inserter, type NewRow } from './inserts.ts'
+import { MESSAGE_ID_HEADER } from './schema.ts'
 
 export type OutboxJobOptions = Pick<JobOptions, 'key' | 'headers' | 'delayMs' | 'at'>
+
+export interface OutboxJob<In> extends OutboxJobOptions {
+  readonly value: In
+}
 
 type AnyTopic = TopicLike<unknown, unknown>
 type AnyRecord = ProducerRecord<unknown, unknown>
@@ -44,120 +48,132 @@ interface JobColumns {
   readonly delayMs: number | undefined
 }
 
+interface Message extends NewRow {
+  readonly id: string
+  readonly metadata: RecordMetadata
+}
+
+/** A message before its interceptors have run. */
+interface Draft {
+  readonly record: AnyRecord
+  prepare(to: AnyTopic, changed: AnyRecord): Message
+}
+
 interface WriterOptions {
   readonly producer: ProducerOptions
   readonly interceptorClasses: readonly ProducerInterceptor[] | undefined
   readonly notify: boolean
 }
 
-/**
- * Commits with NOTIFY run one at a time. So only a message after a pause this long has one, and the relay polls
- * frequently for this long after each batch.
- */
-export const NOTIFY_PAUSE_MS = 20
-
-/** The condition gives the transaction its id before the row gets its position, on which floor.ts relies. */
-const INSERT = `INSERT INTO odradek_outbox (id, topic, queue, partition, key, value, headers, time_ms, delay_ms)
-SELECT $1::uuid, $2::text, $3::text, $4::integer, $5::bytea, $6::bytea, $7::text, $8::bigint, $9::bigint
-WHERE pg_current_xact_id() IS NOT NULL`
-const INSERT_AND_NOTIFY = `WITH added AS (${INSERT}) SELECT 1 AS one FROM pg_notify('${CHANNEL}', '')`
+const JOB_NAMES = { key: true, headers: true, delayMs: true, at: true } as const
 
 export class MessageWriter {
   readonly #world: World
-  readonly #tables: Tables
   readonly #preparer: RecordPreparer
   readonly #interceptors: Interceptors
-  readonly #notifies: boolean
-  /** For a transaction in which a message had to wait for its schema id: when its latest message may be inserted. */
-  readonly #turns = new WeakMap<object, Promise<unknown>>()
-  #insertedAtMs = -Infinity
+  readonly #inserter: Inserter
 
-  constructor({ world, tables }: Database, { producer, interceptorClasses, notify }: WriterOptions) {
+  constructor(database: Database, { producer, interceptorClasses, notify }: WriterOptions) {
+    const { world } = database
     this.#world = world
-    this.#tables = tables
     this.#preparer = createRecordPreparer(producer, world)
     this.#interceptors = new Interceptors(checkInterceptors(interceptorClasses), world.logger)
-    this.#notifies = notify
+    this.#inserter = new Inserter(database, notify)
   }
 
   async send(tx: Transaction, target: AnyTopic, record: AnyRecord): Promise<string> {
-    const id = randomId(this.#world)
     // The producer's own check explains a missing topic or record.
     if (!target || record?.value === undefined) this.#preparer.prepare(target, record)
-    await this.#interceptors.around(target, record, (to, changed) => this.#insert(tx, id, to, changed))
+    const draft: Draft = { record, prepare: (to, changed) => this.#prepare(to, changed) }
+    const [id] = await this.#write(tx, this.#interceptors, target, [draft])
     return id
   }
 
   async add(tx: Transaction, queue: { readonly name: string }, value: unknown, options: OutboxJobOptions) {
-    const settings: QueueOptions | undefined = Object(queue)[Symbol.for(QUEUE_OPTIONS)]
-    if (settings === undefined) throw invalidConfig('store.add() takes a queue from kafka.queue()')
-    const { id: jobId, ifPending }: JobOptions = options ?? {}
-    if (jobId !== undefined || ifPending !== undefined) {
-      throw invalidConfig('A job with an id cannot be added through the outbox, because the relay uses transactions')
-    }
-    requireOptions('store.add()', options, { key: true, headers: true, delayMs: true, at: true }, jobHints)
-
-    const nowMs = this.#world.clock.now()
-    const due = toDueTime(options, nowMs)
-    const columns = {
-      queue: encodeQueue(queue.name, settings),
-      atMs: due?.isRelative === false ? due.ms : undefined,
-      delayMs: due?.isRelative ? Math.ceil(due.ms - nowMs) : undefined
-    }
-
-    const id = randomId(this.#world)
-    const name = queueLayout(queue.name).topic
-    const interceptors = new Interceptors(checkInterceptors(settings.interceptorClasses), this.#world.logger)
-    await interceptors.around(name, { key: options.key, value, headers: options.headers }, (_, job) => {
-      const record = toRecord(job as AnyRecord & OutboxJobOptions, settings.value ?? json(), name)
-      return this.#insert(tx, id, topic(name), record, columns)
-    })
+    checkJob('store.add()', options, JOB_NAMES)
+    const [id] = await this.#addJobs(tx, queue, [{ ...options, value }])
     return id
   }
 
-  async #insert(
-    tx: Transaction,
-    id: string,
-    to: AnyTopic,
-    given: AnyRecord,
-    job?: JobColumns
-  ): Promise<RecordMetadata> {
-    const query = toQuery(tx)
+  async addMany(tx: Transaction, queue: { readonly name: string }, jobs: readonly OutboxJob<unknown>[]) {
+    if (!Array.isArray(jobs)) throw invalidConfig('store.addMany() takes a list of { value }')
+    for (const job of jobs) checkJob('A job of store.addMany()', job, { ...JOB_NAMES, value: true })
+    return this.#addJobs(tx, queue, jobs)
+  }
 
+  #addJobs(tx: Transaction, queue: { readonly name: string }, jobs: readonly OutboxJob<unknown>[]): Promise<string[]> {
+    const settings: QueueOptions | undefined = Object(queue)[Symbol.for(QUEUE_OPTIONS)]
+    if (settings === undefined) throw invalidConfig('store.add() and store.addMany() take a queue from kafka.queue()')
+
+    const nowMs = this.#world.clock.now()
+    const name = queueLayout(queue.name).topic
+    const definition = encodeQueue(queue.name, settings)
+    const serde = settings.value ?? json()
+    const drafts = jobs.map((job): Draft => {
+      const due = toDueTime(job, nowMs)
+      const columns = {
+        queue: definition,
+        atMs: due?.isRelative === false ? due.ms : undefined,
+        delayMs: due?.isRelative ? Math.ceil(due.ms - nowMs) : undefined
+      }
+      return {
+        record: { key: job.key, value: job.value, headers: job.headers },
+        prepare: (_, changed) =>
+          this.#prepare(topic(name), toRecord(changed as AnyRecord & OutboxJobOptions, serde, name), columns)
+      }
+    })
+    const interceptors = new Interceptors(checkInterceptors(settings.interceptorClasses), this.#world.logger)
+    return this.#write(tx, interceptors, name, drafts)
+  }
+
+  /** Inserts nothing if one message is invalid. The interceptors of the others then get its error. */
+  async #write(tx: Transaction, interceptors: Interceptors, target: AnyTopic, drafts: readonly Draft[]) {
+    const query = toQuery(tx)
+    const messages: Message[] = []
+    const inserted = Promise.withResolvers<unknown>()
+    const outcomes = Promise.all(
+      drafts.map(({ record, prepare }) =>
+        interceptors.around(target, record, (to, changed) => {
+          const message = prepare(to, changed)
+          messages.push(message)
+          return inserted.promise.then(() => message.metadata)
+        })
+      )
+    )
+    inserted.resolve(messages.length < drafts.length ? outcomes : this.#inserter.insert(tx, query, messages))
+    await Promise.all([outcomes, inserted.promise])
+    return messages.map(({ id }) => id)
+  }
+
+  #prepare(to: AnyTopic, given: AnyRecord, job?: JobColumns): Message {
+    const id = randomId(this.#world)
     // A forwarded record has the id of the message that it came from.
     const own = toHeaders(given.headers)?.filter(({ key }) => key !== MESSAGE_ID_HEADER) ?? []
     const record = this.#preparer.prepare(to, { ...given, headers: [...own, { key: MESSAGE_ID_HEADER, value: id }] })
     const { name } = topic(record.topic)
-    const { partition, timestamp } = record
+    const { partition, timestamp, whenFinal } = record
     const headers = JSON.stringify(own.map(({ key, value }) => [key, toBuffer(value)?.toString('base64') ?? null]))
     // The caller may reuse its buffers while the statement waits.
-    const parts = [copyBytes(record.key), copyBytes(record.value)]
-    if (record.whenFinal !== undefined || this.#turns.has(tx)) await this.#takeTurn(tx, record.whenFinal)
-
-    const bytes = [...parts.map((part) => (typeof part === 'string' ? Buffer.from(part) : part)), headers]
+    const [key, value] = [record.key, record.value]
+      .map((part) => copyBytes(part))
+      .map((part) => (typeof part === 'string' ? Buffer.from(part) : part))
     const times = [job === undefined ? timestamp : job.atMs, job?.delayMs].map((ms) => ms?.toString() ?? null)
-
-    const nowMs = this.#world.clock.monotonicMs()
-    const text = this.#notifies && nowMs - this.#insertedAtMs >= NOTIFY_PAUSE_MS ? INSERT_AND_NOTIFY : INSERT
-    this.#insertedAtMs = nowMs
-    try {
-      await this.#tables.locate(query)
-      await query(this.#tables.qualify(text), [id, name, job?.queue ?? null, partition ?? null, ...bytes, ...times])
-    } catch (error) {
-      throw explainSchemaError(error)
+    return {
+      id,
+      values: [id, name, job?.queue ?? null, partition ?? null, key, value, headers, ...times],
+      bytes: (key?.length ?? 0) + (value?.length ?? 0) + headers.length,
+      whenFinal,
+      metadata: { topic: name, partition: partition ?? -1, offset: -1, timestamp }
     }
-    return { topic: name, partition: partition ?? -1, offset: -1, timestamp }
   }
+}
 
-  /** Waits for the message's schema id, and keeps the order of the calls in a transaction. */
-  #takeTurn(tx: object, whenFinal: Promise<unknown> | undefined): Promise<unknown> {
-    const turn = Promise.resolve(this.#turns.get(tx)).then(() => whenFinal)
-    this.#turns.set(
-      tx,
-      turn.catch(() => {})
-    )
-    return turn
+function checkJob(call: string, job: OutboxJobOptions, names: Record<string, true>): void {
+  const { id, ifPending }: JobOptions = job ?? {}
+  if (id !== undefined || ifPending !== undefined) {
+    throw invalidConfig('A job with an id cannot be added through the outbox, because the relay uses transactions')
   }
+  requireOptions(call, job, names, jobHints)
 }
 
 function toBuffer(bytes: Bytes): Buffer | null {

@@ -21,7 +21,7 @@ import { Backlog } from './backlog.ts'
 import type { PlainClient, PoolClient } from './connection.ts'
 import type { Database, Pool } from './database.ts'
 import { InboxReader, type OnceOptions } from './inbox.ts'
-import { MessageWriter, type OutboxJobOptions } from './messages.ts'
+import { MessageWriter, type OutboxJob, type OutboxJobOptions } from './messages.ts'
 import { CALL_TIMEOUT_MS } from './publisher.ts'
 import {
   discardRefused,
@@ -66,6 +66,11 @@ export class PostgresStore<Client = PlainClient> {
     if (typeof kafka?.admin !== 'function' || typeof pool?.query !== 'function') {
       throw invalidConfig('postgresStore() takes a Kafka object and a Pool of pg')
     }
+    if (!('idleCount' in pool)) {
+      throw invalidConfig(
+        'postgresStore() takes a Pool of pg, not a single client, whose transactions the relay would commit'
+      )
+    }
     requireNames('postgresStore()', options, { schema: true, producer: true, interceptorClasses: true, notify: true })
     const { schema, producer = {}, interceptorClasses, notify = true } = options
 
@@ -97,6 +102,11 @@ export class PostgresStore<Client = PlainClient> {
     options: OutboxJobOptions = {}
   ): Promise<string> {
     return this.#writer.add(tx, queue, value, options)
+  }
+
+  /** Like `add` for each job, with one statement for up to 1,000 jobs. If one is invalid, none is added. */
+  addMany<V, In>(tx: Transaction, queue: Queue<V, In>, jobs: readonly OutboxJob<NoInfer<In>>[]): Promise<string[]> {
+    return this.#writer.addMany(tx, queue, jobs)
   }
 
   /**

@@ -32,7 +32,7 @@ export const outbox = archived({
     await node.admin.createTopics([{ name: 'orders', numPartitions: 1, configs: { 'max.message.bytes': '1000' } }])
     const query = (text: string) =>
       text.includes('AND batch = ') ? Promise.reject(new Error('The relay has crashed')) : pool.query(text)
-    const store = postgresStore(node.kafka, { query })
+    const store = postgresStore(node.kafka, Object.assign(Object.create(pool), { query }))
     const stopping = new AbortController()
     const running = store.relay({ signal: stopping.signal })
 

@@ -1,0 +1,177 @@
+// Where the tables are, how they are created, and in which transaction a message is inserted.
+import assert from 'node:assert/strict'
+import type { TestContext } from 'node:test'
+import { Kafka } from '@odradek/client'
+import { type PostgresStoreOptions, postgresStore, schema } from '@odradek/outbox'
+import { createSchemaSql, STEPS } from '../../packages/outbox/src/schema.ts'
+import { postgresTest, type TestDatabase } from '../connect/postgres/server.ts'
+import { inTransaction, openPool, startService, type TestClient } from './support.ts'
+
+const INVALID = { code: 'INVALID_CONFIG' }
+const SCHEMAS = "SELECT relnamespace::regnamespace FROM pg_class WHERE relname = 'odradek_outbox' ORDER BY oid"
+const listValues = (table = 'odradek_outbox') => `SELECT convert_from(value, 'UTF8') FROM ${table} ORDER BY position`
+/** What release 0.11 creates in a schema. */
+const createOldTables = (name: string) =>
+  `CREATE SCHEMA IF NOT EXISTS ${name}; SET LOCAL search_path TO ${name}; ${STEPS[0].sql}`
+
+/** The store only inserts, so it needs no broker. */
+function openStore(database: TestDatabase, context: TestContext, options?: PostgresStoreOptions, poolOptions = {}) {
+  const kafka = new Kafka({ brokers: '127.0.0.1:1', logger: {} })
+  const pool = openPool(database, poolOptions)
+  context.after(() => kafka.close().then(() => pool.end()))
+  const store = postgresStore(kafka, pool, options)
+  return { kafka, pool, store, send: (tx: TestClient, value: string) => store.send(tx, 'orders', { value }) }
+}
+
+postgresTest(
+  'a message is never stored outside the transaction of its call',
+  async (database, context) => {
+    const { kafka, pool, send } = openStore(database, context)
+    await database.sql(schema)
+    const hidden = { query: (text: string, values?: unknown[]) => pool.query(text, values), release() {} }
+    const client = await pool.connect()
+    try {
+      assert.throws(() => postgresStore(kafka, client), INVALID)
+      for (const round of ['before the tables are located', 'afterwards']) {
+        await assert.rejects(send(hidden, 'pool'), INVALID, round)
+        await assert.rejects(send(client, 'no BEGIN'), INVALID, round)
+      }
+
+      await client.query('BEGIN')
+      await Promise.all([client.query('ROLLBACK'), assert.rejects(send(client, 'behind ROLLBACK'), INVALID)])
+
+      // The next user of the connection begins while these calls are unfinished.
+      await client.query('BEGIN')
+      const late = ['first', 'second'].map((value) => assert.rejects(send(client, value), INVALID))
+      await Promise.all([client.query('ROLLBACK; BEGIN; SELECT pg_current_xact_id()'), ...late])
+      await send(client, 'of the next transaction')
+      await client.query('COMMIT')
+    } finally {
+      client.release()
+    }
+    assert.deepEqual(await database.sql(listValues()), ['of the next transaction'])
+  },
+  [{}, { isPooled: true }]
+)
+
+postgresTest('calls keep their order, and one after a write costs one statement', async (database, context) => {
+  const { pool, send } = openStore(database, context)
+  await database.sql(schema)
+  await inTransaction(pool, (tx) => send(tx, '0'))
+  await inTransaction(pool, async (tx) => {
+    await Promise.all(['1', '2', '3'].map((value) => send(tx, value)))
+    const query = context.mock.method(tx, 'query')
+    await send(tx, '4')
+    assert.equal(query.mock.callCount(), 1)
+  })
+  assert.deepEqual(await database.sql(listValues()), ['0', '1', '2', '3', '4'])
+})
+
+postgresTest('addMany stores all jobs in order, or none', async (database, context) => {
+  const { kafka, pool, store } = openStore(database, context)
+  await database.sql(schema)
+  const errors: unknown[] = []
+  const interceptorClasses = [{ onAcknowledgement: (_: unknown, error: unknown) => void errors.push(error) }]
+  const mail = kafka.queue<unknown>('mail', { interceptorClasses })
+  const jobs = Array.from({ length: 2500 }, (_, value) => ({ value, delayMs: value + 1 }))
+  const ids = await inTransaction(pool, async (tx) => {
+    await assert.rejects(store.addMany(tx, mail, [{ value: 1 }, { value: 'x'.repeat(2 ** 20) }]), {
+      code: 'MESSAGE_TOO_LARGE'
+    })
+    assert.equal(errors.filter(Boolean).length, 2)
+    for (const invalid of [{ value: 1 }, [1], [null], [{}], [{ value: 1, id: 'a' }], [{ value: 1, delay: 1 }]]) {
+      await assert.rejects(store.addMany(tx, mail, invalid as never), INVALID)
+    }
+    assert.deepEqual(await store.addMany(tx, mail, []), [])
+
+    const query = context.mock.method(tx, 'query')
+    const added = await store.addMany(tx, mail, jobs)
+    assert.ok(query.mock.callCount() <= 5)
+    return added
+  })
+  assert.deepEqual(
+    await database.sql("SELECT id, convert_from(value, 'UTF8'), delay_ms FROM odradek_outbox ORDER BY position"),
+    jobs.map(({ value, delayMs }) => `${ids[value]}|${value}|${delayMs}`)
+  )
+})
+
+postgresTest('no search_path diverts a message, even if the pool is full', async (database, context) => {
+  for (const name of ['public', 'tenant', 'service']) await database.sql(createOldTables(name))
+  const hook = { onConnect: (client: TestClient) => client.query('SET search_path TO service') }
+  for (const [home, options] of Object.entries({ public: {}, service: hook })) {
+    const { pool, send } = openStore(database, context, {}, { max: 1, ...options })
+    for (const path of ['tenant, public', "''"]) {
+      await pool.query(`SET search_path TO ${path}`)
+      await inTransaction(pool, (tx) => send(tx, home))
+    }
+    assert.deepEqual(await database.sql(listValues(`${home}.odradek_outbox`)), [home, home])
+  }
+})
+
+postgresTest("a store does not adopt another service's tables", async (database, context) => {
+  await database.sql(createOldTables('other'))
+  const { pool, send } = openStore(database, context)
+  const sending = () => inTransaction(pool, (tx) => send(tx, 'own'))
+  await assert.rejects(sending(), { code: 'OUTBOX_SCHEMA_MISMATCH' })
+  await database.sql(schema)
+  await sending()
+  assert.deepEqual(await database.sql(listValues()), ['own'])
+})
+
+postgresTest('the tables of 0.11 work without a migration, and stay where they are', async (database, context) => {
+  const { kafka, pool, store, startRelay, drained, read, warnings } = await startService(database, context)
+  await database.sql('DROP SEQUENCE odradek_batches')
+  await kafka.admin().createTopics([{ name: 'orders', numPartitions: 1 }])
+  await inTransaction(pool, (tx) => store.send(tx, 'orders', { value: 'x' }))
+  startRelay()
+  await drained()
+  assert.equal((await read('orders')).length, 1)
+  assert.deepEqual(warnings, [])
+
+  const path = await database.sql(`CREATE SCHEMA app; SET LOCAL search_path TO app, public; ${schema} SHOW search_path`)
+  assert.deepEqual(path, ['app, public'])
+  const own = postgresStore(kafka, pool, { schema: 'Own-1' })
+  await assert.rejects(database.sql(own.schema), /are in the schema public/)
+  assert.deepEqual(await database.sql(SCHEMAS), ['public'])
+  assert.deepEqual(await database.sql('SELECT version, last_value FROM odradek_relay, public.odradek_batches'), ['1|0'])
+
+  await database.sql(`SET LOCAL search_path TO ''; ${own.schema}`)
+  await inTransaction(pool, (tx) => own.send(tx, 'orders', { value: 'second' }))
+  assert.deepEqual(await database.sql(listValues('"Own-1".odradek_outbox')), ['second'])
+  for (const name of ['', 'a"b', 'pg_x', 1])
+    assert.throws(() => postgresStore(kafka, pool, { schema: name as string }), INVALID)
+})
+
+postgresTest('several instances can create the tables at once', async (database, context) => {
+  const options = '-c default_transaction_isolation=serializable'
+  const { pool, store } = openStore(database, context, { schema: 'odradek' }, { options })
+  const waiting = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted"
+  const others = await inTransaction(pool, async (tx) => {
+    await tx.query(store.schema)
+    const running = [1, 2, 3].map(() => pool.query(store.schema))
+    await database.shows(waiting, ['3'])
+    return running
+  })
+  await Promise.all(others)
+  assert.deepEqual(await database.sql('SELECT count(*) FROM odradek.odradek_relay'), ['1'])
+})
+
+postgresTest('running the SQL beside traffic blocks nobody', async (database, context) => {
+  const { pool, send } = openStore(database, context, {}, { options: '-c lock_timeout=5s' })
+  await database.sql(createOldTables('public'))
+  const index = { isDone: "to_regclass('later') IS NOT NULL", sql: 'CREATE INDEX later ON odradek_outbox (topic);' }
+  const { migrating } = await inTransaction(pool, async (tx) => {
+    await send(tx, 'open')
+    await tx.query("INSERT INTO odradek_inbox VALUES ('a', 'b'); UPDATE odradek_relay SET until = now()")
+    await pool.query(schema)
+    await pool.query(schema)
+
+    // A step that needs a lock waits for this transaction, and lets others pass.
+    const running = pool.query(createSchemaSql(undefined, [...STEPS, index]))
+    await database.shows("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'", ['1'])
+    await inTransaction(pool, (other) => send(other, 'beside'))
+    return { migrating: running }
+  })
+  await migrating
+  assert.deepEqual(await database.sql(`SELECT ${index.isDone}`), ['t'])
+})
