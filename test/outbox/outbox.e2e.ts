@@ -133,7 +133,7 @@ postgresTest(
       refused.map(({ id, error }) => [id, error.code]),
       ids.map((id) => [id, 'MESSAGE_TOO_LARGE'])
     )
-    assert.equal(warnings.length, 2)
+    assert.equal(warnings.length, 1)
     await soon(() => assert.equal(store.metrics().get('parked-messages'), 5))
     assert.partialDeepStrictEqual(kafka.health().waiting, [{ kind: 'refused message' }])
 
@@ -153,17 +153,18 @@ postgresTest(
   }
 )
 
-postgresTest('a batch is limited in bytes', async (database, context) => {
+postgresTest('batches grow up to a limit in bytes', async (database, context) => {
   const { kafka, pool, store, startRelay, read, drained } = await startService(database, context)
   await kafka.admin().createTopics([{ name: 'large', numPartitions: 1 }])
-  for (let n = 0; n < 7; n++) await inTransaction(pool, (tx) => store.send(tx, 'large', { value: Buffer.alloc(1e6) }))
+  for (let n = 0; n < 21; n++) await inTransaction(pool, (tx) => store.send(tx, 'large', { value: Buffer.alloc(1e6) }))
   startRelay()
   await drained()
 
   // A transaction's marker takes an offset.
+  const batches = Map.groupBy(await read('large'), ({ offset }, index) => offset - index)
   assert.deepEqual(
-    (await read('large')).map(({ offset }) => offset),
-    [0, 1, 2, 3, 4, 6, 7]
+    [...batches.values()].map((records) => records.length),
+    [1, 2, 3, 4, 5, 5, 1]
   )
 })
 

@@ -5,6 +5,7 @@ import { MetricsSnapshot } from '@odradek/client/internal'
 import { sleep } from '@odradek/world'
 import { type Database, runScript, transaction } from './database.ts'
 import { LOGGER } from './relay.ts'
+import { SCAN_MS, scanPauseMs } from './scans.ts'
 
 const INTERVAL_MS = 2000
 const LISTED_AFTER_MS = 1000
@@ -12,10 +13,13 @@ const PARKED_MAX = 10_000
 
 const age = (isParked: boolean): string => `coalesce((SELECT 1000 * extract(epoch FROM clock_timestamp() - created_at)
   FROM odradek_outbox WHERE is_parked = ${isParked} ORDER BY position LIMIT 1), 0)::text`
-const READ = transaction(`SELECT 1 AS result, ${age(false)} AS unsent, ${age(true)} AS parked, count(*)::text AS count
-  FROM (SELECT FROM odradek_outbox WHERE is_parked LIMIT ${PARKED_MAX}) p`)
+const READ = transaction(
+  `SELECT 1 AS result, ${age(false)} AS unsent, ${age(true)} AS parked, count(*)::text AS count
+  FROM (SELECT FROM odradek_outbox WHERE is_parked LIMIT ${PARKED_MAX}) p`,
+  `SELECT ${SCAN_MS} AS result`
+)
 
-const UNKNOWN = { unsentMs: Number.NaN, parkedMs: Number.NaN, parked: Number.NaN }
+const UNKNOWN = { unsentMs: Number.NaN, parkedMs: Number.NaN, parked: Number.NaN, pauseMs: 0 }
 
 export class Backlog {
   readonly #database: Database
@@ -49,7 +53,7 @@ export class Backlog {
       else unsent.end()
       if (this.#state.parked > 0) parked.report(undefined, undefined, parkedMs)
       else parked.end()
-      await sleep(this.#database.world, INTERVAL_MS, signal).catch(() => {})
+      await sleep(this.#database.world, Math.max(INTERVAL_MS, this.#state.pauseMs), signal).catch(() => {})
     }
     this.#state = UNKNOWN
     unsent.end()
@@ -57,7 +61,9 @@ export class Backlog {
   }
 
   async #read(): Promise<typeof UNKNOWN> {
-    const [[row]] = await runScript<[Record<'unsent' | 'parked' | 'count', string>[]]>(this.#database, READ)
-    return { unsentMs: Number(row.unsent), parkedMs: Number(row.parked), parked: Number(row.count) }
+    type Results = [Record<'unsent' | 'parked' | 'count', string>[], { result: string }[]]
+    const [[row], [scan]] = await runScript<Results>(this.#database, READ)
+    const pauseMs = scanPauseMs(scan.result)
+    return { unsentMs: Number(row.unsent), parkedMs: Number(row.parked), parked: Number(row.count), pauseMs }
   }
 }

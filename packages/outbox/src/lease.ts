@@ -1,7 +1,8 @@
 // The lease, and every statement that needs it. Each script first locks the relay's row, and changes nothing unless the
 // epoch is still its own. Clocks only decide when another relay may take over.
 import { type Database, literal, lockedTransaction, randomId, runScript, transaction } from './database.ts'
-import { type Floor, NO_FLOOR, raiseFloor } from './floor.ts'
+import { type Floor, moveFloor, NO_FLOOR, searchStart } from './floor.ts'
+import { decodeBytes, type Encoded, KEY_AND_VALUE, SCAN_MS, scanPauseMs } from './scans.ts'
 import { SCHEMA_VERSION, schemaError } from './schema.ts'
 
 export interface Row {
@@ -17,6 +18,7 @@ export interface Row {
   readonly timeMs: string | null
   /** The remaining delay. */
   readonly delayMs: string | null
+  readonly bytes: number
 }
 
 export interface Batch {
@@ -42,17 +44,17 @@ interface Claim {
   readonly last: string | null
   /** The marked positions, separated by commas. */
   readonly free: string | null
-  readonly own: string
-  readonly oldest: string
+  readonly snapshot: string
 }
 
 const EXPIRY = "clock_timestamp() + interval '5 seconds'"
 /** A restore or a failover can bring back the epoch together with positions below the floor, so it ends the lease. */
 const SERVER_START = 'extract(epoch FROM pg_postmaster_start_time())::text'
-const BATCH_BYTES_MAX = 4 * 2 ** 20
+const BATCH_ROWS_MAX = 500
 /** Rows with the same value keep their order. It is null for jobs, and for records without a key. */
 const ORDER_KEY = "CASE WHEN queue IS NULL THEN sha256(convert_to(topic || ' ', 'UTF8') || key) END"
-const ROW_BYTES = 'coalesce(octet_length(key), 0) + coalesce(octet_length(value), 0) + octet_length(headers)'
+/** The constant stands for the message id and the framing of a record. */
+const ROW_BYTES = '64 + coalesce(octet_length(key), 0) + coalesce(octet_length(value), 0) + octet_length(headers)'
 /** The batch id is removed, because the rest of the batch may still be committed. */
 const PARK = `batch = NULL, is_parked = true, parked_key = ${ORDER_KEY}`
 
@@ -62,6 +64,9 @@ export class Lease {
   readonly #database: Database
   readonly #isMine: string
   #floor: Floor = NO_FLOOR
+  /** False if no row is parked. Only the owner of the lease parks rows. */
+  #mayHaveParked = true
+  #sweepAtMs = -Infinity
 
   private constructor(
     database: Database,
@@ -89,10 +94,14 @@ export class Lease {
 
   /** Resolves to false if the lease is lost, or if a row lies below the floor, as after a restart of the sequence. */
   async renew(): Promise<boolean> {
-    const renew = `UPDATE odradek_relay SET until = ${EXPIRY} WHERE one AND ${this.#isMine} AND NOT EXISTS (
-      SELECT FROM odradek_outbox WHERE NOT is_parked AND position <= ${this.#floor.position}) RETURNING 1 AS result`
-    const [rows] = await runScript(this.#database, lockedTransaction(renew))
-    return rows.length > 0
+    const { clock } = this.#database.world
+    const isSweeping = clock.monotonicMs() >= this.#sweepAtMs
+    const sweep = `AND NOT EXISTS (SELECT FROM odradek_outbox WHERE NOT is_parked AND position <= ${searchStart(this.#floor)})`
+    const renew = `UPDATE odradek_relay SET until = ${EXPIRY} WHERE one AND ${this.#isMine} ${isSweeping ? sweep : ''}
+      RETURNING ${SCAN_MS} AS result`
+    const [[row]] = await runScript<[{ result: string }[]]>(this.#database, lockedTransaction(renew))
+    if (isSweeping && row !== undefined) this.#sweepAtMs = clock.monotonicMs() + scanPauseMs(row.result)
+    return row !== undefined
   }
 
   async release(sent: Batch | undefined): Promise<void> {
@@ -105,79 +114,132 @@ export class Lease {
    * undefined if the lease is lost.
    */
   async recover(batchId: string | undefined): Promise<BlockedTopic[] | undefined> {
-    const [[mine], blocked] = await runScript<[{ result: boolean }[], BlockedTopic[]]>(
+    const [[mine], blocked] = await runScript<[{ result: boolean; hasParked: boolean }[], BlockedTopic[]]>(
       this.#database,
       lockedTransaction(
         `DELETE FROM odradek_outbox WHERE NOT is_parked AND batch::text = ${literal(batchId ?? '')} AND ${this.#isMine}`,
-        `SELECT ${this.#isMine} AS result`,
+        `SELECT ${this.#isMine} AS result, EXISTS (SELECT FROM odradek_outbox WHERE is_parked) AS "hasParked"`,
         `SELECT 1 AS result, topic, min(queue) AS queue, error_code AS code, min(error) AS message FROM odradek_outbox
          WHERE is_parked AND error_code = '${TOPIC_UNAVAILABLE}' GROUP BY topic, error_code`
       )
     )
+    this.#mayHaveParked = mine.hasParked
     return mine.result ? blocked : undefined
   }
 
-  /** Unlike `claim`, it writes nothing. */
+  /** Unlike `claim`, it writes nothing. It is also true if the search must go back, which only a claim records. */
   async hasRows(): Promise<boolean> {
-    const [rows] = await runScript(this.#database, transaction(`SELECT 1 AS result ${this.#unsent} LIMIT 1`))
+    const check = `SELECT 1 AS result WHERE ${searchStart(this.#floor)} < ${this.#floor.position}
+      OR (SELECT true ${this.#unsent} LIMIT 1)`
+    const [rows] = await runScript(this.#database, transaction(check))
     return rows.length > 0
   }
 
   /**
-   * Deletes the batch that was sent, and gives the next rows a new batch id. It parks those that follow a parked row of
-   * their key. Resolves to undefined if the lease is lost.
+   * Deletes the batch that was sent, and gives the next rows a new batch id. It parks those of blocked topics, and those
+   * that follow a parked row of their key. Resolves to undefined if the lease is lost.
    */
-  async claim(sent: Batch | undefined, rowsMax: number): Promise<Batch | undefined> {
+  async claim(sent: Batch | undefined, bytesMax: number, blocked: readonly BlockedTopic[]): Promise<Batch | undefined> {
     const id = randomId(this.#database.world)
+    this.#mayHaveParked ||= blocked.length > 0
+    const isTaken = (list: string): string => `NOT is_parked AND position = ANY ((SELECT ${list} FROM taken)::bigint[])
+      AND position BETWEEN (SELECT first FROM taken) AND (SELECT last FROM taken)`
+    const messages = literal(JSON.stringify(Object.fromEntries(blocked.map(({ topic, message }) => [topic, message]))))
+    const blockage = `((SELECT ${messages}::jsonb) ->> topic)`
+    const park = `, parked AS (
+        UPDATE odradek_outbox SET ${PARK}, error = ${blockage},
+          error_code = CASE WHEN ${blockage} IS NOT NULL THEN '${TOPIC_UNAVAILABLE}' END WHERE ${isTaken('held')})`
     const mark = `WITH taken AS (
         SELECT min(position) AS first, max(position) AS last,
-          array_agg(position) FILTER (WHERE is_held IS NULL) AS free, array_agg(position) FILTER (WHERE is_held) AS held
+          array_agg(position) FILTER (WHERE NOT is_held) AS free, array_agg(position) FILTER (WHERE is_held) AS held
         FROM (
-          SELECT position, sum(bytes) OVER (ORDER BY position) - bytes AS bytes_before,
-            (SELECT true FROM odradek_outbox WHERE parked_key = c.order_key AND position < c.position LIMIT 1) AS is_held
-          FROM (SELECT position, ${ORDER_KEY} AS order_key, ${ROW_BYTES} AS bytes ${this.#unsent} LIMIT ${rowsMax}) c
-        ) measured WHERE bytes_before < ${BATCH_BYTES_MAX} AND ${this.#isMine}
+          SELECT position, is_held, sum(CASE WHEN is_held THEN 0 ELSE bytes END)
+            OVER (ORDER BY position ROWS UNBOUNDED PRECEDING EXCLUDE CURRENT ROW) AS bytes_before
+          FROM (${this.#selectNext(blockage)}) c
+        ) measured WHERE coalesce(bytes_before, 0) < ${bytesMax} AND ${this.#isMine}
       ), marked AS (
-        UPDATE odradek_outbox SET batch = '${id}' WHERE NOT is_parked AND position = ANY ((SELECT free FROM taken)::bigint[])
-      ), parked AS (
-        UPDATE odradek_outbox SET ${PARK} WHERE NOT is_parked AND position = ANY ((SELECT held FROM taken)::bigint[])
-      )
+        UPDATE odradek_outbox SET batch = '${id}' WHERE ${isTaken('free')}
+      ) ${this.#mayHaveParked ? park : ''}
       SELECT ${this.#isMine} AS result, first::text, last::text, array_to_string(free, ',') AS free,
-        pg_current_xact_id()::text AS own, pg_snapshot_xmin(pg_current_snapshot())::text AS oldest FROM taken`
+        pg_current_snapshot()::text AS snapshot FROM taken`
     const [[claim]] = await runScript<[Claim[]]>(this.#database, lockedTransaction(...this.#deleteSent(sent), mark))
     if (!claim.result) return undefined
 
-    const { first, last, free, own, oldest } = claim
+    const { first, last, free, snapshot } = claim
     const found = first === null || last === null ? undefined : { first: BigInt(first), last: BigInt(last) }
-    this.#floor = raiseFloor(this.#floor, { transactionId: BigInt(own), oldestRunningId: BigInt(oldest), found })
-    if (free === null) return { id, rows: [], isBusy: found !== undefined }
-
-    // The rows are read after the commit, because the server keeps its locks while a frozen client reads no results.
-    const read = `SELECT 1 AS result, position::text AS "positionText", id, topic, queue, partition, key, value, headers,
-        time_ms::text AS "timeMs", ceil(delay_ms - 1000 * extract(epoch FROM clock_timestamp() - created_at))::text AS "delayMs"
-      FROM odradek_outbox WHERE ${isAmong(free)}`
-    const [rows] = await runScript<[Row[]]>(this.#database, transaction(read))
-    // With ORDER BY, PostgreSQL before version 17 would scan the whole index.
-    rows.sort((a, b) => Number(BigInt(a.positionText) - BigInt(b.positionText)))
-    return { id, rows, isBusy: true }
+    this.#floor = moveFloor(this.#floor, { runningIds: snapshot.split(':')[2].match(/\d+/g) ?? [], found })
+    return {
+      id,
+      rows: free === null ? [] : await this.#read(free.split(',').sort(comparePositions)),
+      isBusy: found !== undefined
+    }
   }
 
-  async park(rows: readonly Row[], { code, message }: Refusal): Promise<void> {
-    const park = `UPDATE odradek_outbox SET ${PARK}, error_code = ${literal(code)}, error = ${literal(message)}
-      WHERE ${isAmong(listPositions(rows))} AND ${this.#isMine}`
-    await runScript(this.#database, lockedTransaction(park))
+  /**
+   * Parks rows of the current batch; those without a refusal are held. Resolves to false if the lease is lost. The rows
+   * then keep their batch id, so the rest of that batch must not be committed.
+   */
+  async park(rows: ReadonlyMap<Row, Refusal | undefined>): Promise<boolean> {
+    this.#mayHaveParked = true
+    const errors = Object.fromEntries(
+      [...rows].map(([row, refusal]) => [row.positionText, refusal && [refusal.code, toStorable(refusal.message)]])
+    )
+    const error = `(SELECT ${literal(JSON.stringify(errors))}::jsonb) -> position::text`
+    const park = `UPDATE odradek_outbox SET ${PARK}, error_code = ${error} ->> 0, error = ${error} ->> 1
+      WHERE ${isAmong(listPositions([...rows.keys()]))} AND ${this.#isMine}`
+    const script = lockedTransaction(park, `SELECT ${this.#isMine} AS result`)
+    const [[mine]] = await runScript<[{ result: boolean }[]]>(this.#database, script)
+    return mine.result
+  }
+
+  /** The next unsent rows. Each key is looked up once, because its index keeps the entries of released rows. */
+  #selectNext(blockage: string): string {
+    const next = `${ROW_BYTES} AS bytes ${this.#unsent} LIMIT ${BATCH_ROWS_MAX}`
+    if (!this.#mayHaveParked) return `SELECT position, false AS is_held, ${next}`
+
+    return `SELECT position, bytes,
+        is_blocked OR coalesce(min(first_parked) OVER (PARTITION BY order_key) < position, false) AS is_held
+      FROM (
+        SELECT *, CASE WHEN row_number() OVER (PARTITION BY order_key) = 1 THEN
+          (SELECT position FROM odradek_outbox WHERE parked_key = n.order_key ORDER BY position LIMIT 1) END AS first_parked
+        FROM (SELECT position, ${ORDER_KEY} AS order_key, ${blockage} IS NOT NULL AS is_blocked, ${next}) n
+      ) keyed`
+  }
+
+  /** The rows are read after the commit, because the server keeps its locks while a frozen client reads no results. */
+  async #read(positions: readonly string[]): Promise<Row[]> {
+    const read = `SELECT ${ROW_BYTES} AS result, position::text AS "positionText", id, topic, queue, partition, headers,
+        ${KEY_AND_VALUE}, time_ms::text AS "timeMs",
+        ceil(delay_ms - 1000 * extract(epoch FROM clock_timestamp() - created_at))::text AS "delayMs"
+      FROM odradek_outbox WHERE ${isAmong(positions)}`
+    const [rows] = await runScript<[(Encoded<Row> & { result: number })[]]>(this.#database, transaction(read))
+    // With ORDER BY, PostgreSQL before version 17 would scan the whole index.
+    rows.sort((a, b) => comparePositions(a.positionText, b.positionText))
+    return rows.map((row) => ({
+      ...row,
+      key: decodeBytes(row.key),
+      value: decodeBytes(row.value),
+      bytes: Number(row.result)
+    }))
   }
 
   get #unsent(): string {
-    return `FROM odradek_outbox WHERE NOT is_parked AND position > ${this.#floor.position} ORDER BY position`
+    return `FROM odradek_outbox WHERE NOT is_parked AND position > ${searchStart(this.#floor)} ORDER BY position`
   }
 
   #deleteSent(sent: Batch | undefined): string[] {
-    if (sent === undefined) return []
+    if (sent === undefined || sent.rows.length === 0) return []
     const isSent = `${isAmong(listPositions(sent.rows))} AND batch = '${sent.id}'`
     return [`DELETE FROM odradek_outbox WHERE ${isSent} AND ${this.#isMine}`]
   }
 }
 
-const listPositions = (rows: readonly Row[]): string => rows.map((row) => row.positionText).join()
-const isAmong = (positions: string): string => `NOT is_parked AND position = ANY ('{${positions}}'::bigint[])`
+const listPositions = (rows: readonly Row[]): string[] => rows.map((row) => row.positionText)
+const comparePositions = (a: string, b: string): number => Number(BigInt(a) - BigInt(b))
+const toStorable = (text: string): string => text.toWellFormed().replaceAll('\0', '')
+
+/** The positions are in ascending order. With stale statistics, the planner uses only their range to search the index. */
+function isAmong(positions: readonly string[]): string {
+  return `NOT is_parked AND position = ANY ('{${positions.join()}}'::bigint[])
+    AND position BETWEEN ${positions[0]} AND ${positions.at(-1)}`
+}

@@ -14,20 +14,26 @@ import {
   hasErrorCode,
   listDeniedTopics,
   mergeOptions,
+  type ProducerBatch,
   producerConfigDefinitions,
-  requireTopicPermission
+  requireTopicPermission,
+  SHARING
 } from '@odradek/client/internal'
 import { ErrorCode, OUTBOX_TOPIC } from '@odradek/protocol'
-import { type Batch, type BlockedTopic, type Row, TOPIC_UNAVAILABLE } from './lease.ts'
+import { type Batch, type BlockedTopic, type Refusal, type Row, TOPIC_UNAVAILABLE } from './lease.ts'
 import { decodeHeaders, decodeQueue } from './messages.ts'
 import { MESSAGE_ID_HEADER } from './schema.ts'
+import type { Rejection } from './screening.ts'
 
 type Target = Pick<Row, 'topic' | 'queue'>
 
 /** A relay that cannot reach the brokers gives up its lease after this time. A missing topic delays the others as long. */
 export const CALL_TIMEOUT_MS = 5000
 const DEFAULTS = { lingerMs: 0, maxBlockMs: CALL_TIMEOUT_MS, requestTimeoutMs: 10_000, deliveryTimeoutMs: 15_000 }
+/** For a large row under a quota or over a slow link. They stay below the default transaction.timeout.ms. */
+const PATIENT = { ...DEFAULTS, requestTimeoutMs: 50_000, deliveryTimeoutMs: 55_000 }
 const QUEUES_MAX = 1000
+const END_OF_TRIAL = new Error('A trial is never committed')
 
 /** True for the errors that a row can cause, and that a retry does not fix. */
 export function isRefusal(error: unknown): error is Error & { readonly code: string } {
@@ -49,6 +55,12 @@ export function isRefusal(error: unknown): error is Error & { readonly code: str
   )
 }
 
+export interface PublisherHost {
+  readonly kafka: Kafka
+  readonly admin: Admin
+  readonly producer: ProducerOptions
+}
+
 export class Publisher {
   readonly #kafka: Kafka
   readonly #admin: Admin
@@ -56,13 +68,28 @@ export class Publisher {
   readonly #id: string
   readonly #producer: Producer
   readonly #queues = new Map<string, Queue<Buffer>>()
+  /** For the offset commit and the end of a transaction, which wait while a quota throttles their connection. */
+  readonly #call: { readonly timeoutMs: number }
+  /** The messages of the current transaction that a broker has refused, by id. */
+  readonly #verdicts = new Map<string, Refusal & { readonly isSizeLimit: boolean }>()
 
-  constructor(kafka: Kafka, admin: Admin, name: string, options: ProducerOptions) {
-    this.#kafka = kafka
-    this.#admin = admin
+  constructor(host: PublisherHost, name: string, { isPatient }: { readonly isPatient: boolean }) {
+    this.#kafka = host.kafka
+    this.#admin = host.admin
     this.#id = `${OUTBOX_TOPIC}-${name}`
-    const settings = mergeOptions(producerConfigDefinitions, DEFAULTS, options)
-    this.#producer = kafka.producer(mergeOptions(producerConfigDefinitions, settings, { transactionalId: this.#id }))
+    const given: Record<string, unknown> = { ...host.producer }
+    const hasOwnTimeout = (given.deliveryTimeoutMs ?? given['delivery.timeout.ms']) !== undefined
+    const defaults = isPatient && !hasOwnTimeout ? PATIENT : DEFAULTS
+    const maxBlockMs = Number(given.maxBlockMs ?? given['max.block.ms'] ?? 0)
+    this.#call = { timeoutMs: Math.max(defaults.deliveryTimeoutMs, maxBlockMs) }
+
+    const settings = mergeOptions(producerConfigDefinitions, defaults, host.producer)
+    this.#producer = host.kafka.producer(
+      mergeOptions(producerConfigDefinitions, settings, { transactionalId: this.#id })
+    )
+    // The results of `send` do not distinguish a refused record from the others of its batch.
+    const separate = (batch: ProducerBatch, error: Refusal): undefined => void this.#noteVerdicts(batch, error)
+    Object.assign(this.#producer[SHARING], { separate, isPipelined: true })
   }
 
   /** Fences the previous relay, which also decides its open transaction. Resolves to the last committed batch id. */
@@ -76,13 +103,16 @@ export class Publisher {
     return marker?.metadata || undefined
   }
 
-  async publish({ id, rows }: Pick<Batch, 'id' | 'rows'>): Promise<void> {
+  /** Rejects if the batch may be committed. After a `Rejection`, it never will be. */
+  publish({ id, rows }: Pick<Batch, 'id' | 'rows'>): Promise<Rejection | undefined> {
     const marker = { topic: OUTBOX_TOPIC, partition: 0, offset: 0, metadata: id }
-    if (this.#queues.size > QUEUES_MAX) await this.#closeQueues()
-    await this.#producer.transaction((tx) => {
-      const groups = [...Map.groupBy(rows, (row) => row.queue ?? row.topic).values()]
-      return Promise.all([...groups.map((group) => this.#write(tx, group)), tx.sendOffsets([marker], this.#id)])
-    })
+    return this.#transact(rows, (tx, writing) => Promise.all([writing, tx.sendOffsets([marker], this.#id, this.#call)]))
+  }
+
+  /** Writes the rows in a transaction, and aborts it. */
+  async trial(rows: readonly Row[]): Promise<Rejection | undefined> {
+    const rejection = await this.#transact(rows, (_, writing) => writing.then(() => Promise.reject(END_OF_TRIAL)))
+    return rejection?.error === END_OF_TRIAL ? undefined : rejection
   }
 
   /** Finds the topics that are missing, or that the user may not write to. */
@@ -103,7 +133,7 @@ export class Publisher {
   async findMisplaced(rows: readonly Row[]): Promise<Row[]> {
     const placed = rows.filter((row) => row.partition !== null)
     if (placed.length === 0) return []
-    const topics = await this.#admin.describeTopics([...new Set(placed.map((row) => row.topic))])
+    const { values: topics } = await this.#admin.describeTopics([...new Set(placed.map((row) => row.topic))]).outcomes()
     return placed.filter((row) => Number(row.partition) >= (topics.get(row.topic)?.partitions.length ?? Infinity))
   }
 
@@ -131,6 +161,55 @@ export class Publisher {
     await this.#admin.createTopics([{ name: OUTBOX_TOPIC, numPartitions: 1 }]).catch((error) => {
       if (!hasErrorCode(error, ErrorCode.TOPIC_ALREADY_EXISTS)) throw error
     })
+  }
+
+  async #transact(
+    rows: readonly Row[],
+    finish: (transaction: Transaction, writing: Promise<unknown>) => Promise<unknown>
+  ): Promise<Rejection | undefined> {
+    if (this.#queues.size > QUEUES_MAX) await this.#closeQueues()
+    this.#verdicts.clear()
+    let hasFailedEarly = false
+    try {
+      await this.#producer.transaction((tx) => {
+        const groups = [...Map.groupBy(rows, (row) => row.queue ?? row.topic).values()]
+        return finish(tx, Promise.all(groups.map((group) => this.#write(tx, group)))).catch((error) => {
+          hasFailedEarly = true
+          throw error
+        })
+      }, this.#call)
+      return undefined
+    } catch (error) {
+      if (!hasFailedEarly) throw error
+      // This completes the abort, and rejects if the producer is fenced.
+      await this.#producer.initTransactions()
+      return { error, refused: this.#listRefused(rows) }
+    }
+  }
+
+  #noteVerdicts(batch: ProducerBatch, batchError: Refusal): void {
+    const isTooLarge = hasErrorCode(batchError, ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE)
+    const isInvalid = hasErrorCode(batchError, ErrorCode.INVALID_RECORD, ErrorCode.INVALID_TIMESTAMP)
+    if (!isInvalid && !(isTooLarge && batch.count === 1)) return
+
+    const isSizeLimit = isTooLarge && batch.settings.compression === 'none'
+    for (const [index, { headers }] of batch.decode().entries()) {
+      const error = batch.recordErrors?.get(index) ?? (batch.count === 1 ? batchError : undefined)
+      const id = headers.findLast(({ key }) => key === MESSAGE_ID_HEADER)?.value
+      if (error !== undefined) this.#verdicts.set(String(id), { code: error.code, message: error.message, isSizeLimit })
+    }
+  }
+
+  /** A broker reports one oversized record at a time. The same limit applies to those of its topic that are no smaller. */
+  #listRefused(rows: readonly Row[]): Map<Row, Refusal> {
+    const oversized = rows.filter((row) => this.#verdicts.get(row.id)?.isSizeLimit)
+    const refused = new Map<Row, Refusal>()
+    for (const row of rows) {
+      const cause = this.#verdicts.has(row.id) ? row : oversized.find((each) => isNoSmaller(row, each))
+      const verdict = cause && this.#verdicts.get(cause.id)
+      if (verdict !== undefined) refused.set(row, verdict)
+    }
+    return refused
   }
 
   #write(transaction: Transaction, rows: readonly Row[]): Promise<unknown> {
@@ -173,4 +252,9 @@ export class Publisher {
     this.#queues.clear()
     await Promise.all(queues.map((queue) => queue.close({ timeoutMs: 0 })))
   }
+}
+
+function isNoSmaller(row: Row, other: Row): boolean {
+  const parts = ['key', 'value', 'headers'] as const
+  return row.topic === other.topic && parts.every((part) => (row[part]?.length ?? 0) >= (other[part]?.length ?? 0))
 }

@@ -3,6 +3,7 @@ import { invalidConfig, requireNames } from '@odradek/client/internal'
 import { type Database, literal, lockedTransaction, runScript, transaction } from './database.ts'
 import { TOPIC_UNAVAILABLE } from './lease.ts'
 import { decodeHeaders } from './messages.ts'
+import { decodeBytes, type Encoded, KEY_AND_VALUE } from './scans.ts'
 
 export interface RefusedMessage {
   /** The message id, which `send` or `add` has returned. */
@@ -26,8 +27,7 @@ export interface ListRefusedOptions {
 /** All refused messages, or those with these ids. */
 export type RefusedSelection = 'all' | readonly string[]
 
-type Listed = Pick<RefusedMessage, 'id' | 'topic' | 'key' | 'value'> &
-  Record<'headers' | 'ms' | 'code' | 'error', string>
+type Listed = Encoded<Pick<RefusedMessage, 'id' | 'topic'>> & Record<'headers' | 'ms' | 'code' | 'error', string>
 
 const IS_REFUSED = 'is_parked AND error_code IS NOT NULL'
 const UNPARK = 'UPDATE odradek_outbox SET is_parked = false, parked_key = NULL, error_code = NULL, error = NULL'
@@ -39,14 +39,14 @@ export async function listRefused(database: Database, options: ListRefusedOption
     throw invalidConfig('listRefused() takes a limit from 1 to 1,000 and an offset of at least 0')
   }
 
-  const list = `SELECT 1 AS result, id, topic, key, value, headers, (1000 * extract(epoch FROM created_at))::text AS ms,
+  const list = `SELECT 1 AS result, id, topic, ${KEY_AND_VALUE}, headers, (1000 * extract(epoch FROM created_at))::text AS ms,
     error_code AS code, error FROM odradek_outbox WHERE ${IS_REFUSED} ORDER BY position LIMIT ${limit} OFFSET ${offset}`
   const [rows] = await runScript<[Listed[]]>(database, transaction(list))
   return rows.map(({ id, topic, key, value, headers, ms, code, error }) => ({
     id,
     topic,
-    key,
-    value,
+    key: decodeBytes(key),
+    value: decodeBytes(value),
     headers: decodeHeaders(headers),
     createdAt: new Date(Number(ms)),
     error: { code, message: error }

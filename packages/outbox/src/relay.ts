@@ -4,33 +4,32 @@
 // A term is the time of one lease and one producer. Any failure that no row explains ends the term, and the next one
 // asks Kafka what was sent. So there is one recovery path for errors, crashes and takeovers.
 import { OdradekError } from '@odradek/base'
-import type { Admin, Kafka, ProducerOptions } from '@odradek/client'
 import { linked, type Waiter } from '@odradek/client/internal'
 import { endsWithin, sleep, unlessAborted } from '@odradek/world'
 import { Alarm } from './alarm.ts'
-import { type Database, randomId } from './database.ts'
+import type { Database } from './database.ts'
 import { type Batch, type BlockedTopic, Lease, type Refusal, type Row } from './lease.ts'
-import { isRefusal, Publisher } from './publisher.ts'
+import { INITIAL_PACE, type Pace, paceAfterFailure, paceAfterSuccess } from './pace.ts'
+import { isRefusal, Publisher, type PublisherHost } from './publisher.ts'
 import { retryTopic } from './refused.ts'
+import { findRefused, type Rejection, sortOut } from './screening.ts'
 
-export interface RelayHost {
-  readonly kafka: Kafka
-  readonly admin: Admin
+export interface RelayHost extends PublisherHost {
   readonly database: Database
-  readonly producer: ProducerOptions
   readonly notify: boolean
   readonly failures: Waiter
 }
 
 export const LOGGER = 'odradek.postgres.Outbox'
 
-const BATCH_ROWS_MAX = 500
 const STANDBY_MS = 250
 const QUIET_CHECKS = 20
 const RENEW_MS = 1000
 const PROBE_MS = 5000
 /** How long a stopping relay may take to finish its batch. */
 const STOP_MS = 3000
+/** A term ends after this many rejected batches in a row for which no row was parked. */
+const REJECTIONS_MAX = 3
 
 /** Rejects only if the tables are wrong when the database is first reached. */
 export async function runRelay(host: RelayHost, signal: AbortSignal): Promise<void> {
@@ -38,13 +37,14 @@ export async function runRelay(host: RelayHost, signal: AbortSignal): Promise<vo
   const { world } = database
   let hasSeenTables = false
   let standbyChecks = 0
+  const link = { pace: INITIAL_PACE }
   while (!signal.aborted) {
     let pauseMs = STANDBY_MS
     try {
       const attempt = async (): Promise<void> => {
         const lease = await Lease.acquire(database)
         hasSeenTables = true
-        if (lease !== undefined) await new Term(host, lease, signal).run()
+        if (lease !== undefined) await new Term(host, lease, link, signal).run()
         // Instances that all fail take turns, so one check without the lease does not show that the failure is over.
         else if (++standbyChecks >= QUIET_CHECKS) failures.end()
       }
@@ -70,13 +70,21 @@ class Term {
   readonly #blocked = new Map<string, BlockedTopic>()
   /** Kafka has committed it, and its rows are not deleted yet. */
   #sent: Batch | undefined
-  #rowsMax = BATCH_ROWS_MAX
+  readonly #link: { pace: Pace }
+  /** The topics whose rows are screened before they are sent, until a screening finds nothing. */
+  readonly #suspects = new Set<string>()
+  /** The topics that have had a row for a missing partition. A write would wait for that partition. */
+  readonly #misplacing = new Set<string>()
+  #rejections = 0
 
-  constructor(host: RelayHost, lease: Lease, signal: AbortSignal) {
+  constructor(host: RelayHost, lease: Lease, link: { pace: Pace }, signal: AbortSignal) {
     const { world, pool } = host.database
     this.#host = host
     this.#lease = lease
-    this.#publisher = new Publisher(host.kafka, host.admin, lease.name, host.producer)
+    this.#link = link
+    this.#publisher = new Publisher(host, lease.name, {
+      isPatient: world.clock.monotonicMs() < link.pace.patientUntilMs
+    })
     this.#alarm = new Alarm(world, host.notify ? pool : undefined)
     this.#end = linked(signal)
     this.#end.controller.signal.addEventListener('abort', () => this.#alarm.close())
@@ -121,12 +129,28 @@ class Term {
   }
 
   async #drain(): Promise<void> {
+    const { clock } = this.#host.database.world
+    const link = this.#link
     while (!this.#isOver) {
-      const batch = await this.#lease.claim(this.#sent, this.#rowsMax)
-      if (batch === undefined) return
+      const startMs = clock.monotonicMs()
+      const measure = (rows: readonly Row[]) => ({
+        rowBytes: rows.map((row) => row.bytes),
+        startMs,
+        endMs: clock.monotonicMs()
+      })
+      let batch: Batch | undefined
+      try {
+        batch = await this.#lease.claim(this.#sent, link.pace.bytesMax, [...this.#blocked.values()])
+        if (batch === undefined) return
 
-      this.#sent = undefined
-      if (batch.rows.length > 0) await this.#send(batch)
+        this.#sent = undefined
+        await this.#send(batch)
+        link.pace = paceAfterSuccess(link.pace, measure(batch.rows))
+      } catch (error) {
+        link.pace = paceAfterFailure(link.pace, measure(batch?.rows ?? []))
+        throw error
+      }
+
       if (this.#sent !== undefined || !batch.isBusy) this.#host.failures.end()
       if (!batch.isBusy) await this.#awaitRows()
     }
@@ -141,53 +165,87 @@ class Term {
     }
   }
 
-  async #send(claimed: Batch): Promise<void> {
-    const byBlock = Map.groupBy(claimed.rows, (row) => this.#blocked.get(row.topic))
-    for (const [blocked, rows] of byBlock) {
-      if (blocked !== undefined) await this.#lease.park(rows, blocked)
-    }
-    const batch = { ...claimed, rows: byBlock.get(undefined) ?? [] }
-    if (batch.rows.length === 0) return
-
+  /** Unless it sets `#sent`, nothing is committed, and the next claim takes the rows that are not parked again. */
+  async #send({ id, rows: claimed }: Batch): Promise<void> {
+    let refused: Map<Row, Refusal>
     try {
-      await this.#publisher.publish(batch)
-      this.#sent = batch
-      this.#rowsMax = Math.min(2 * this.#rowsMax, BATCH_ROWS_MAX)
+      refused = await this.#screen(claimed)
     } catch (error) {
-      await this.#findCause(batch.rows, error)
+      if (await this.#findUnusable(claimed)) return
+      throw error
     }
+
+    const { free: rows, parked } = sortOut(claimed, refused)
+    if (parked.size > 0 && !(await this.#park(parked))) return this.#end.controller.abort()
+    if (rows.length === 0) return
+
+    const rejection = await this.#publisher.publish({ id, rows })
+    if (rejection !== undefined) return this.#findSuspects(rows, rejection)
+    this.#sent = { id, rows, isBusy: true }
+    this.#rejections = 0
   }
 
-  /** Blocks a topic, parks a row, or halves the batch to find that row. Throws if the rows are not the cause. */
-  async #findCause(rows: readonly Row[], error: unknown): Promise<void> {
-    const blocked = await this.#publisher.findBlocked(rows).catch(() => undefined)
-    const misplaced = blocked?.length === 0 ? await this.#publisher.findMisplaced(rows) : []
-    const isExplained = blocked !== undefined && blocked.length + misplaced.length > 0
-    if (blocked === undefined || !(isExplained || isRefusal(error))) throw error
+  async #screen(rows: readonly Row[]): Promise<Map<Row, Refusal>> {
+    const refused = new Map<Row, Refusal>()
+    for (const row of await this.#publisher.findMisplaced(rows.filter((each) => this.#misplacing.has(each.topic)))) {
+      refused.set(row, { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: `There is no partition ${row.partition}` })
+    }
 
-    await this.#recover()
-    if (this.#isOver) return
+    const suspects = rows.filter((row) => this.#suspects.has(row.topic) && !refused.has(row))
+    const found = await findRefused(suspects, async (part) => {
+      const rejection = await this.#publisher.trial(part)
+      if (rejection === undefined) return undefined
+
+      const { error } = rejection
+      if (!isRefusal(error)) throw error
+      // The rows of an unusable topic are retried automatically, so they must not count as refused.
+      const isAboutToBisect = rejection.refused.size === 0 && part === suspects
+      if (isAboutToBisect && (await this.#publisher.findBlocked(part)).length > 0) throw error
+      return { ...rejection, error }
+    })
+
+    for (const row of suspects) this.#suspects.delete(row.topic)
+    for (const [row, refusal] of found) {
+      this.#suspects.add(row.topic)
+      refused.set(row, refusal)
+    }
+    return refused
+  }
+
+  /** Throws if the rows are not the cause. */
+  async #findSuspects(rows: readonly Row[], { error, refused }: Rejection): Promise<void> {
+    if (refused.size === 0 && (await this.#findUnusable(rows))) return
+    if (!isRefusal(error) || ++this.#rejections >= REJECTIONS_MAX) throw error
+    for (const row of refused.size > 0 ? refused.keys() : rows) this.#suspects.add(row.topic)
+  }
+
+  /** Resolves to true if the metadata shows another unusable topic, or another topic that lacks a row's partition. */
+  async #findUnusable(rows: readonly Row[]): Promise<boolean> {
+    const blocked = await this.#publisher.findBlocked(rows).catch(() => undefined)
+    if (blocked === undefined) return false
 
     for (const each of blocked) {
       this.#blocked.set(each.topic, each)
       this.#warn(`The outbox keeps the messages for ${each.topic} until it can send them`, each)
     }
-    for (const row of misplaced) {
-      await this.#refuse(row, { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: `There is no partition ${row.partition}` })
-    }
-    if (isExplained || !isRefusal(error)) return
-
-    this.#rowsMax = Math.ceil(rows.length / 2)
-    if (rows.length > 1) return
-
-    // The row is only the cause if a transaction without it succeeds.
-    await this.#publisher.publish({ id: randomId(this.#host.database.world), rows: [] })
-    await this.#refuse(rows[0], { code: error.code, message: error.message })
+    const misplaced = await this.#publisher.findMisplaced(rows.filter((row) => !this.#misplacing.has(row.topic)))
+    for (const row of misplaced) this.#misplacing.add(row.topic)
+    return blocked.length + misplaced.length > 0
   }
 
-  async #refuse(row: Row, refusal: Refusal): Promise<void> {
-    await this.#lease.park([row], refusal)
-    this.#warn(`Kafka has refused the message ${row.id} for ${row.topic}, which stays in the outbox`, refusal)
+  async #park(rows: ReadonlyMap<Row, Refusal | undefined>): Promise<boolean> {
+    if (!(await this.#lease.park(rows))) return false
+
+    this.#rejections = 0
+    const refused = [...rows].flatMap(([row, refusal]) => (refusal === undefined ? [] : [{ row, refusal }]))
+    for (const [topic, [{ row, refusal }, ...others]] of Map.groupBy(refused, (each) => each.row.topic)) {
+      const which =
+        others.length === 0
+          ? `${row.id} for ${topic}, which stays`
+          : `${row.id} and ${others.length} more for ${topic}, which stay`
+      this.#warn(`Kafka has refused the message ${which} in the outbox`, refusal)
+    }
+    return true
   }
 
   async #probeBlocked(): Promise<void> {

@@ -1,29 +1,30 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { NO_FLOOR, raiseFloor } from '../src/floor.ts'
+import { type Floor, moveFloor, NO_FLOOR } from '../src/floor.ts'
 
-/** Each search is [its transaction id, the oldest running id, first position, last position]. */
-function floors(...searches: number[][]): number[] {
+/** Each search is [the running transactions, first position, last position]. */
+function floors(...searches: [string[], number?, number?][]): Floor[] {
   let floor = NO_FLOOR
-  return searches.map((search) => {
-    const [transactionId, oldestRunningId, first, last] = search.map(BigInt)
-    floor = raiseFloor(floor, {
-      transactionId,
-      oldestRunningId,
-      found: search.length > 2 ? { first, last } : undefined
-    })
-    return Number(floor.position)
+  return searches.map(([runningIds, first, last = first]) => {
+    const found = first === undefined ? undefined : { first: BigInt(first), last: BigInt(Number(last)) }
+    floor = moveFloor(floor, { runningIds, found })
+    return floor
   })
 }
 
-test('the floor follows the searches while no other transaction runs', () => {
-  assert.deepEqual(floors([1, 1, 1, 10], [2, 2, 11, 20], [3, 3, 21, 30], [4, 4], [5, 5]), [0, 0, 10, 10, 30])
+const positions = (list: Floor[]): number[] => list.map(({ position }) => Number(position))
+
+test('the floor follows two searches behind, even beside an open transaction', () => {
+  const list = floors([['7'], 1, 10], [['7'], 11, 20], [['7'], 21, 30], [['7']], [['7']])
+  assert.deepEqual(positions(list), [0, 0, 10, 20, 30])
 })
 
-test('the floor waits for a transaction that began during a search', () => {
-  assert.deepEqual(floors([1, 1, 5, 10], [4, 2], [5, 2], [6, 2], [7, 7]), [0, 0, 0, 0, 10])
+test('a running transaction keeps the floor from before it was listed', () => {
+  const list = floors([[], 1, 10], [[], 11, 20], [[], 21, 30], [['7'], 31, 40], [['7', '9'], 41, 50], [['9']])
+  assert.deepEqual(Object.fromEntries(list[4].running), { 7: 10n, 9: 20n })
+  assert.deepEqual(Object.fromEntries(list[5].running), { 9: 20n })
 })
 
-test('the floor stays below a row that was committed late', () => {
-  assert.deepEqual(floors([2, 1, 5, 10], [3, 1], [4, 4, 3, 3]), [0, 0, 2])
+test('the floor stays below a row that was committed late, until that row is gone', () => {
+  assert.deepEqual(positions(floors([['7'], 5, 10], [['7']], [['7']], [[], 3], [[]])), [0, 0, 10, 2, 10])
 })
