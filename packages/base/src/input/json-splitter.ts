@@ -1,6 +1,8 @@
 // Splits a stream of concatenated JSON values without parsing or altering them. The caller validates each value.
 
-const [OPEN_OBJECT, OPEN_ARRAY, CLOSE_OBJECT, CLOSE_ARRAY, COMMA, QUOTE, BACKSLASH, SPACE] = Buffer.from('{[}],"\\ ')
+const [OPEN_OBJECT, OPEN_ARRAY, CLOSE_OBJECT, CLOSE_ARRAY, COMMA, QUOTE, BACKSLASH, SPACE] = new TextEncoder().encode(
+  '{[}],"\\ '
+)
 
 interface SplitterOptions {
   /** Yields the elements of an array at the top level, instead of the array. */
