@@ -26,6 +26,7 @@ const cluster = await startKafka({
   }
 })
 const brokers = cluster.bootstrapServers
+const servers = cluster.brokers.map((broker) => (broker as unknown as { server: BrokerServer }).server)
 const silent = { isEnabled: () => false, log: () => {} }
 const connect = (username: string, more: object = {}) =>
   new Kafka({
@@ -63,7 +64,7 @@ const submit = (path: string, form: Record<string, string>) => visit('admin:pw',
 
 /** Waits until every broker has applied the changes that any broker has. */
 async function propagate(): Promise<void> {
-  const nodes = cluster.brokers.map((broker) => (broker as unknown as { server: BrokerServer }).server.metadata)
+  const nodes = servers.map(({ metadata }) => metadata)
   const offset = Math.max(...nodes.map(({ image }) => image.provenance.offset))
   await Promise.all(nodes.map((node) => node.whenPublished(offset)))
 }
@@ -130,6 +131,36 @@ test('the tokens that a deleted user owns or has requested end, with their conne
   assert.deepEqual(await Promise.all(asks.map((ask) => ask())), [REFUSED, REFUSED, SERVED])
 })
 
+const deletion = (name: string) => ({ deletions: [{ name, mechanism: 2 }], upsertions: [] })
+
+test('a deletion closes connections even if the user is recreated at once', async () => {
+  await setPassword('reader')
+  await using reader = connect('reader')
+  const ask = await openConnections(reader)
+
+  const secret = { salt: Buffer.of(1), saltedPassword: Buffer.alloc(64) }
+  const creation = { deletions: [], upsertions: [{ name: 'reader', mechanism: 2, iterations: 4096, ...secret }] }
+  const { metadata } = servers.find((one) => one.metadata.isLeader) ?? assert.fail()
+  await Promise.all([deletion('reader'), creation].map((one) => metadata.call('alterUserScramCredentials', one)))
+  assert.deepEqual(await ask(), REFUSED)
+})
+
+test('a token request that the deletion of its user overtakes yields no token', async (t) => {
+  await setPassword('issuer')
+  await using issuer = connect('issuer')
+  for (const { metadata } of servers) {
+    const call = metadata.call.bind(metadata)
+    t.mock.method(metadata, 'call', async (...args: Parameters<typeof call>) => {
+      if (args[0] === 'createDelegationToken') await call('alterUserScramCredentials', deletion('issuer'))
+      return await call(...args)
+    })
+  }
+
+  await assert.rejects(issuer.admin().createDelegationToken(), { code: 'DELEGATION_TOKEN_REQUEST_NOT_ALLOWED' })
+  await propagate()
+  assert.deepEqual(await admin.describeDelegationToken({ owners: ['User:issuer'] }), [])
+})
+
 test('a change in the console never relies on a cached login', async () => {
   await setPassword('ops')
   assert.match(await visit('ops:pw', '/access'), /^200 .*Log out/s)
@@ -181,6 +212,7 @@ test('a new user has one credential, and takes over no password or permission wi
     left.map(({ permission }) => permission),
     ['DENY']
   )
+  assert.deepEqual(await admin.describeAcls({ principal: 'User:odradek-removed-user' }), [])
   assert.match(await submit('users', { name: 'bob', password: 'pw' }), /^303/)
   for (const name of ['User:gina', 'a:b', '*']) assert.match(await submit('users', { name, password: 'pw' }), /^400/)
 })

@@ -1,7 +1,7 @@
 // Identifies clients according to the security protocol of their listener. Clients of plain listeners are anonymous;
 // those of SASL listeners must authenticate first.
 import type { BrokerConfig, Endpoint } from '@odradek/config'
-import { type MetadataImage, scramCredentialKey } from '@odradek/metadata'
+import { type MetadataDelta, type MetadataImage, scramCredentialKey } from '@odradek/metadata'
 import { ScramMechanism } from '@odradek/protocol'
 import {
   anonymous,
@@ -69,6 +69,7 @@ export class Authentication {
   readonly #failures = new Map<string, { count: number; atMs: number }>()
   /** The sources of credentials at the last `closeRevoked`. All are immutable. */
   #checkedSources: readonly unknown[] = []
+  readonly #revoked = new WeakSet<Identity>()
 
   constructor(options: AuthenticationOptions) {
     this.#options = options
@@ -187,29 +188,39 @@ export class Authentication {
    * Closes the connections whose credentials no longer exist. Called for each metadata image. A changed password closes
    * nothing, so that a rotation does not interrupt clients.
    */
-  closeRevoked(servers: readonly { readonly connections: Iterable<ServerConnection> }[]): void {
+  closeRevoked(servers: readonly { readonly connections: Iterable<ServerConnection> }[], delta: MetadataDelta): void {
     const { scramCredentials, delegationTokens } = this.#options.image()
     const sources = [scramCredentials, delegationTokens, this.#options.config.dynamic]
     if (sources.every((source, index) => source === this.#checkedSources[index])) return
     this.#checkedSources = sources
 
     for (const connection of servers.flatMap(({ connections }) => [...connections])) {
-      const { id, listenerName } = connection
+      const { id, listenerName, identity } = connection
       const session = this.#sessions.get(connection)
-      if (!session?.credentials.some((proof) => this.#isRevoked(listenerName, session.mechanism, proof))) continue
+      if (!session?.credentials.some((proof) => this.#isRevoked(listenerName, session.mechanism, proof, delta)))
+        continue
       this.#log.log('INFO', 'revoked', `Closing connection ${id}: its credentials were removed`)
+      if (identity !== undefined) this.#revoked.add(identity)
       connection.closeAfterResponses()
     }
   }
 
-  #isRevoked(listenerName: string, mechanism: string, { user, tokenId, expiresAtMs = 0 }: SaslProof): boolean {
+  /** True if the credentials of this login were removed while its last requests were running. */
+  wasRevoked(identity: Identity): boolean {
+    return this.#revoked.has(identity)
+  }
+
+  #isRevoked(listenerName: string, mechanism: string, proof: SaslProof, delta: MetadataDelta): boolean {
+    const { user, tokenId, expiresAtMs = 0 } = proof
     if (tokenId !== undefined) {
       // If the token's life was shortened, the client must log in again to get a shorter session.
       const token = this.#options.image().delegationTokens.get(tokenId)
       return token === undefined || token.expirationTimestamp < expiresAtMs
     }
     if (mechanism === 'PLAIN') return this.listeners.hasPlainUser(listenerName, user) === false
-    return Object.hasOwn(scramTypes, mechanism) && this.#scramUser(mechanism as ScramMechanismName, user) === undefined
+    if (!Object.hasOwn(scramTypes, mechanism)) return false
+    const key = scramCredentialKey(scramTypes[mechanism as ScramMechanismName], user)
+    return delta.removedScramCredentials.has(key) || !this.#options.image().scramCredentials.has(key)
   }
 
   #listener(listenerName: string): SaslListener {

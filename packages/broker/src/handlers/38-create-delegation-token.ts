@@ -31,7 +31,21 @@ export const createDelegationTokenHandler = defineHandler<
     if (errorCode !== ErrorCode.NONE) return refused(signed, errorCode, context)
     const response = await node.callController('createDelegationToken', signed, context)
     await node.whenMetadataApplied()
-    return forVersion(response, context)
+    if (response.errorCode !== ErrorCode.NONE) return forVersion(response, context)
+
+    // The controller may have deleted the requester just before it created the token. A node that has the token has
+    // also seen that deletion.
+    const wasRevoked = node.authentication.wasRevoked(context.identity)
+    if (!wasRevoked && node.image.delegationTokens.has(response.tokenId)) return forVersion(response, context)
+
+    // If this fails, the token stays until it expires, but the requester has not received its secret.
+    const expiry = { hmac: response.hmac, expiryTimePeriodMs: -1, requester: signed.requester }
+    await node.callController('expireDelegationToken', expiry, {
+      identity: context.identity,
+      clientId: context.clientId
+    })
+    const refusal = wasRevoked ? ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED : ErrorCode.REQUEST_TIMED_OUT
+    return refused(signed, refusal, context)
   },
   {
     access: byHandler,

@@ -110,7 +110,7 @@ export async function openNode(options: NodeOptions, startup: Startup, owner: Lo
       authorizer?.onImage(accessImage, accessImage === image ? delta : undefined)
     }
   })
-  metadata.addPublisher({ name: 'logins', onImage: () => authentication.closeRevoked(listeners.servers) })
+  metadata.addPublisher({ name: 'logins', onImage: (delta) => authentication.closeRevoked(listeners.servers, delta) })
 
   const context: NodeContext = {
     world,

@@ -72,6 +72,8 @@ export class MetadataDelta {
   readonly changedAcls = new Set<Uuid>()
   /** The keys of the credentials that changed. */
   readonly changedScramCredentials = new Set<string>()
+  /** The keys of the credentials that a replayed record removed, even if a later one recreated them. */
+  readonly removedScramCredentials = new Set<string>()
   readonly changedDelegationTokens = new Set<string>()
   /** The reasons that the controller has given for these changes. */
   readonly notes: ClusterEvent[] = []
@@ -388,6 +390,7 @@ export class MetadataDelta {
     if (!this.#next.scramCredentials.has(key))
       throw invalid(`A RemoveUserScramCredentialRecord for ${record.name}, which has no such credential.`)
     this.changedScramCredentials.add(key)
+    this.removedScramCredentials.add(key)
     this.#next.scramCredentials = this.#next.scramCredentials.delete(key)
   }
 
