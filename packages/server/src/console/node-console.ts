@@ -164,7 +164,7 @@ export async function serveNodeConsole(
   const { isReadOnly, keyStore, metadataLogDir } = plan
   const options = { hostNames, isReadOnly, pem, keyStore, registry, metadataLogDir }
   const { load, update } = lazyChild(
-    { name: 'console', program: 'console/console-process', isBackground: true, growsWithCluster: true },
+    { name: 'console', program: 'console/console-process', growsWithCluster: true },
     { ...access, ...options }
   )
   const status = {

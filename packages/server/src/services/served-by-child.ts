@@ -3,7 +3,6 @@
 // exit. At shutdown it has GRACE_PERIOD_MS to finish its requests.
 
 import type { Socket } from 'node:net'
-import { constants, setPriority } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
 import { getHeapStatistics } from 'node:v8'
 import type { AuditEvent } from '@odradek/broker'
@@ -18,8 +17,6 @@ export interface Service {
   readonly name: string
   /** The name for `programPath`. */
   readonly program: string
-  /** Lowers the process's priority. Not for a service that applications wait for, which would starve on a busy host. */
-  readonly isBackground?: boolean
   /** For a service whose memory grows with the cluster. It gets half of the node's heap limit if that is more. */
   readonly growsWithCluster?: boolean
   readonly audit?: Audit | undefined
@@ -97,7 +94,7 @@ export class ServedByChild implements ConnectionTaker {
     clearTimeout(deadline)
   }
 
-  #start({ program, audit, isBackground, growsWithCluster }: Service, options: object): Child {
+  #start({ program, audit, growsWithCluster }: Service, options: object): Child {
     const share = growsWithCluster ? getHeapStatistics().heap_size_limit / 2 : 0
     const child = new Child(programPath(program), { heapBytesMax: Math.max(SERVICE_HEAP_BYTES_MAX, share) })
     this.#connections = 0
@@ -108,11 +105,6 @@ export class ServedByChild implements ConnectionTaker {
     if ('deno' in process.versions)
       this.#optionsRead = Promise.race([child.ended, new Promise((resolve) => child.on('message', resolve))])
     child.send(options)
-    try {
-      if (isBackground && child.pid !== undefined) setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL)
-    } catch {
-      // This fails if the node's priority is already lower, because it may not raise its child's priority.
-    }
     return child
   }
 }
