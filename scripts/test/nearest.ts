@@ -29,10 +29,13 @@ export function findNearestTests(source: string, allFiles: readonly string[], ma
   for (const { file, killedBy } of allMutants) if (file === source) reached.add(killedBy.file)
 
   const mapped = new Set([...map.values()].flat())
-  const folder = posix.dirname(source.replace('/src/', '/test/'))
-  const isNewNeighbour = (test: string) => !mapped.has(test) && posix.dirname(test) === folder && isInGate(test)
+  const isNewNeighbour = (test: string) => !mapped.has(test) && isNeighbour(test, source) && isInGate(test)
   return allFiles.filter((file) => reached.has(file) || isNamedAfter(file, source) || isNewNeighbour(file))
 }
+
+/** True if the test's folder mirrors that of the source file. */
+export const isNeighbour = (test: string, source: string): boolean =>
+  posix.dirname(test) === posix.dirname(source.replace('/src/', '/test/'))
 
 /** Imports of packages do not count, because through them almost every test reaches almost every source file. */
 function listImports(file: string): string[] {

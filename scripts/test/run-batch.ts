@@ -1,5 +1,5 @@
 // Runs test files in one child process, counts their tests and prints their failures.
-import { join, relative } from 'node:path'
+import { join } from 'node:path'
 import { run } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import type { Part } from './budget.ts'
@@ -7,6 +7,7 @@ import { root } from './test-files.ts'
 
 interface TestEvent {
   name: string
+  nesting: number
   file?: string
   skip?: string | boolean
   todo?: string | boolean
@@ -53,8 +54,13 @@ export async function runBatch(files: readonly string[], options: BatchOptions =
   for (const name of ['test:stdout', 'test:stderr'] as const) stream.on(name, ({ message }) => (output += message))
   // An error that is thrown after the end of its test arrives as a diagnostic.
   stream.on('test:diagnostic', ({ message }) => (output += message.startsWith('Error') ? `${message}\n` : ''))
-  stream.on('test:pass', (event) => onPass(event, result))
-  stream.on('test:fail', (event) => signal?.aborted || onFail(event, result))
+  // Node's `file` of a test is the caller of `test`, which can be a helper. A batch's own failure is outside of its suites.
+  let suiteFile = files[0]
+  stream.on('test:start', ({ name }) => (suiteFile = files[paths.indexOf(name)] ?? suiteFile))
+  const label = ({ name, nesting }: TestEvent): string =>
+    isBatch && nesting === 0 && !paths.includes(name) ? '' : `${suiteFile}: `
+  stream.on('test:pass', (event) => onPass(event, label(event), result))
+  stream.on('test:fail', (event) => signal?.aborted || onFail(event, label(event), result))
   // A batch reports each file as a suite, after the tests in it.
   let earlierCount = 0
   for (const type of ['test:pass', 'test:fail'] as const) {
@@ -115,19 +121,17 @@ function failFile(message: string, counts: Counts): void {
   console.log(`failed: ${message}\n`)
 }
 
-const filePrefix = ({ file }: TestEvent): string => (file === undefined ? '' : `${relative(root, file)}: `)
-
-function onPass(event: TestEvent, counts: Counts): void {
+function onPass(event: TestEvent, label: string, counts: Counts): void {
   // Node also reports suites, and files without tests.
   const isContainer =
     event.details?.type === 'suite' || event.name === event.file || join(root, event.name) === event.file
   if (isContainer && event.skip === undefined) return
 
   if (event.skip === undefined && event.todo === undefined) counts.passed += 1
-  else counts.skips.push(`${filePrefix(event)}${event.skip || event.todo || event.name}`)
+  else counts.skips.push(`${label}${event.skip || event.todo || event.name}`)
 }
 
-function onFail(event: TestEvent, counts: Counts): void {
+function onFail(event: TestEvent, label: string, counts: Counts): void {
   const error = event.details?.error
   // The failed subtests have been counted already.
   if (error?.failureType === 'subtestsFailed') return
@@ -135,5 +139,5 @@ function onFail(event: TestEvent, counts: Counts): void {
   counts.failed += 1
   const cause = error?.cause instanceof Error ? error.cause : error
   const stack = (cause?.stack ?? String(cause)).replaceAll(/\n\s+at [^\n]*node:internal[^\n]*/g, '')
-  console.log(`failed: ${filePrefix(event)}${event.name}\n${stack}\n`)
+  console.log(`failed: ${label}${event.name}\n${stack}\n`)
 }

@@ -10,7 +10,7 @@ import { estimateSeconds, readCosts } from './measured/costs.ts'
 import { updateMeasurements } from './measured/update.ts'
 import { needsPosix } from './needs-posix.ts'
 import { type BatchOptions, type Counts, runBatch } from './run-batch.ts'
-import { planCheapestFirst, planSchedule } from './schedule.ts'
+import { planNearest, planSchedule } from './schedule.ts'
 import { type Selection, selectTests, USAGE } from './selection.ts'
 import { differsFromUpstream, runStaticCheck, STATIC_CHECKS } from './static-checks.ts'
 import { findTestFiles, root, testKind } from './test-files.ts'
@@ -37,7 +37,7 @@ else if (selection.action === 'list') printSelection()
 else await runSelection()
 
 function printSelection(): void {
-  const nearest = selection.nearest.toSorted((a, b) => estimate(a) - estimate(b))
+  const nearest = planNearest(selection.nearest, selection.neighbours, estimate).flat()
   console.log([...new Set([...nearest, ...selection.files])].join('\n'))
 }
 
@@ -82,7 +82,7 @@ async function runSelection(): Promise<void> {
 }
 
 async function runUntilFailure(files: readonly string[]): Promise<void> {
-  const batches = planCheapestFirst(files, estimate).values()
+  const batches = planNearest(files, selection.neighbours, estimate).values()
   const stop = new AbortController()
   const lane = async (): Promise<void> => {
     for (const batch of batches) {

@@ -49,7 +49,12 @@ export function planSchedule(files: readonly string[], estimate: Estimate, { isG
 }
 
 /** For a run that stops at its first failure. It takes only unit tests, golden tests and simulations. */
-export function planCheapestFirst(files: readonly string[], estimate: Estimate): string[][] {
+export function planNearest(files: readonly string[], neighbours: readonly string[], estimate: Estimate): string[][] {
+  const { own = [], others = [] } = Object.groupBy(files, (file) => (neighbours.includes(file) ? 'own' : 'others'))
+  return [...planCheapestFirst(own, estimate), ...planCheapestFirst(others, estimate)]
+}
+
+function planCheapestFirst(files: readonly string[], estimate: Estimate): string[][] {
   const batches: string[][] = []
   let shared: string[] | undefined
   for (const file of files.toSorted((a, b) => estimate(a) - estimate(b))) {

@@ -4,14 +4,14 @@ import { isAbsolute, join, relative } from 'node:path'
 import { parseArgs } from 'node:util'
 import { AREAS, findArea, isInArea } from './areas.ts'
 import { readTestMap, type TestMap } from './measured/test-map.ts'
-import { findNearestTests } from './nearest.ts'
+import { findNearestTests, isNeighbour } from './nearest.ts'
 import { KINDS, root, testKind, withSlashes } from './test-files.ts'
 import { isInGate, isInQuickTier } from './tiers.ts'
 
 export const USAGE = `Usage: npm test -- [OPTIONS] [AREA | SOURCE_FILE | PART_OF_A_TEST_PATH]...
 
   (no arguments)   the quick tests; the gate if CI=true
-  SOURCE_FILE      the tests that run this file, cheapest first, until one fails
+  SOURCE_FILE      the tests that run this file, until one fails: those of its folder first, then the cheapest
   --gate           the gate, as CI runs it
   --all            the full suite, except files that have already passed with the same sources
   --shard 2/4      with --all: only the second of four shards
@@ -32,6 +32,8 @@ export interface Selection {
   readonly files: readonly string[]
   /** Those of the files that are nearest to a source file that was named. They run first. */
   readonly nearest: readonly string[]
+  /** Those of the nearest files that are in a source file's own folder. They run before the others. */
+  readonly neighbours: readonly string[]
   readonly hasStaticChecks: boolean
   readonly action: 'run' | 'restart' | 'measure' | 'list' | 'help'
 }
@@ -79,7 +81,9 @@ export function selectTests(
 
   const action = (['help', 'list', 'measure', 'restart'] as const).find((name) => values[name]) ?? 'run'
   const nearest = files.filter((file) => matches.some((match) => match.nearest.includes(file)))
-  return { tier, files, nearest, hasStaticChecks: !isFiltered && shard.index === 0 && !values.measure, action }
+  const neighbours = nearest.filter((file) => positionals.some((word) => isNeighbour(file, toPath(word))))
+  const hasStaticChecks = !isFiltered && shard.index === 0 && !values.measure
+  return { tier, files, nearest, neighbours, hasStaticChecks, action }
 }
 
 function toPath(word: string): string {

@@ -19,6 +19,7 @@ const SOURCES = {
   empty: '',
   skipped: "describe('is skipped', { skip: true }, () => {})",
   failing: "test('fails', () => { throw new Error('planted') })",
+  'failing-in-helper': "(await import('./helper.mjs')).declareFailing()",
   exiting: `test('passes', () => {})
     test('exits', () => new Promise(() => setTimeout(() => process.exit(0), 200)))
     test('never runs', () => {})`,
@@ -38,8 +39,12 @@ const SOURCES = {
 type Name = keyof typeof SOURCES
 
 /** Calls runBatch in another process, because node:test refuses to run files from within a test. */
-function runFiles(names: Name[], { firstPart, recordings }: { firstPart?: Part; recordings?: string } = {}) {
+function printRun(names: Name[], { firstPart, recordings }: { firstPart?: Part; recordings?: string } = {}): string {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-runner-'))
+  writeFileSync(
+    join(folder.path, 'helper.mjs'),
+    `import { test } from 'node:test'\nexport const declareFailing = () => void ${SOURCES.failing}`
+  )
   const files = names.map((name) => {
     const path = join(folder.path, `${name}.test.mjs`)
     writeFileSync(path, `import { describe, test } from 'node:test'\n${SOURCES[name]}\n`)
@@ -56,7 +61,11 @@ function runFiles(names: Name[], { firstPart, recordings }: { firstPart?: Part; 
 
   const unset = ['NODE_TEST_CONTEXT', 'TEST_CPU_LOG', 'ODRADEK_PLAIN_SWEEPS', 'SEEDS'].map((name) => [name, undefined])
   const env = { ...process.env, ...Object.fromEntries(unset), TEST_RECORDINGS: recordings }
-  const output = execFileSync(process.execPath, [program], { env, encoding: 'utf8' })
+  return execFileSync(process.execPath, [program], { env, encoding: 'utf8' })
+}
+
+function runFiles(...args: Parameters<typeof printRun>) {
+  const output = printRun(...args)
   const empty = Array.from(output.matchAll(/([\w-]+)\.test\.mjs has no tests/g), ([, name]) => name)
   return { ...JSON.parse(output.trim().split('\n').at(-1)!), empty }
 }
@@ -69,6 +78,15 @@ test('a file without tests fails in a batch, whatever the outcome of the file be
 test('a file without tests fails alone too, but a file whose tests are skipped does not', () => {
   assert.deepEqual(runFiles(['empty']), { passed: 0, failed: 1, skipped: 0, empty: ['empty'] })
   assert.deepEqual(runFiles(['skipped']), { passed: 0, failed: 0, skipped: 1, empty: [] })
+})
+
+test('a failure is reported under its test file, even if a helper has declared the test', () => {
+  const reported = (names: Name[]) => printRun(names).match(/[\w.-]+(?=: fails$)/gm)
+  assert.deepEqual(reported(['failing-in-helper']), ['failing-in-helper.test.mjs'])
+  assert.deepEqual(reported(['failing', 'failing-in-helper', 'passing']), [
+    'failing.test.mjs',
+    'failing-in-helper.test.mjs'
+  ])
 })
 
 test('a file fails if its process exits with 0 before its last test', () => {

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { globSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { test } from 'node:test'
 import { allMutants } from '../../../scripts/mutants/all.ts'
 import { AREAS, findArea, isInArea } from '../../../scripts/test/areas.ts'
-import { planCheapestFirst, planSchedule } from '../../../scripts/test/schedule.ts'
+import { planNearest, planSchedule } from '../../../scripts/test/schedule.ts'
 import { selectTests } from '../../../scripts/test/selection.ts'
 import { findTestFiles, root } from '../../../scripts/test/test-files.ts'
 import { FULL_SUITE_ONLY, GATE_END_TO_END } from '../../../scripts/test/tiers.ts'
@@ -94,7 +95,21 @@ test('long batches start first, but the nearest tests start with the cheapest', 
   const files = ['test/house/layers.test.ts', 'test/house/errors.test.ts', 'test/house/unused.slow.test.ts']
   const estimate = (file: string) => [9, 1, 6][files.indexOf(file)]
   assert.deepEqual(planSchedule(files, estimate).unit, [[files[0], files[1]], [files[2]]])
-  assert.deepEqual(planCheapestFirst(files, estimate), [[files[1]], [files[2]], [files[0]]])
+  assert.deepEqual(planNearest(files, [], estimate), [[files[1]], [files[2]], [files[0]]])
+})
+
+test("the tests of a source file's own folder run before cheaper ones", () => {
+  const folder = 'packages/broker/test/lifecycle'
+  const source = 'packages/broker/src/lifecycle/isolation-rules.ts'
+  const distant = 'test/cluster/replication.sim.ts'
+  const { nearest, neighbours } = selectTests([source], {
+    allFiles,
+    isCi: false,
+    testMap: new Map([[source, [distant]]])
+  })
+  const order = planNearest(nearest, neighbours, (file) => (file === distant ? 1 : 9)).flat()
+  assert.ok(neighbours.includes(`${folder}/start-steps.sim.ts`))
+  assert.equal(order.indexOf(distant), nearest.filter((file) => dirname(file) === folder).length)
 })
 
 test('the gate fills its batches by cost, and the files of a batch form the same batch again', () => {
