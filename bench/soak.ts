@@ -1,5 +1,6 @@
 // Three nodes whose topics, groups, producers, transactions and connections come and go, with short times of expiry.
-// It fails unless memory, files, timers, metrics and the internal topics level off.
+// It fails unless memory, files, timers, metrics and the internal topics level off. All of them are proportional to the
+// visits of the last few minutes, so visits start on a fixed schedule, regardless of the machine's load.
 import { mkdtempDisposableSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -14,10 +15,12 @@ import { LASTING_TOPIC, visit } from './soak/visit.ts'
 import { createReadyTopic, median } from './support.ts'
 
 const USAGE =
-  'Usage: npm run bench -- --part soak [--minutes 60] [--pause-ms 500]. It needs Linux, and 15 minutes or more.'
+  'Usage: npm run bench -- --part soak [--minutes 60] [--interval-ms 500]. It needs Linux, and 15 minutes or more.'
 const SAMPLES = 30
 /** The last third of the run may exceed the second by this share. */
 const GROWTH_MAX = 0.1
+/** The two thirds are comparable only if their numbers of visits differ by at most this share. */
+const PACE_ERROR_MAX = 0.03
 const MINUTE = '60000'
 
 const EXPIRY = {
@@ -41,10 +44,10 @@ const EXPIRY = {
 const INTERNAL_TOPICS = ['__consumer_offsets', '__transaction_state', '__share_group_state', '__cluster_metadata']
 
 const { values } = parseArgs({
-  options: { minutes: { type: 'string', default: '60' }, 'pause-ms': { type: 'string', default: '500' } }
+  options: { minutes: { type: 'string', default: '60' }, 'interval-ms': { type: 'string', default: '500' } }
 })
-const [minutes, pauseMs] = [values.minutes, values['pause-ms']].map(Number)
-if (!(minutes > 0 && pauseMs >= 0)) {
+const [minutes, intervalMs] = [values.minutes, values['interval-ms']].map(Number)
+if (!(minutes > 0 && intervalMs > 0)) {
   console.error(USAGE)
   process.exit(2)
 }
@@ -91,14 +94,16 @@ const addFigure = (name: string, figure: number) => series.set(name, [...(series
 const nodes = cluster.ids.map((id) => cluster.node(id))
 const beganMs = performance.now()
 let visits = 0
+const visitsByThird = [0, 0, 0]
 for (let sample = 1; sample <= SAMPLES; sample++) {
   // The internal topics grow and shrink each minute. One size for each sample would always meet the same phase.
   const sizes: number[][] = []
   do {
     await visit(cluster.bootstrapServers, visits++)
-    await sleep(pauseMs)
+    await sleep(Math.max(0, beganMs + visits * intervalMs - performance.now()))
     sizes.push(INTERNAL_TOPICS.map((topic) => sum(nodes.map(({ dataDir }) => topicBytes(dataDir, topic)))))
   } while (performance.now() - beganMs < (minutes * 60_000 * sample) / SAMPLES)
+  visitsByThird[Math.ceil((3 * sample) / SAMPLES) - 1] += sizes.length
 
   const ofNodes = await Promise.all(nodes.map(sampleNode))
   for (const name of Object.keys(ofNodes[0])) addFigure(name, sum(ofNodes.map((figures) => figures[name])))
@@ -109,9 +114,15 @@ for (let sample = 1; sample <= SAMPLES; sample++) {
 
 console.log(`${visits} visits in ${minutes} minutes. Medians of each third of the run, for three nodes together.\n`)
 console.log('| figure | first | second | last | |\n|---|---|---|---|---|')
+const isSteady = Math.abs(visitsByThird[2] / visitsByThird[1] - 1) <= PACE_ERROR_MAX
+console.log(`| visits | ${visitsByThird.join(' | ')} | ${isSteady ? 'steady' : '**uneven**'} |`)
 for (const [name, figures] of series) {
   const thirds = [0, 1, 2].map((third) => median(figures.slice((third * SAMPLES) / 3, ((third + 1) * SAMPLES) / 3)))
   const isLevel = thirds[2] <= thirds[1] * (1 + GROWTH_MAX)
   console.log(`| ${name} | ${thirds.map(show).join(' | ')} | ${isLevel ? 'level' : '**grows**'} |`)
   if (!isLevel) process.exitCode = 1
+}
+if (!isSteady) {
+  console.log('\nThe run is inconclusive, because the machine did not keep the schedule. Raise --interval-ms.')
+  process.exitCode = 1
 }
