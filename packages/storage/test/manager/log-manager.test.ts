@@ -5,12 +5,14 @@ import type { World } from '@odradek/world'
 import { createNodeLogger } from '@odradek/world/node'
 import { formatOffsetCheckpoint, parseOffsetCheckpoint } from '../../src/directory/checkpoints.ts'
 import { logManagerSettingsFrom } from '../../src/log/log-config-from.ts'
+import { deleteOldSegments } from '../../src/log/retention.ts'
 import { LogManager } from '../../src/manager/log-manager.ts'
 import { formatProducerSnapshot } from '../../src/producers/producer-snapshot.ts'
 import { DiskHooks } from '../hooked-disk.ts'
 import {
   append,
   batchOf,
+  clockedWorld,
   closedLog,
   createLog,
   logConfig,
@@ -229,6 +231,37 @@ test('damaged indexes of segments below the recovery point are rebuilt when they
   const reopened = again.get({ topic: 'topic', partition: 0 })!
   for (let offset = 0; offset < 60; offset++) assert.equal((await values(reopened, { from: offset }))[0], `${offset}`)
   for (let i = 0; i < 60; i += 7) assert.equal((await reopened.offsetForTimestamp(NOW + i))?.offset, i)
+})
+
+test('index files that are padded with zeros after a clean shutdown cause no early deletion and no failed roll', async () => {
+  const { world, clock } = clockedWorld()
+  const config = logConfig({
+    segmentBytes: 800,
+    indexIntervalBytes: 100,
+    segmentIndexBytes: 240,
+    retentionMs: 1000,
+    fileDeleteDelayMs: 0
+  })
+  const manager = await openManager(world, { config })
+  const log = await createLog(manager, config)
+  for (let i = 0; i < 60; i++) append(log, batchOf([`${i}`], { timestamp: NOW + i }))
+  await settle(log)
+  await manager.shutdown({ clean: true })
+  for (const name of (await world.disk.readdir('/data/topic-0')).filter((name) => name.endsWith('index'))) {
+    const path = `/data/topic-0/${name}`
+    await world.disk.writeFileAtomic(path, Buffer.concat([await world.disk.readFile(path)], config.segmentIndexBytes))
+  }
+
+  const reopened = (await openManager(world, { config })).get({ topic: 'topic', partition: 0 })!
+  for (let i = 60; i < 90; i++) append(reopened, batchOf([`${i}`], { timestamp: NOW + i }))
+  await settle(reopened)
+  await deleteOldSegments(reopened)
+  assert.equal((await values(reopened)).length, 90)
+  for (let i = 0; i < 90; i += 7) assert.equal((await reopened.offsetForTimestamp(NOW + i))?.offset, i)
+
+  clock.now = NOW + 2000
+  await deleteOldSegments(reopened)
+  assert.ok(reopened.logStartOffset > 0)
 })
 
 test('the scheduler runs checkpoints, retention and expiration, and stops with the manager', async () => {
