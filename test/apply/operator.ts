@@ -104,7 +104,8 @@ export async function readFacts({ admin }: SimulatedCluster): Promise<Facts> {
   const [described, configs, acls, quotas] = await Promise.all([
     admin.describeTopics(names),
     admin.describeConfigs(names.map((name) => ({ type: 'TOPIC', name }))),
-    admin.describeAcls(),
+    // The placeholders of deleted users have their own test.
+    admin.describeAcls().then((all) => all.filter(({ principal }) => principal !== 'User:odradek-removed-user')),
     admin.describeClientQuotas()
   ])
 

@@ -200,6 +200,12 @@ test('the deletion of a user with a delegation token needs consent', async () =>
   assert.match(await apply(user('eve deleted', ''), '--allow-delete --allow-loss'), /^0/)
 })
 
+test('a SCRAM password for a PLAIN user is refused', async () => {
+  const output = await apply(user('admin', withPassword), '', { env: { PASSWORD: 'other' } })
+  assert.match(output, /^1 .*admin has a PLAIN password.*certs rotate/s)
+  assert.equal((await kafka.admin().describeUserScramCredentials()).has('admin'), false)
+})
+
 const record = (name: string, ...fields: object[]) => ({ type: 'record', name, fields })
 const ID = { name: 'id', type: 'long' }
 

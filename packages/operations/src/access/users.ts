@@ -5,6 +5,7 @@ import type { Clients } from '../cluster/clients.ts'
 import { firstCause } from '../cluster/groups.ts'
 import { untilPropagated } from '../cluster/propagation.ts'
 import { Refusal } from '../refusal.ts'
+import { keepClosed } from './keep-closed.ts'
 
 const MECHANISMS: readonly ScramMechanismName[] = ['SCRAM-SHA-256', 'SCRAM-SHA-512']
 
@@ -94,6 +95,7 @@ export async function removeUser(clients: Clients, user: string): Promise<void> 
 
   // The ACLs go first, so that after a failure the user is still listed and can be removed again.
   const allowed = (await listOwnAcls(admin, user)).filter(({ permission }) => permission === 'ALLOW')
+  await keepClosed(admin, allowed)
   for (const [, { failed }] of allowed.length === 0 ? [] : await admin.deleteAcls(allowed)) {
     for (const error of failed.values()) throw error
   }

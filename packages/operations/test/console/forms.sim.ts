@@ -71,7 +71,12 @@ const GUARDED_CHANGES: Change[] = [
   ['/access/users name=+cy&password=+x', ['user cy SCRAM-SHA-512 4096']],
   [
     '/access/users/remove name=ann',
-    [`no acl ${READ_ACL}`, 'no user ann SCRAM-SHA-256', 'no user ann SCRAM-SHA-512'],
+    [
+      'acl DENY User:odradek-removed-user * ALL TOPIC LITERAL orders',
+      `no acl ${READ_ACL}`,
+      'no user ann SCRAM-SHA-256',
+      'no user ann SCRAM-SHA-512'
+    ],
     USERS
   ]
 ]

@@ -3,9 +3,10 @@ import type { AclBinding } from '@odradek/client'
 import { aclKey } from '@odradek/client/internal'
 import { CLUSTER_NAME, parseSubnet } from '@odradek/security'
 import { explainIneffectiveAcl } from '../../access/ineffective-acls.ts'
+import { keepClosed } from '../../access/keep-closed.ts'
 import type { DeclaredUser } from '../declarations.ts'
 import { ACL_OPERATIONS, ACL_RESOURCES, strimziName } from '../user-names.ts'
-import { type Draft, inBatches } from './draft.ts'
+import { type Draft, inBatches, operational } from './draft.ts'
 
 export type Acl = Required<AclBinding>
 
@@ -82,6 +83,13 @@ export function addGrants(draft: Draft, changes: readonly AclChange[]): void {
 /** Removes ALLOW entries before the DENY entries that may limit them. */
 export function addRevocations(draft: Draft, changes: readonly AclChange[]): void {
   const { admin } = draft.clients
+
+  const deleted = changes.filter(({ user }) => user.isDeleted)
+  draft.step('revocations', async (report) => {
+    const acls = deleted.flatMap(({ removed }) => removed)
+    const error = await keepClosed(admin, acls).catch(operational)
+    if (error !== undefined) report.add(deleted[0].user, 'keep the resources of deleted users closed', error)
+  })
 
   for (const permission of ['ALLOW', 'DENY']) {
     const select = ({ removed }: AclChange) => removed.filter((acl) => acl.permission === permission)
