@@ -10,7 +10,8 @@ import { freePort } from '../interop/support/brokers.ts'
 import { cached, hashOf, repositoryRoot, run, toolchain } from '../interop/support/toolchains.ts'
 import { connectionOptions, startService } from './inbox-service.ts'
 
-const PACKAGES = [
+/** docs/reference/postgres.md names the versions of these two lists. */
+const HIGHEST = [
   'pg@8.23.1',
   '@types/pg@8.23.1',
   'drizzle-orm@0.45.4',
@@ -18,6 +19,14 @@ const PACKAGES = [
   'prisma@7.10.1',
   '@prisma/client@7.10.1',
   '@prisma/adapter-pg@7.10.1'
+]
+const LOWEST = [
+  'pg@8.16.3',
+  'drizzle-orm@0.36.4',
+  'kysely@0.28.21',
+  'prisma@7.0.0',
+  '@prisma/client@7.0.0',
+  '@prisma/adapter-pg@7.0.0'
 ]
 const PRISMA_SCHEMA = `generator client {
   provider = "prisma-client"
@@ -34,9 +43,9 @@ model effects {
 }
 `
 
-function installLibraries(): string {
-  return cached(`database-libraries-${hashOf(PACKAGES.join() + PRISMA_SCHEMA)}`, (cwd) => {
-    run('npm', ['install', '--prefix', cwd, '--ignore-scripts', '--no-audit', '--no-fund', ...PACKAGES])
+function installLibraries(packages: readonly string[]): string {
+  return cached(`database-libraries-${hashOf(packages.join() + PRISMA_SCHEMA)}`, (cwd) => {
+    run('npm', ['install', '--prefix', cwd, '--ignore-scripts', '--no-audit', '--no-fund', ...packages])
     writeFileSync(join(cwd, 'schema.prisma'), PRISMA_SCHEMA)
 
     // By default, Prisma's command sends telemetry and downloads an engine, which generating a client does not need.
@@ -46,8 +55,8 @@ function installLibraries(): string {
 }
 
 /** The application is a folder inside that of the libraries, so it finds both them and this checkout. */
-function createApplication(context: TestContext): string | undefined {
-  const libraries = toolchain(context, 'Drizzle, Kysely and Prisma', installLibraries)
+function createApplication(context: TestContext, packages = HIGHEST): string | undefined {
+  const libraries = toolchain(context, 'Drizzle, Kysely and Prisma', () => installLibraries(packages))
   if (libraries === undefined) return undefined
 
   const folder = mkdtempSync(join(libraries, 'application-'))
@@ -68,10 +77,9 @@ test('the transactions of each library compile as tx, and once() gives a handler
   if (cwd !== undefined) assert.equal(run(join(repositoryRoot, 'node_modules/.bin/tsc'), [], { cwd }), '')
 })
 
-postgresTest(
-  'send, add and once commit with the transaction of each library, and never without it',
-  async (database, context) => {
-    const cwd = createApplication(context)
+function runProgram(packages: string[]): Parameters<typeof postgresTest>[1] {
+  return async (database, context) => {
+    const cwd = createApplication(context, packages)
     if (cwd === undefined) return
 
     await using service = await startService(database, ['orders'])
@@ -87,6 +95,9 @@ postgresTest(
       stored,
       names.flatMap((name) => [`${name}|mail.jobs|1`, `${name}|orders|2`])
     )
-  },
-  [{}, { isPooled: true }]
-)
+  }
+}
+
+const TITLE = 'send, add and once commit with the transaction of each library, and never without it'
+postgresTest(TITLE, runProgram(HIGHEST), [{}, { isPooled: true }])
+postgresTest(`${TITLE}: lowest versions`, runProgram(LOWEST))

@@ -2,6 +2,7 @@
 // epoch is still its own. Clocks only decide when another relay may take over.
 import { type Database, literal, lockedTransaction, randomId, runScript, transaction } from './database.ts'
 import { type Floor, moveFloor, NO_FLOOR, searchStart } from './floor.ts'
+import type { History } from './history.ts'
 import { decodeBytes, type Encoded, KEY_AND_VALUE, SCAN_MS, scanPauseMs } from './scans.ts'
 import { SCHEMA_VERSION, schemaError } from './schema.ts'
 
@@ -62,6 +63,7 @@ export class Lease {
   /** Identifies the outbox in Kafka. */
   readonly name: string
   readonly #database: Database
+  readonly #history: History
   readonly #isMine: string
   #floor: Floor = NO_FLOOR
   /** False if no row is parked. Only the owner of the lease parks rows. */
@@ -70,15 +72,17 @@ export class Lease {
 
   private constructor(
     database: Database,
+    history: History,
     { name, epoch, serverStart }: Record<'name' | 'epoch' | 'serverStart', string>
   ) {
     this.name = name
     this.#database = database
+    this.#history = history
     this.#isMine = `EXISTS (SELECT FROM odradek_relay WHERE one AND epoch = '${epoch}' AND ${SERVER_START} = '${serverStart}')`
   }
 
   /** Resolves to undefined while another relay has the lease. An epoch is random, so a restore cannot repeat it. */
-  static async acquire(database: Database): Promise<Lease | undefined> {
+  static async acquire(database: Database, history: History): Promise<Lease | undefined> {
     const epoch = randomId(database.world)
     const [[relay]] = await runScript<[{ result: boolean; version: number; name: string; start: string }[]]>(
       database,
@@ -89,7 +93,7 @@ export class Lease {
       )
     )
     if (relay?.version !== SCHEMA_VERSION) throw schemaError(relay?.version)
-    return relay.result ? new Lease(database, { name: relay.name, epoch, serverStart: relay.start }) : undefined
+    return relay.result ? new Lease(database, history, { name: relay.name, epoch, serverStart: relay.start }) : undefined
   }
 
   /** Resolves to false if the lease is lost, or if a row lies below the floor, as after a restart of the sequence. */
@@ -140,7 +144,7 @@ export class Lease {
    * that follow a parked row of their key. Resolves to undefined if the lease is lost.
    */
   async claim(sent: Batch | undefined, bytesMax: number, blocked: readonly BlockedTopic[]): Promise<Batch | undefined> {
-    const id = randomId(this.#database.world)
+    const { id, statements, onClaimed } = this.#history.nextBatch(this.#isMine)
     this.#mayHaveParked ||= blocked.length > 0
     const isTaken = (list: string): string => `NOT is_parked AND position = ANY ((SELECT ${list} FROM taken)::bigint[])
       AND position BETWEEN (SELECT first FROM taken) AND (SELECT last FROM taken)`
@@ -162,8 +166,9 @@ export class Lease {
       ) ${this.#mayHaveParked ? park : ''}
       SELECT ${this.#isMine} AS result, first::text, last::text, array_to_string(free, ',') AS free,
         pg_current_snapshot()::text AS snapshot FROM taken`
-    const [[claim]] = await runScript<[Claim[]]>(this.#database, lockedTransaction(...this.#deleteSent(sent), mark))
+    const [[claim]] = await runScript<[Claim[]]>(this.#database, lockedTransaction(...this.#deleteSent(sent), ...statements, mark))
     if (!claim.result) return undefined
+    onClaimed()
 
     const { first, last, free, snapshot } = claim
     const found = first === null || last === null ? undefined : { first: BigInt(first), last: BigInt(last) }

@@ -8,6 +8,7 @@ import { linked, type Waiter } from '@odradek/client/internal'
 import { endsWithin, sleep, unlessAborted } from '@odradek/world'
 import { Alarm } from './alarm.ts'
 import type { Database } from './database.ts'
+import type { History } from './history.ts'
 import { type Batch, type BlockedTopic, Lease, type Refusal, type Row } from './lease.ts'
 import { INITIAL_PACE, type Pace, paceAfterFailure, paceAfterSuccess } from './pace.ts'
 import { isRefusal, Publisher, type PublisherHost } from './publisher.ts'
@@ -18,6 +19,7 @@ export interface RelayHost extends PublisherHost {
   readonly database: Database
   readonly notify: boolean
   readonly failures: Waiter
+  readonly history: History
 }
 
 export const LOGGER = 'odradek.postgres.Outbox'
@@ -42,7 +44,7 @@ export async function runRelay(host: RelayHost, signal: AbortSignal): Promise<vo
     let pauseMs = STANDBY_MS
     try {
       const attempt = async (): Promise<void> => {
-        const lease = await Lease.acquire(database)
+        const lease = await Lease.acquire(database, host.history)
         hasSeenTables = true
         if (lease !== undefined) await new Term(host, lease, link, signal).run()
         // Instances that all fail take turns, so one check without the lease does not show that the failure is over.
@@ -123,7 +125,9 @@ class Term {
 
   /** The lease is checked after the fencing, so any later relay fences this producer before it reads the batch id. */
   async #recover(): Promise<void> {
-    const blocked = await this.#lease.recover(await this.#publisher.takeOver())
+    const batchId = await this.#publisher.takeOver()
+    await this.#host.history.check(batchId)
+    const blocked = await this.#lease.recover(batchId)
     if (blocked === undefined) this.#end.controller.abort()
     for (const each of blocked ?? []) this.#blocked.set(each.topic, each)
   }

@@ -20,6 +20,7 @@ import type { Transaction } from './adapters.ts'
 import { Backlog } from './backlog.ts'
 import type { PlainClient, PoolClient } from './connection.ts'
 import type { Database, Pool } from './database.ts'
+import { History } from './history.ts'
 import { InboxReader, type OnceOptions } from './inbox.ts'
 import { MessageWriter, type OutboxJob, type OutboxJobOptions } from './messages.ts'
 import { CALL_TIMEOUT_MS } from './publisher.ts'
@@ -137,7 +138,9 @@ export class PostgresStore<Client = PlainClient> {
       warnAfterMs: 5000,
       loggerName: LOGGER
     })
-    const host = { kafka: this.#kafka, admin: this.#admin, database: this.#database, failures, ...this.#options }
+    const history = new History(this.#database, this.#client.work, LOGGER)
+    void history.watch(controller.signal)
+    const host = { kafka: this.#kafka, admin: this.#admin, database: this.#database, failures, history, ...this.#options }
     void this.#backlog.watch(this.#client.work, controller.signal)
     const running = runRelay(host, controller.signal)
     this.#relays.add(running)
