@@ -20,7 +20,8 @@ postgresTest("drizzle-kit push keeps the tables in the guide's schema", async (d
   if (tools === undefined) return
 
   using folder = mkdtempDisposableSync(join(tools, 'application-'))
-  const tables = "import { pgTable, text } from 'drizzle-orm/pg-core'\nexport const orders = pgTable('orders', { id: text() })"
+  const tables =
+    "import { pgTable, text } from 'drizzle-orm/pg-core'\nexport const orders = pgTable('orders', { id: text() })"
   writeFileSync(join(folder.path, 'tables.ts'), tables)
   await db.sql(`${createSchemaSql('odradek')} CREATE TABLE orders (id text); CREATE TABLE unknown (id text)`)
   const url = `postgres://postgres:${encodeURIComponent(PASSWORD)}@127.0.0.1:${db.server.port}/${db.name}`

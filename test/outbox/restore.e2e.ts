@@ -63,7 +63,7 @@ for (const event of ['restore', 'failover']) {
     await soon(() => assert.ok(findReport()))
 
     const reset = ['group', 'reset', 'ledger', '-t', 'orders', '--to', `@${startTime}`, '-b', broker.bootstrapServers]
-    await promisify(execFile)(process.execPath, [join(repositoryRoot, 'node_modules/.bin/odradek'), ...reset])
+    await promisify(execFile)(join(repositoryRoot, 'node_modules/.bin/odradek'), reset)
     stopConsumer = startConsumer()
     await hasBooked('a', 'b', 'c', 'd')
     await database.sql(String(findReport()?.message.match(/SELECT .*/)))

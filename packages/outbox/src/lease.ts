@@ -93,7 +93,9 @@ export class Lease {
       )
     )
     if (relay?.version !== SCHEMA_VERSION) throw schemaError(relay?.version)
-    return relay.result ? new Lease(database, history, { name: relay.name, epoch, serverStart: relay.start }) : undefined
+    return relay.result
+      ? new Lease(database, history, { name: relay.name, epoch, serverStart: relay.start })
+      : undefined
   }
 
   /** Resolves to false if the lease is lost, or if a row lies below the floor, as after a restart of the sequence. */
@@ -166,7 +168,10 @@ export class Lease {
       ) ${this.#mayHaveParked ? park : ''}
       SELECT ${this.#isMine} AS result, first::text, last::text, array_to_string(free, ',') AS free,
         pg_current_snapshot()::text AS snapshot FROM taken`
-    const [[claim]] = await runScript<[Claim[]]>(this.#database, lockedTransaction(...this.#deleteSent(sent), ...statements, mark))
+    const [[claim]] = await runScript<[Claim[]]>(
+      this.#database,
+      lockedTransaction(...this.#deleteSent(sent), ...statements, mark)
+    )
     if (!claim.result) return undefined
     onClaimed()
 

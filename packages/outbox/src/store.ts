@@ -140,7 +140,14 @@ export class PostgresStore<Client = PlainClient> {
     })
     const history = new History(this.#database, this.#client.work, LOGGER)
     void history.watch(controller.signal)
-    const host = { kafka: this.#kafka, admin: this.#admin, database: this.#database, failures, history, ...this.#options }
+    const host = {
+      kafka: this.#kafka,
+      admin: this.#admin,
+      database: this.#database,
+      failures,
+      history,
+      ...this.#options
+    }
     void this.#backlog.watch(this.#client.work, controller.signal)
     const running = runRelay(host, controller.signal)
     this.#relays.add(running)

@@ -3,6 +3,20 @@ import type { Mutant } from '../mutant.ts'
 
 export const outboxMutants: readonly Mutant[] = [
   {
+    name: 'outbox: a message joins the next transaction of its connection',
+    breaks: 'a message exists only if its transaction commits',
+    file: 'packages/outbox/src/inserts.ts',
+    edits: [['query(text, [id, ...values])', 'query(text, [null, ...values])']],
+    killedBy: { file: 'test/outbox/tables.e2e.ts', title: 'a message is never stored outside the transaction' }
+  },
+  {
+    name: "outbox: a tenant's search_path selects the tables",
+    breaks: 'all statements of a store use one schema',
+    file: 'packages/outbox/src/tables.ts',
+    edits: [["(copies === '1' && result !== null)", 'result !== null']],
+    killedBy: { file: 'test/outbox/tables.e2e.ts', title: 'no search_path diverts a message' }
+  },
+  {
     name: 'outbox: the search passes the row of a running transaction',
     breaks: 'the order of a key',
     file: 'packages/outbox/src/floor.ts',
