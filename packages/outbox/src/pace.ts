@@ -32,8 +32,9 @@ export function paceAfterSuccess(pace: Pace, attempt: Attempt): Pace {
   return { ...pace, bytesMax: Math.min(BYTES_MAX, Math.max(pace.bytesMax, Math.ceil(GROWTH * bytes))) }
 }
 
+/** A quick failure counts too, because the user may have set short timeouts. */
 export function paceAfterFailure(pace: Pace, attempt: Attempt): Pace {
-  return isSlow(attempt) ? slowDown(pace, attempt, BYTES_MIN) : pace
+  return isSlow(attempt) ? slowDown(pace, attempt, BYTES_MIN) : { ...pace, bytesMax: BYTES_MIN }
 }
 
 const isSlow = ({ startMs, endMs }: Attempt): boolean => endMs - startMs >= SLOW_MS

@@ -17,11 +17,39 @@ export const outboxMutants: readonly Mutant[] = [
     killedBy: { file: 'test/outbox/tables.e2e.ts', title: 'no search_path diverts a message' }
   },
   {
-    name: 'outbox: the search passes the row of a running transaction',
+    name: 'outbox: the search does not go back when a transaction ends',
     breaks: 'the order of a key',
     file: 'packages/outbox/src/floor.ts',
-    edits: [['if (oldestRunningId < next.transactionId) return floor', '']],
-    killedBy: { file: 'packages/outbox/test/floor.test.ts', title: 'the floor waits for a transaction' }
+    edits: [['below < position', 'false']],
+    killedBy: { file: 'test/outbox/relay-progress.e2e.ts', title: 'the search passes an open transaction' }
+  },
+  {
+    name: 'outbox: a running transaction loses its floor',
+    breaks: 'the order of a key',
+    file: 'packages/outbox/src/floor.ts',
+    edits: [['running.get(id) ?? oldest', 'oldest']],
+    killedBy: { file: 'packages/outbox/test/floor.test.ts', title: 'a running transaction keeps the floor' }
+  },
+  {
+    name: 'outbox: a batch is committed although its refused rows were not parked',
+    breaks: 'a committed row appears once',
+    file: 'packages/outbox/src/lease.ts',
+    edits: [['    return mine.result\n', '    return true\n']],
+    killedBy: { file: 'test/outbox/relay-progress.e2e.ts', title: 'a refused row is kept if the lease ends' }
+  },
+  {
+    name: 'outbox: a row overtakes a refused row of its batch',
+    breaks: 'the order of a key',
+    file: 'packages/outbox/src/screening.ts',
+    edits: [['heldKeys.size > 0 &&', 'false &&']],
+    killedBy: { file: 'test/outbox/relay-progress.e2e.ts', title: 'refused and held rows are parked in batches' }
+  },
+  {
+    name: 'outbox: a batch that has timed out is repeated at its size',
+    breaks: 'the relay makes progress',
+    file: 'packages/outbox/src/pace.ts',
+    edits: [['slowDown(pace, attempt, BYTES_MIN)', 'pace']],
+    killedBy: { file: 'packages/outbox/test/pace.test.ts', title: 'a backlog uses a link that has become slow' }
   },
   {
     name: 'outbox: a new relay deletes a batch that was never sent',
@@ -34,7 +62,7 @@ export const outboxMutants: readonly Mutant[] = [
     name: 'outbox: a row overtakes a refused row of its key',
     breaks: 'the order of a key',
     file: 'packages/outbox/src/lease.ts',
-    edits: [['WHERE parked_key = c.order_key', 'WHERE false']],
+    edits: [['WHERE parked_key = n.order_key', 'WHERE false']],
     killedBy: { file: 'test/outbox/outbox.e2e.ts', title: 'a refused record holds back only its key' }
   },
   {

@@ -1,0 +1,47 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { INITIAL_PACE, type Pace, paceAfterFailure, paceAfterSuccess } from '../src/pace.ts'
+
+const FULL_SPEED: Pace = { ...INITIAL_PACE, bytesMax: 4 * 2 ** 20 }
+
+/** Sends rows of one size over a link for an hour, and returns the share of its rate that was delivered. */
+function measureShare({ bytesPerSecond, rowBytes }: Record<'bytesPerSecond' | 'rowBytes', number>): number {
+  let pace = FULL_SPEED
+  let nowMs = 0
+  let timeoutMs = 15_000
+  let delivered = 0
+  while (nowMs < 3_600_000) {
+    const count = Math.min(500, Math.ceil(pace.bytesMax / rowBytes))
+    const neededMs = 20 + (1000 * count * rowBytes) / bytesPerSecond
+    const attempt = {
+      rowBytes: Array(count).fill(rowBytes),
+      startMs: nowMs,
+      endMs: nowMs + Math.min(neededMs, timeoutMs)
+    }
+    nowMs = attempt.endMs
+    if (neededMs <= timeoutMs) {
+      pace = paceAfterSuccess(pace, attempt)
+      delivered += count * rowBytes
+    } else {
+      pace = paceAfterFailure(pace, attempt)
+      timeoutMs = nowMs < pace.patientUntilMs ? 55_000 : 15_000
+    }
+  }
+  return delivered / (3600 * bytesPerSecond)
+}
+
+test('a backlog uses a link that has become slow at nearly its full rate', () => {
+  for (const [bytesPerSecond, rowBytes] of [
+    [1000, 100],
+    [10_000, 8000],
+    [100_000, 8000],
+    [25_000, 1_000_000]
+  ]) {
+    const share = measureShare({ bytesPerSecond, rowBytes })
+    assert.ok(share > 0.9, `${share} of ${bytesPerSecond} bytes a second, with rows of ${rowBytes} bytes`)
+  }
+})
+
+test('an outage with small rows keeps the short timeouts', () => {
+  assert.equal(paceAfterFailure(FULL_SPEED, { rowBytes: [100], startMs: 0, endMs: 15_000 }).patientUntilMs, -Infinity)
+})
