@@ -164,6 +164,20 @@ postgresTest(
   BOTH
 )
 
+postgresTest(
+  'a job stores its result after its handler has switched to a role without permissions',
+  async (database) => {
+    await using service = await startService(database)
+    const queue = service.kafka.queue<string, string>('mail', { results: {} })
+    const handler = service.store.once('mail', async (_, { tx }) => {
+      await tx.query('SET LOCAL ROLE pg_monitor')
+      return 'sent'
+    })
+    void queue.work(handler, { attempts: 1 })
+    assert.equal(await queue.result(await queue.submit('a')), 'sent')
+  }
+)
+
 postgresTest('a record that a share consumer releases is rolled back, and is handled again', async (database) => {
   await using service = await startService(database, ['orders'])
   const { store, kafka, producer } = service
@@ -227,6 +241,7 @@ postgresTest(
       options
     )
     await assert.rejects(frozen(record, context()), isDatabaseOutage)
+    await assert.rejects(frozen(record, context()), { code: 'ILLEGAL_STATE', message: /freezeTimeoutMs/ })
     await store.once('frozen', (_, { tx }) => write(tx, 'other'))(record, context())
     assert.deepEqual(await effects(), ['other', 'slow'])
   },

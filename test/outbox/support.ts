@@ -100,7 +100,7 @@ export const EXPIRE_LEASE = 'UPDATE odradek_relay SET until = now()'
 
 /** `step` runs before each script of a relay, and again before its response arrives. */
 export function intercept(pool: TestPool, step: (text: string, isDone: boolean) => unknown): TestPool {
-  const query = async (text: string) => {
+  const query = async ({ text }: { text: string }) => {
     await step(text, false)
     const result = await pool.query(text)
     await step(text, true)

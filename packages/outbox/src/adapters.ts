@@ -1,6 +1,7 @@
 // Recognizes the transactions of pg, Drizzle, Kysely and Prisma by their shape, and imports none of these libraries.
 //
 // A pool or a database object gets a helpful error here. Whether a transaction is open is decided in inserts.ts.
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { invalidConfig } from '@odradek/client/internal'
 import type { Queryable } from './database.ts'
 
@@ -40,10 +41,22 @@ interface PrismaDatabase<Tx> {
 /** A database object of Drizzle, Kysely or Prisma, whose transactions have the type `Tx`. */
 export type LibraryDatabase<Tx> = DrizzleDatabase<Tx> | KyselyDatabase<Tx> | PrismaDatabase<Tx>
 
-/** How `once` gets a transaction: it wraps a client of the store's pool, or lets the library run the transaction. */
-export type TransactionSource =
-  | { readonly wrap: (client: Queryable) => unknown }
-  | { readonly transact: (run: (tx: unknown) => Promise<unknown>) => Promise<unknown> }
+export const ISOLATION_LEVELS = {
+  'read committed': 'ReadCommitted',
+  'repeatable read': 'RepeatableRead',
+  serializable: 'Serializable'
+} as const
+export type IsolationLevel = keyof typeof ISOLATION_LEVELS
+
+type Run = (tx: unknown) => Promise<unknown>
+/** Calls `run` with a library's transaction on `client`, whose transaction `once` has begun and will end. */
+export type TransactionSource = (client: Queryable, run: Run) => Promise<unknown>
+
+/** The client that the next `connect()` of this pool returns. */
+const loans = new AsyncLocalStorage<{ readonly pool: object; client: unknown }>()
+const lenders = new WeakSet<object>()
+const BEGINS_OR_ENDS = /^(begin|commit|rollback)$/i
+const TIMER_MS_MAX = 2 ** 31 - 1
 
 /** Throws INVALID_CONFIG unless `tx` is a transaction. Prisma cannot return a column of the type void. */
 export function toQuery(tx: unknown): Query {
@@ -83,18 +96,72 @@ function toPgQuery(client: Queryable): Query {
   }
 }
 
-export function toTransactionSource(db: unknown): TransactionSource {
-  if (db === undefined) return { wrap: (client) => client }
+export function toTransactionSource(db: unknown, pool: object, level: IsolationLevel | undefined): TransactionSource {
+  if (db === undefined) return (client, run) => run(client)
 
   const given = Object(db)
-  if (typeof given.$connect === 'function') return { transact: (run) => given.$transaction(run) }
-  if (given.isTransaction === false) return { transact: (run) => given.transaction().execute(run) }
+  if (typeof given.$connect === 'function') {
+    // The time limit of a handler is the `timeoutMs` of `run` or `work`.
+    const options = { timeout: TIMER_MS_MAX, maxWait: TIMER_MS_MAX, isolationLevel: level && ISOLATION_LEVELS[level] }
+    return lendTo(pool, (run) => given.$transaction(run, options))
+  }
+  if (given.isTransaction === false) return lendTo(pool, (run) => given.transaction().execute(run))
 
   const session = given._?.session
   if (typeof session?.client?.query === 'function' && given.rollback === undefined) {
-    return { wrap: (client) => wrapForDrizzle(session, client) }
+    return async (client, run) => run(await wrapForDrizzle(session, client))
   }
   throw invalidConfig('db must be a Kysely instance, a Prisma client, or a Drizzle database with the driver pg')
+}
+
+/**
+ * Kysely and Prisma cannot be given a client, so they get it from the pool's `connect`, and their BEGIN, COMMIT and
+ * ROLLBACK do nothing. Left to itself, Prisma rolls back between the statements of one write, and both libraries keep a
+ * silent connection, and return one whose ROLLBACK has timed out to the pool.
+ */
+function lendTo(pool: object, transact: (run: Run) => Promise<unknown>): TransactionSource {
+  interceptConnect(pool)
+  return (client, run) => {
+    let isRunning = false
+    const overrides: Record<PropertyKey, unknown> = {
+      __proto__: null,
+      query(statement: string | { readonly text?: string }, ...rest: unknown[]) {
+        const text = typeof statement === 'string' ? statement : statement.text
+        if (!isRunning && BEGINS_OR_ENDS.test(text ?? '')) return Promise.resolve({ rows: [], fields: [], rowCount: 0 })
+        return Reflect.apply(client.query, client, [statement, ...rest])
+      },
+      release() {}
+    }
+    const lent: unknown = new Proxy(client, { get: (target, name) => overrides[name] ?? Reflect.get(target, name) })
+    const loan = { pool, client: lent }
+    return loans.run(loan, transact, async (tx) => {
+      if (loan.client !== undefined) {
+        throw invalidConfig('The db of once() must use the pool of the store: create both on the same Pool of pg')
+      }
+      isRunning = true
+      try {
+        return await run(tx)
+      } finally {
+        isRunning = false
+      }
+    })
+  }
+}
+
+function interceptConnect(pool: object): void {
+  if (lenders.has(pool)) return
+  lenders.add(pool)
+
+  const { connect } = Object(pool)
+  Object(pool).connect = (...parameters: unknown[]) => {
+    const loan = loans.getStore()
+    if (loan?.pool !== pool || loan.client === undefined || parameters.length > 0)
+      return connect.apply(pool, parameters)
+
+    const { client } = loan
+    loan.client = undefined
+    return Promise.resolve(client)
+  }
 }
 
 /**

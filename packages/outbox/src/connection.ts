@@ -1,10 +1,13 @@
 // Runs one transaction of `once` on a client of the pool.
 //
 // Invariant: the handler's statements run in this transaction or not at all, and a client returns to the pool only
-// after its transaction has ended.
-import { illegalState, invalidConfig } from '@odradek/client/internal'
-import type { Queryable } from './database.ts'
+// after its transaction has ended. This holds for every library, because none of them ends the transaction.
+import { illegalState } from '@odradek/client/internal'
+import type { World } from '@odradek/world'
+import { type Query, toQuery } from './adapters.ts'
+import { COMMIT_DURABLY, type Queryable } from './database.ts'
 import { isDatabaseOutage } from './outages.ts'
+import { acquire, Watchdog, type WatchedPool } from './silence.ts'
 
 interface Emitter {
   on(event: 'error', listener: () => void): unknown
@@ -13,13 +16,10 @@ interface Emitter {
 interface Client extends Emitter {
   query(text: string, values?: unknown[]): Promise<unknown>
   release(destroy: boolean): void
-  getTransactionStatus?(): unknown
 }
 
-export interface ClientPool extends Emitter {
-  readonly ending?: boolean
-  connect(): Promise<Client>
-  query(text: string, values: unknown[]): Promise<unknown>
+export interface ClientPool extends Emitter, WatchedPool<Client> {
+  query(text: string): Promise<unknown>
   on(event: 'error' | 'acquire', listener: (client: Client) => void): unknown
 }
 
@@ -37,13 +37,17 @@ export interface PlainClient {
 }
 
 const ENDS_TRANSACTION = /^\s*(commit|end|abort|rollback(?!\s+((work|transaction)\s+)?to\b))\b/i
+/** SAVEPOINT fails unless a transaction is open and healthy, whereas COMMIT alone would report no error. */
+const COMMIT = `SAVEPOINT odradek; SELECT ${COMMIT_DURABLY}; COMMIT`
+const COMMIT_FAILURES: Record<string, string | undefined> = {
+  '25P01': 'The handler has ended the transaction of once() itself',
+  '25P02':
+    'The transaction was rolled back, because the handler ignored a failed statement. Let the error propagate, or use a savepoint'
+}
 const guarded = new WeakSet<Emitter>()
 
 /** A lost connection emits an error, which would crash the process. The next statement reports it too. */
 export function guardPool(pool: ClientPool): void {
-  if (typeof pool.connect !== 'function' || typeof pool.on !== 'function' || !('idleCount' in pool)) {
-    throw invalidConfig('once() needs a store that was created with a Pool of pg')
-  }
   // Kysely does not listen to the clients that it takes from the pool.
   if (ignoreErrors(pool)) pool.on('acquire', ignoreErrors)
 }
@@ -55,29 +59,41 @@ function ignoreErrors(emitter: Emitter): boolean {
   return true
 }
 
+export interface Session {
+  /** The client for the handler. */
+  readonly client: Queryable
+  readonly query: Query
+  /** The rows of the statement `begin`. */
+  readonly begun: readonly Record<string, unknown>[]
+  /** Rejects when the transaction must end although its handler still runs. */
+  readonly ended: Promise<never>
+  readonly watchdog: Watchdog
+}
+
 /** When `cutOff` rejects, the connection is closed, because a ROLLBACK would wait for the running statement. */
 export async function withTransaction<T>(
-  pool: ClientPool,
-  cutOff: Promise<never>,
-  run: (client: Queryable) => Promise<T>
+  { pool, world, cutOff, begin }: { pool: ClientPool; world: World; cutOff: Promise<never>; begin: string },
+  run: (session: Session) => Promise<T>
 ): Promise<T> {
-  const client = await pool.connect()
-  const query = (text: string) => Promise.race([cutOff, client.query(text)])
+  const client = await acquire(pool, world, cutOff)
+  const watchdog = new Watchdog(pool, world)
+  const ended = Promise.race([cutOff, watchdog.silence])
+  const query = (text: string) => Promise.race([ended, client.query(text)])
   let isOpen = true
   let isReusable = false
   try {
-    await query('BEGIN')
-    const result = await run(restrict(client, () => isOpen))
+    const begun = [await query(begin)].flat().flatMap((result) => Object(result).rows)
+    const restricted = restrict(client, () => isOpen)
+    const result = await Promise.race([
+      ended,
+      run({ client: restricted, query: toQuery(restricted), begun, ended, watchdog })
+    ])
     isOpen = false
 
-    // After a failed statement or a ROLLBACK, COMMIT reports no error.
-    const hasEnded = client.getTransactionStatus?.() === 'I'
-    if (hasEnded || Object(await query('COMMIT')).command !== 'COMMIT') {
-      const message = hasEnded
-        ? 'The handler has ended the transaction of once() itself'
-        : 'The transaction was rolled back, because the handler ignored a failed statement. Let the error propagate, or use a savepoint'
-      throw illegalState(message)
-    }
+    await query(COMMIT).catch((error) => {
+      const message = COMMIT_FAILURES[Object(error).code]
+      throw message === undefined ? error : illegalState(message)
+    })
     isReusable = true
     return result
   } catch (error) {
@@ -89,6 +105,7 @@ export async function withTransaction<T>(
     )
     throw error
   } finally {
+    watchdog.stop()
     client.release(!isReusable)
   }
 }

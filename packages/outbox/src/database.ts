@@ -29,8 +29,8 @@ const TIMEOUT_MS = 60_000
 const USE_INDEXES = `SELECT set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
   set_config('enable_sort', 'off', true), set_config('jit', 'off', true)`
 
-/** Kafka must not get a row whose batch id a crash of the database could still undo. */
-const COMMIT_DURABLY =
+/** Kafka must not get a row or an offset on the strength of a commit that a crash of the database could still undo. */
+export const COMMIT_DURABLY =
   "CASE current_setting('synchronous_commit') WHEN 'off' THEN set_config('synchronous_commit', 'on', true) END"
 
 export function transaction(...statements: string[]): string {
@@ -47,12 +47,18 @@ export function literal(text: string): string {
   return `convert_from(decode('${Buffer.from(text.replaceAll('\0', '')).toString('hex')}', 'hex'), 'UTF8')`
 }
 
+/** The pool closes a connection whose statement has timed out, so a silent one does not keep its place. */
+export function queryPool(pool: Pool, text: string, values?: unknown[]): Promise<unknown> {
+  const timeoutMs = Object(pool).options?.query_timeout || TIMEOUT_MS
+  return pool.query({ text, values, query_timeout: timeoutMs } as never)
+}
+
 /** Resolves to the rows of each statement whose first column is named `result`. */
 export async function runScript<R extends object[][]>({ pool, world, tables }: Database, script: string): Promise<R> {
   type Result = { readonly fields: readonly { readonly name: string }[]; readonly rows: object[] }
   const running = tables
-    .locate(async (text) => Object(await pool.query(text)).rows)
-    .then(() => pool.query(tables.qualify(script)))
+    .locate(async (text) => Object(await queryPool(pool, text)).rows)
+    .then(() => queryPool(pool, tables.qualify(script)))
     .catch((error) => Promise.reject(explainSchemaError(error)))
   if (!(await endsWithin(world, running, TIMEOUT_MS))) {
     throw new OdradekError('REQUEST_TIMEOUT', `PostgreSQL has not responded within ${TIMEOUT_MS} ms`)

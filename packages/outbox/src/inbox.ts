@@ -7,6 +7,7 @@ import { errorText } from '@odradek/base'
 import {
   type Identity,
   identify,
+  illegalState,
   invalidConfig,
   type Message,
   requireOptions,
@@ -14,16 +15,26 @@ import {
   trackJobs
 } from '@odradek/client/internal'
 import type { TimerHandle, World } from '@odradek/world'
-import { type LibraryDatabase, type Query, type TransactionSource, toQuery, toTransactionSource } from './adapters.ts'
-import { type ClientPool, guardPool, withTransaction } from './connection.ts'
-import type { Database } from './database.ts'
-import { isDatabaseOutage, isReportedOutage, markOutage } from './outages.ts'
+import {
+  ISOLATION_LEVELS,
+  type IsolationLevel,
+  type LibraryDatabase,
+  type Query,
+  type TransactionSource,
+  toTransactionSource
+} from './adapters.ts'
+import { type ClientPool, type Session, withTransaction } from './connection.ts'
+import { type Database, queryPool } from './database.ts'
+import { isFreeLoss, isLostConnection, isReportedOutage, markOutage } from './outages.ts'
 import { LOGGER } from './relay.ts'
 import { explainSchemaError } from './schema.ts'
+import { SILENCE_MS } from './silence.ts'
 
 export interface OnceOptions<Tx> {
   /** A Drizzle database, Kysely instance or Prisma client. The handler's `tx` is then a transaction of that library. */
   readonly db?: LibraryDatabase<Tx> | undefined
+  /** Default: that of the database, or of the Prisma client. */
+  readonly isolationLevel?: IsolationLevel | undefined
   /** How long a handled message is remembered. Keep it above the retention of dead letters. Default: 30 days. */
   readonly retentionMs?: number | undefined
   /** PostgreSQL rolls the transaction back if this process is frozen for so long. Default 10,000. */
@@ -39,10 +50,11 @@ type Handler = (message: Message, context: Context & { readonly tx: unknown }) =
 interface Attempt {
   readonly identity: Identity<Message>
   readonly context: Context
-  /** Rejects when the transaction must end although its handler still runs. */
-  readonly cutOff: Promise<never>
+  readonly id: string
   hasStarted: boolean
   isOver: boolean
+  /** Whether the event loop stood still for `freezeTimeoutMs` while the handler ran. */
+  wasFrozen: boolean
 }
 
 const DEFAULTS = { retentionMs: 30 * 86_400_000, freezeTimeoutMs: 10_000 }
@@ -52,11 +64,14 @@ const NAME_LENGTH_MAX = 255
 const GRACE_MS = 5000
 /** A step removes more rows than the messages between two steps add. */
 const CLEANUP = { rowsMax: 1000, afterMessages: 250, afterMs: 60_000 }
-const SERIALIZATION_FAILURE = '40001'
+const LOSSES_SIZE_MAX = 10_000
+/** A claim can wait for the table and for a duplicate's row, and must not be mistaken for a silent connection. */
+const CLAIM_LOCK_TIMEOUT_MS = SILENCE_MS * 0.4
 
-const CLAIM = `INSERT INTO odradek_inbox (reader, id)
-SELECT $1::text, $2::text FROM set_config('idle_in_transaction_session_timeout', $3::text, true)
-ON CONFLICT DO NOTHING RETURNING 1 AS claimed`
+/** It gives the handler the lock timeout that the session had. */
+const CLAIM = `INSERT INTO odradek_inbox (reader, id) VALUES ($1, $2) ON CONFLICT DO NOTHING
+RETURNING pg_current_xact_id()::text AS id, current_setting('role') AS role, set_config('lock_timeout', $3, true)`
+const SWITCH_ROLE = "SELECT current_setting('role') AS role, set_config('role', $1, true)"
 const READ_RESULT = "SELECT encode(result, 'base64') AS result FROM odradek_inbox WHERE reader = $1 AND id = $2"
 const STORE_RESULT = "UPDATE odradek_inbox SET result = decode($3, 'base64') WHERE reader = $1 AND id = $2"
 const REMOVE_OLD = `DELETE FROM odradek_inbox WHERE ctid = ANY (ARRAY(
@@ -71,6 +86,9 @@ export class InboxReader {
   readonly #handler: Handler
   readonly #source: TransactionSource
   readonly #settings: typeof DEFAULTS
+  readonly #begin: string
+  /** For each message that has not committed: how often its handler has lost the transaction. */
+  readonly #losses = new Map<string, number>()
   readonly #cleanup = { dueMs: -Infinity, messages: 0, isRunning: false }
 
   constructor(database: Database, name: string, handler: Handler, options: OnceOptions<unknown>) {
@@ -78,19 +96,26 @@ export class InboxReader {
       throw invalidConfig(`once() takes a name of 1 to ${NAME_LENGTH_MAX} characters, and then the handler`)
     }
     if (typeof handler !== 'function') throw invalidConfig('once() takes a name, and then a function')
-    requireOptions('once()', options, { db: true, retentionMs: true, freezeTimeoutMs: true })
+    requireOptions('once()', options, { db: true, isolationLevel: true, retentionMs: true, freezeTimeoutMs: true })
+    const { db, isolationLevel } = options
+    if (isolationLevel !== undefined && !Object.hasOwn(ISOLATION_LEVELS, isolationLevel)) {
+      throw invalidConfig("isolationLevel of once() must be 'read committed', 'repeatable read' or 'serializable'")
+    }
 
     this.#world = database.world
     this.#pool = database.pool as unknown as ClientPool
     this.#tables = database.tables
     this.#name = name
     this.#handler = handler
-    this.#source = toTransactionSource(options.db)
+    this.#source = toTransactionSource(db, database.pool, isolationLevel)
     this.#settings = {
       retentionMs: readMs(options, 'retentionMs'),
       freezeTimeoutMs: readMs(options, 'freezeTimeoutMs')
     }
-    guardPool(this.#pool)
+    // None of these statements takes a snapshot, so Prisma can still set its isolation level.
+    this.#begin = `BEGIN${isolationLevel ? ` ISOLATION LEVEL ${isolationLevel}` : ''}; SHOW lock_timeout;
+      SET LOCAL lock_timeout = ${CLAIM_LOCK_TIMEOUT_MS};
+      SET LOCAL idle_in_transaction_session_timeout = ${this.#settings.freezeTimeoutMs}`
     trackJobs()
   }
 
@@ -103,28 +128,30 @@ export class InboxReader {
     signal.throwIfAborted()
 
     const { promise: cutOff, reject } = Promise.withResolvers<never>()
-    const neverStarts = Promise.withResolvers<never>()
-    const attempt = { identity, context, cutOff, hasStarted: false, isOver: false }
+    const id = hashParts(identity.parts)
+    const attempt = { identity, context, id, hasStarted: false, isOver: false, wasFrozen: false }
     let grace: TimerHandle | undefined
     const onAbort = (): void => {
       const { reason } = signal
       const isTimeout = reason?.name === 'TimeoutError'
-      // The time was spent waiting for the database, and the runner reports this same error. The waiting statement
-      // keeps its connection, because the server would not notice a closed one, and each try would occupy another.
-      if (!attempt.hasStarted) neverStarts.reject(isTimeout ? markOutage(reason) : reason)
+      // The time was spent waiting for the database, and the runner reports this same error.
+      if (!attempt.hasStarted) reject(isTimeout ? markOutage(reason) : reason)
       else if (isTimeout) reject(reason)
       else grace = this.#world.timers.schedule(GRACE_MS, () => reject(reason))
     }
 
     signal.addEventListener('abort', onAbort, { once: true })
     try {
-      const result = await Promise.race([cutOff, neverStarts.promise, this.#transact(attempt)])
+      const transaction = { pool: this.#pool, world: this.#world, cutOff, begin: this.#begin }
+      const result = await withTransaction(transaction, (session) =>
+        this.#source(session.client, (tx) => Promise.race([session.ended, this.#runOnce(attempt, tx, session)]))
+      )
+      this.#losses.delete(id)
       this.#removeOldRows()
       return result
     } catch (error) {
       if (error instanceof Rollback) return error.unwrap()
-      const isLostRace = !attempt.hasStarted && Object(error).code === SERIALIZATION_FAILURE
-      throw isLostRace || isDatabaseOutage(error) ? markOutage(error) : error
+      throw signal.aborted && error === signal.reason ? error : this.#blame(attempt, error)
     } finally {
       attempt.isOver = true
       grace?.cancel()
@@ -132,48 +159,52 @@ export class InboxReader {
     }
   }
 
-  #transact(attempt: Attempt): Promise<unknown> {
-    const source = this.#source
-    const run = (tx: unknown, query: Query) => Promise.race([attempt.cutOff, this.#runOnce(attempt, tx, query)])
-    if ('wrap' in source) {
-      return withTransaction(this.#pool, attempt.cutOff, async (client) =>
-        run(await source.wrap(client), toQuery(client))
-      )
-    }
+  /** Returns the error to throw for a failure that is not the handler's own. It is marked if it uses no attempt. */
+  #blame({ id, hasStarted, wasFrozen }: Attempt, error: unknown): unknown {
+    if (!hasStarted) return markOutage(error)
+    if (!isLostConnection(error)) return error
 
-    return source.transact(async (tx) => {
-      const query = toQuery(tx)
-      const result = await run(tx, query)
-      // If the handler has swallowed a failed statement, the library's COMMIT would roll back without an error.
-      await query('SELECT 1', [])
-      return result
-    })
+    const losses = this.#losses
+    const count = (losses.get(id) ?? 0) + 1
+    losses.set(id, count)
+    if (losses.size > LOSSES_SIZE_MAX) losses.delete(losses.keys().next().value as string)
+    if (isFreeLoss({ error, wasFrozen, count })) return markOutage(error)
+
+    // The error is not the cause, because an `isOutage` of the program would recognize it there.
+    const reason = wasFrozen
+      ? `the event loop was blocked for longer than freezeTimeoutMs (${this.#settings.freezeTimeoutMs} ms). Raise that option, or move the work to a worker thread`
+      : errorText(error)
+    return illegalState(
+      `The handler ${this.#name} has lost its transaction ${count} times with this message: ${reason}`
+    )
   }
 
-  async #runOnce(attempt: Attempt, tx: unknown, query: Query): Promise<unknown> {
-    const { parts, serializeResult } = attempt.identity
-    const key = [this.#name, hashParts(parts)]
+  async #runOnce(attempt: Attempt, tx: unknown, session: Session): Promise<unknown> {
+    const { serializeResult } = attempt.identity
+    const key = [this.#name, attempt.id]
+    const query: Query = (text, values) => session.query(this.#tables.qualify(text), values)
     attempt.context.signal.throwIfAborted()
-    await this.#tables.locate(query)
-    const claimed = await query(this.#tables.qualify(CLAIM), [...key, String(this.#settings.freezeTimeoutMs)]).catch(
-      rejectExplained
-    )
-    if (claimed.length === 0)
-      return serializeResult && decodeResult((await query(this.#tables.qualify(READ_RESULT), key)).at(0)?.result)
+    await this.#tables.locate(session.query)
+    const [claim] = await query(CLAIM, [...key, session.begun[0].lock_timeout]).catch(rejectExplained)
+    if (claim === undefined) return serializeResult && decodeResult((await query(READ_RESULT, key)).at(0)?.result)
 
+    session.watchdog.transactionId = String(claim.id)
     attempt.context.signal.throwIfAborted()
-    const result = await this.#callHandler(attempt, tx, query)
+    const result = await this.#callHandler(attempt, tx, session)
     if (serializeResult === undefined || result === undefined) return result
 
     // A worker may crash between the commit and the write of the result, and the next one skips the handler.
+    // The handler may have switched to a role without access to the inbox, which deferred triggers must run with.
     const bytes = serializeResult(result)
-    await query(this.#tables.qualify(STORE_RESULT), [...key, encodeResult(bytes)])
+    const [{ role }] = await query(SWITCH_ROLE, [claim.role])
+    await query(STORE_RESULT, [...key, encodeResult(bytes)])
+    if (role !== claim.role) await query(SWITCH_ROLE, [role])
     return result
   }
 
-  async #callHandler(attempt: Attempt, tx: unknown, query: Query): Promise<unknown> {
+  async #callHandler(attempt: Attempt, tx: unknown, session: Session): Promise<unknown> {
     const { message } = attempt.identity
-    const stopPings = this.#keepAlive(attempt, query)
+    const stopPings = this.#keepAlive(attempt, session)
     let result: unknown
     try {
       attempt.hasStarted = true
@@ -181,7 +212,9 @@ export class InboxReader {
     } catch (error) {
       // The error may concern another server, or hide the database's own error, so the connection decides.
       if (isReportedOutage(error)) throw error
-      await query('SELECT 1', []).catch((probed) => (isDatabaseOutage(probed) ? Promise.reject(probed) : undefined))
+      await session
+        .query('SELECT 1', [])
+        .catch((probed) => (isLostConnection(probed) ? Promise.reject(probed) : undefined))
       throw new Rollback({ error })
     } finally {
       stopPings()
@@ -193,16 +226,32 @@ export class InboxReader {
   }
 
   /** Keeps the transaction from timing out while the handler waits for something else, but not while it is frozen. */
-  #keepAlive(attempt: Attempt, query: Query): () => void {
-    let isStopped = false
-    const schedule = (): TimerHandle =>
-      this.#world.timers.schedule(this.#settings.freezeTimeoutMs / 4, async () => {
-        if (!attempt.isOver) await query('SELECT 1', []).catch(() => {})
-        if (!attempt.isOver && !isStopped) timer = schedule()
-      })
-    let timer = schedule()
+  #keepAlive(attempt: Attempt, { query, watchdog }: Session): () => void {
+    const { clock, timers } = this.#world
+    const { freezeTimeoutMs } = this.#settings
+    let isPinging = false
+    let tickedAtMs = clock.monotonicMs()
+    const noteFreeze = (): void => {
+      attempt.wasFrozen ||= clock.monotonicMs() - tickedAtMs >= freezeTimeoutMs
+      tickedAtMs = clock.monotonicMs()
+    }
+    const tick = async (): Promise<void> => {
+      if (attempt.isOver) return
+      noteFreeze()
+      timer = timers.schedule(freezeTimeoutMs / 4, tick)
+      if (isPinging) return
+
+      isPinging = true
+      const hasResponded = await query('SELECT 1', []).then(
+        () => true,
+        (error) => !isLostConnection(error)
+      )
+      if (hasResponded) watchdog.onResponse()
+      isPinging = false
+    }
+    let timer: TimerHandle = timers.schedule(freezeTimeoutMs / 4, tick)
     return () => {
-      isStopped = true
+      noteFreeze()
       timer.cancel()
     }
   }
@@ -215,10 +264,9 @@ export class InboxReader {
     if (!isDue || cleanup.isRunning) return
 
     Object.assign(cleanup, { dueMs: nowMs + CLEANUP.afterMs, messages: 0, isRunning: true })
-    void this.#pool
-      .query(this.#tables.qualify(REMOVE_OLD), [this.#name, this.#settings.retentionMs])
+    void queryPool(this.#pool, this.#tables.qualify(REMOVE_OLD), [this.#name, this.#settings.retentionMs])
       .catch((error) => {
-        if (isDatabaseOutage(error) || this.#pool.ending) return
+        if (isLostConnection(error) || this.#pool.ending) return
         const message = `Old inbox rows of ${this.#name} could not be removed: ${errorText(error)}`
         this.#world.logger.log('WARN', LOGGER, message)
       })

@@ -1,6 +1,7 @@
 // Decides whether an error means that PostgreSQL is unavailable, so that the same work can succeed later.
 //
-// An error that one particular message can cause must never count, because that message would wait forever.
+// Invariant: an error is an outage if no message can have caused it. An error's code does not prove that, so `once`
+// also considers whether the handler had started, and how often the same message has lost its transaction.
 
 /**
  * SQLSTATEs: a failed connection, a shutdown or startup, a session that timed out while idle, a full disk, too many
@@ -20,6 +21,30 @@ const PRISMA_KINDS = /^(DatabaseNotReachable|ConnectionClosed|SocketTimeout|TooM
 const PRISMA_START_TIMEOUT = /Unable to start a transaction in the given time/
 const SOCKET_CODES = /^(ECONN(REFUSED|RESET|ABORTED)|EPIPE|ETIMEDOUT|E(HOST|NET)(UNREACH|DOWN)|ENOTFOUND|EAI_AGAIN)$/
 const DEPTH_MAX = 8
+/** A full disk and too many connections last until an operator acts, and would fail one message after another. */
+const EXHAUSTED_STATES = /^53[13]00$/
+/** How many lost transactions of one message use no attempt. A freeze is more often the handler's own fault. */
+const FREE_LOSSES = { frozen: 1, other: 3 }
+
+export interface Loss {
+  readonly error: unknown
+  readonly wasFrozen: boolean
+  /** How often this message has lost its transaction after its handler had started, including this time. */
+  readonly count: number
+}
+
+/** True if a transaction that was lost after its handler had started still counts as an outage. */
+export function isFreeLoss({ error, wasFrozen, count }: Loss): boolean {
+  const isExhausted = someCause(error, (code) => EXHAUSTED_STATES.test(code))
+  return isExhausted || count <= (wasFrozen ? FREE_LOSSES.frozen : FREE_LOSSES.other)
+}
+
+/** For the error of one of our own statements: true unless the server has rejected that statement. */
+export function isLostConnection(error: unknown): boolean {
+  // Foreign text: the query_timeout of pg has no code.
+  const { code, message } = Object(error)
+  return isDatabaseOutage(error) || code === 'REQUEST_TIMEOUT' || message === 'Query read timeout'
+}
 
 /**
  * True if the error means that the database is unavailable. Knows the errors of `pg`, PgBouncer, Drizzle, Kysely and
@@ -34,11 +59,15 @@ export function isDatabaseOutage(error: unknown): boolean {
 
 /** Like `isDatabaseOutage`, but without socket errors, which may come from any other dependency. */
 export function isReportedOutage(error: unknown): boolean {
+  return someCause(error, (code, message, kind) => isOutageCode(code, message) || PRISMA_KINDS.test(kind))
+}
+
+function someCause(error: unknown, matches: (code: string, message: string, kind: string) => boolean): boolean {
   let current = error
   for (let depth = 0; depth < DEPTH_MAX && typeof current === 'object' && current !== null; depth++) {
     // Prisma's driver adapters keep the database's error in `originalCode` and `originalMessage`.
     const { code, message, originalCode = code, originalMessage = message, kind, meta, cause } = Object(current)
-    if (isOutageCode(String(originalCode ?? ''), String(originalMessage)) || PRISMA_KINDS.test(kind)) return true
+    if (matches(String(originalCode ?? ''), String(originalMessage), kind)) return true
     current = meta?.driverAdapterError ?? cause
   }
   return false

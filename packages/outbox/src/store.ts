@@ -18,7 +18,7 @@ import type { Message } from '@odradek/client/internal'
 import { AFTER_CLOSE, findSupervision, invalidConfig, linked, requireNames } from '@odradek/client/internal'
 import type { Transaction } from './adapters.ts'
 import { Backlog } from './backlog.ts'
-import type { PlainClient, PoolClient } from './connection.ts'
+import { type ClientPool, guardPool, type PlainClient, type PoolClient } from './connection.ts'
 import type { Database, Pool } from './database.ts'
 import { History } from './history.ts'
 import { InboxReader, type OnceOptions } from './inbox.ts'
@@ -75,6 +75,7 @@ export class PostgresStore<Client = PlainClient> {
     requireNames('postgresStore()', options, { schema: true, producer: true, interceptorClasses: true, notify: true })
     const { schema, producer = {}, interceptorClasses, notify = true } = options
 
+    guardPool(pool as unknown as ClientPool)
     this.#kafka = kafka
     this.#admin = kafka.admin({ defaultApiTimeoutMs: CALL_TIMEOUT_MS, requestTimeoutMs: CALL_TIMEOUT_MS })
     const client = findSupervision(this.#admin)

@@ -3,6 +3,34 @@ import type { Mutant } from '../mutant.ts'
 
 export const outboxMutants: readonly Mutant[] = [
   {
+    name: 'inbox: an error before the handler uses an attempt',
+    breaks: 'an outage uses no attempt',
+    file: 'packages/outbox/src/inbox.ts',
+    edits: [['if (!hasStarted) return markOutage(error)', '']],
+    killedBy: { file: 'test/outbox/inbox-model.e2e.ts', title: 'each message commits once' }
+  },
+  {
+    name: 'inbox: a message that ends its connection repeats forever',
+    breaks: 'one message blocks no other',
+    file: 'packages/outbox/src/inbox.ts',
+    edits: [['losses.set(id, count)', '']],
+    killedBy: { file: 'test/outbox/inbox-model.e2e.ts', title: 'each message commits once' }
+  },
+  {
+    name: 'inbox: a commit is asynchronous',
+    breaks: 'a consumed message keeps its effects',
+    file: 'packages/outbox/src/connection.ts',
+    edits: [['COMMIT_DURABLY}; COMMIT', '1}; COMMIT']],
+    killedBy: { file: 'test/outbox/inbox-model.e2e.ts', title: 'each message commits once' }
+  },
+  {
+    name: 'inbox: a duplicate runs the handler',
+    breaks: 'a handler commits once',
+    file: 'packages/outbox/src/inbox.ts',
+    edits: [['ON CONFLICT DO NOTHING', 'ON CONFLICT (reader, id) DO UPDATE SET at = now()']],
+    killedBy: { file: 'test/outbox/inbox-model.e2e.ts', title: 'each message commits once' }
+  },
+  {
     name: 'outbox: a message joins the next transaction of its connection',
     breaks: 'a message exists only if its transaction commits',
     file: 'packages/outbox/src/inserts.ts',
