@@ -35,9 +35,10 @@ async function observe(text: string, isDone: boolean): Promise<void> {
 }
 
 const query = pool.query.bind(pool)
-pool.query = async (text: string, values?: unknown[]) => {
+pool.query = async (statement: string | { text: string }, values?: unknown[]) => {
+  const text = typeof statement === 'string' ? statement : statement.text
   await observe(text, false)
-  const result = await query(text, values)
+  const result = await query(statement as string, values)
   await observe(text, true)
   return result
 }

@@ -30,7 +30,7 @@ export const outbox = archived({
     await using pool = openPool(database.port)
     await using node = await startNode({ dataDir: 'data' })
     await node.admin.createTopics([{ name: 'orders', numPartitions: 1, configs: { 'max.message.bytes': '1000' } }])
-    const query = (text: string) =>
+    const query = ({ text }: { text: string }) =>
       text.includes('AND batch = ') ? Promise.reject(new Error('The relay has crashed')) : pool.query(text)
     const store = postgresStore(node.kafka, Object.assign(Object.create(pool), { query }))
     const stopping = new AbortController()
