@@ -34,6 +34,8 @@ test('an expired connection is replaced before its timer fires, by either clock'
     const { kafka, skippedMs, counts } = connect(cluster)
     const [producer, admin] = [kafka.producer(), kafka.admin()]
     const countConnects = async (clock: 'wall' | 'monotonic', ms: number) => {
+      // A connection becomes idle only after it has delivered its last response.
+      await cluster.sleep(1)
       skippedMs[clock] += ms
       counts.connects = 0
       await Promise.all([producer.send('a', { value: 'tea' }), admin.describeCluster()])
