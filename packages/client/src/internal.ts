@@ -20,10 +20,23 @@ export { WATCH_RESET } from './consumer/fetch/reset-warnings.ts'
 export { RENEW_OFFSETS } from './consumer/group/commits.ts'
 export { HAS_LOST_PARTITIONS } from './consumer/group/membership.ts'
 export { RenewalTimer } from './consumer/group/renewal-timer.ts'
+export {
+  type Coverage,
+  decideRemovals,
+  type FetchedSpan,
+  FULL_COVERAGE,
+  NO_COVERAGE
+} from './consumer/resume/decide-removals.ts'
 export { decideResume, STALE_EXPLANATIONS, type StaleReason } from './consumer/resume/decide-resume.ts'
 export { listEpochEnds, readTopicCleanup } from './consumer/resume/evidence.ts'
 export { type Freshness, GuardedReader } from './consumer/resume/guarded-reader.ts'
-export { FIND_LEADER_EPOCH } from './consumer/resume/inspection.ts'
+export {
+  FIND_LEADER_EPOCH,
+  INSPECT,
+  type TakeSpans,
+  type Watchable,
+  watchRemovals
+} from './consumer/resume/inspection.ts'
 export { RebuildHistory } from './consumer/resume/rebuild-history.ts'
 export { explainError, illegalState } from './errors.ts'
 export {

@@ -147,10 +147,11 @@ export const ExtensionTag = {
    */
   QUORUM_GENERATION: 20_330,
   /**
-   * A partition of a Fetch response to a follower, for a compacted log: the offset below which tombstones or markers
-   * were removed, an id that changes with each removal, and the offset up to which the log is cleaned (int64 each).
-   * Writer: the leader. Reader: the follower.
-   * Without it: the follower estimates from gaps and timestamps whether it has missed a removal.
+   * A partition of a Fetch response, for a compacted log: the offset below which tombstones or markers were removed, an
+   * id that changes with each removal, and the offset up to which the log is cleaned (int64 each). Fetch request,
+   * empty: a consumer asks for it.
+   * Writer: the broker that serves the fetch. Reader: a follower, or a consumer that keeps the topic's contents.
+   * Without it: the reader estimates from gaps and times whether it has missed a removal.
    */
   REMOVALS: 20_340,
   /**
@@ -503,6 +504,31 @@ export function extensionField(tag: ExtensionTag, data: Buffer = EMPTY): Unknown
 /** The bytes of the field, or undefined if the message does not have it. */
 export function readExtension(message: Extensible, tag: ExtensionTag): Buffer | undefined {
   return message.unknownTaggedFields?.find((field) => field.tag === tag)?.data
+}
+
+/** What compaction had removed from a log when its records were read. */
+export interface RemovalReport {
+  /** Every removed tombstone or marker was below this offset. */
+  readonly endOffset: number
+  /** Differs between replicas, and changes with every removal. */
+  readonly id: number
+  /** The log has no value that a tombstone below this offset deletes. */
+  readonly cleanedOffset: number
+}
+
+const REMOVALS_BYTES = 24
+
+export function removalsField({ endOffset, id, cleanedOffset }: RemovalReport): UnknownTaggedField {
+  const data = Buffer.allocUnsafe(REMOVALS_BYTES)
+  for (const [index, value] of [endOffset, id, cleanedOffset].entries()) data.writeBigInt64BE(BigInt(value), 8 * index)
+  return extensionField(ExtensionTag.REMOVALS, data)
+}
+
+export function readRemovals(partition: Extensible): RemovalReport | undefined {
+  const data = readExtension(partition, ExtensionTag.REMOVALS)
+  if (data?.length !== REMOVALS_BYTES) return undefined
+  const [endOffset, id, cleanedOffset] = [0, 8, 16].map((at) => Number(data.readBigInt64BE(at)))
+  return { endOffset, id, cleanedOffset }
 }
 
 export interface ShareWorker {

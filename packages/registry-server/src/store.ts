@@ -13,7 +13,7 @@ import {
   type Producer,
   type TopicDescription
 } from '@odradek/client'
-import { ACCEPT_EXISTING, GuardedReader, RebuildHistory } from '@odradek/client/internal'
+import { ACCEPT_EXISTING, FULL_COVERAGE, GuardedReader, RebuildHistory } from '@odradek/client/internal'
 import { countMachines } from '@odradek/placement'
 import { exactBackoffMs, type World } from '@odradek/world'
 import { canonicalKey, type Key, type RegistryRecord } from './records.ts'
@@ -76,7 +76,7 @@ export class Store {
     this.#partition = { topic: options.topic ?? SCHEMAS_TOPIC, partition: 0 }
     this.#admin = options.kafka.admin()
     this.#state = new State(options)
-    this.#history = new RebuildHistory(options.world, { scope: 'topic', canDefer: false })
+    this.#history = new RebuildHistory(options.world)
   }
 
   /** May be behind the topic. */
@@ -242,9 +242,13 @@ export class Store {
     const end = this.#position
     if (end - start <= 1) return []
     await using consumer = this.#openConsumer('read_uncommitted')
-    // Compaction of aborted records is harmless.
+    // Compaction of aborted records is harmless, and this reader keeps no earlier records.
     const reader = new GuardedReader(consumer, { readTombstoneRetentionMs: () => Number.POSITIVE_INFINITY })
-    reader.seek(this.#partition, { offset: start, leaderEpoch: -1 }, { upToDateMs: 0, isLoading: false })
+    reader.seek(
+      this.#partition,
+      { offset: start, leaderEpoch: -1 },
+      { upToDateMs: 0, isLoading: false, coverage: FULL_COVERAGE }
+    )
     const keys = new Set<string>()
     if (!(await this.#poll(reader, end, ({ key }) => keys.add(key)))) throw this.#readFailure(end)
     return [...keys].map((text) => JSON.parse(text)).map((key) => ({ key, value: this.#state.currentValue(key) }))
@@ -375,7 +379,7 @@ export class Store {
     return new Error(`${this.#partition.topic} could not be read up to offset ${end}`)
   }
 
-  /** The topic is small, so any gap causes a reload, even if the retention of tombstones has changed since. */
+  /** The topic is small, so any gap causes a reload unless the broker reports what compaction has removed. */
   #readFromBeginning(): Reading {
     const consumer = this.#openConsumer('read_committed')
     const reader = new GuardedReader(consumer, { readTombstoneRetentionMs: () => 0, history: this.#history })

@@ -101,7 +101,10 @@ scenario(
     const setLevel = (subject: string) =>
       topic.append({ key: scopeKey('CONFIG', subject), value: { compatibilityLevel: 'NONE' } })
     await setLevel('first')
-    const ops = [{ op: 'SET', name: 'segment.ms', value: '500' }] as const
+    const ops = [
+      { op: 'SET', name: 'segment.ms', value: '500' },
+      { op: 'SET', name: 'delete.retention.ms', value: '100' }
+    ] as const
     await cluster.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: topic.name, ops }])
     const { world, warnings } = cluster.machine('laptop')
     const registry = topic.open({ world, kafka: cluster.connect(world) })
@@ -112,6 +115,7 @@ scenario(
     for (const days of [0, 1, 0]) {
       await suspend(node, topic)
       await pause(cluster, days)
+      await topic.append({ key: scopeKey('CONFIG', 'gone'), value: null })
       for (const subject of 'aaab') await setLevel(subject).then(() => cluster.sleep(1000))
       node.resume()
       await expect(registry, [['GET /subjects', []]])

@@ -41,7 +41,6 @@ export {
   findGapEnd,
   inheritRecord,
   judgeCopy,
-  type RemovalReport,
   type SourceFacts,
   UNKNOWN_ID
 } from './log/continuation.ts'

@@ -147,13 +147,13 @@ export const clientConsumerMutants: readonly Mutant[] = [
     }
   },
   {
-    name: 'pauses: a registry reloads after each aborted write',
+    name: 'readers: a marker counts as a gap',
     breaks: 'X1',
     file: 'packages/client/src/consumer/fetch/fetched-records.ts',
-    edits: [['if (hasGap(batch, this.nextOffset))', 'if (batch.isControl || hasGap(batch, this.nextOffset))']],
+    edits: [['&& hasGap(batch, this.nextOffset))', '&& (batch.isControl || hasGap(batch, this.nextOffset)))']],
     killedBy: {
-      file: 'packages/registry-server/test/pauses.sim.ts',
-      title: 'markers and aborted records do not make an instance read its topic again'
+      file: 'packages/client/test/consumer/resume/guarded-reader.sim.ts',
+      title: 'a transaction marker is not a gap'
     }
   },
   {
@@ -377,23 +377,41 @@ export const clientConsumerMutants: readonly Mutant[] = [
   {
     name: 'readers: a long pause of a load goes unnoticed',
     breaks: "A reader has every key's last value",
-    file: 'packages/client/src/consumer/resume/guarded-reader.ts',
-    edits: [[' || isLoadResuming', '']],
+    file: 'packages/client/src/consumer/resume/decide-removals.ts',
+    edits: [['isLoading ? offset :', 'false ? offset :']],
     killedBy: {
       file: 'packages/client/test/consumer/resume/guarded-reader.sim.ts',
       title: 'a reader that is behind the end is not up to date'
     }
   },
   {
-    name: 'readers: a loaded partition has no age while another one loads',
+    name: 'readers: a reported removal goes unnoticed',
     breaks: "A reader has every key's last value",
-    file: 'packages/client/src/consumer/resume/guarded-reader.ts',
-    edits: [
-      ['ageMs: freshness.isLoading &&', 'ageMs: this.#followed.values().some((it) => it.freshness.isLoading) &&']
-    ],
+    file: 'packages/client/src/consumer/resume/decide-removals.ts',
+    edits: [["verdict = 'missed'", "verdict = 'complete'"]],
     killedBy: {
       file: 'packages/client/test/consumer/resume/guarded-reader.sim.ts',
       title: 'a loaded partition that misses a tombstone'
+    }
+  },
+  {
+    name: 'readers: a load trusts what was cleaned after it began',
+    breaks: "A reader has every key's last value",
+    file: 'packages/client/src/consumer/resume/decide-removals.ts',
+    edits: [['Math.min(coverage.cleanedOffset, removals.cleanedOffset)', 'removals.cleanedOffset']],
+    killedBy: {
+      file: 'packages/client/test/consumer/resume/decide-removals.test.ts',
+      title: 'a reader of replicas that are cleaned independently'
+    }
+  },
+  {
+    name: 'readers: a removal ahead of the position is forgotten',
+    breaks: "A reader has every key's last value",
+    file: 'packages/client/src/consumer/resume/decide-removals.ts',
+    edits: [['isCovered ? removals.id : NO_COVERAGE.id', 'removals.id']],
+    killedBy: {
+      file: 'packages/client/test/consumer/resume/decide-removals.test.ts',
+      title: 'a reader of replicas that are cleaned independently'
     }
   },
   {
@@ -417,20 +435,20 @@ export const clientConsumerMutants: readonly Mutant[] = [
     }
   },
   {
-    name: 'readers: a deferred rebuild never starts',
+    name: 'readers: a state that a task has written counts as empty',
     breaks: "A reader has every key's last value",
     file: 'packages/client/src/consumer/resume/guarded-reader.ts',
-    edits: [['followed.freshness.isSuspect = true', '']],
+    edits: [['position.offset > freshness.coveredAtOffset', 'false']],
     killedBy: {
-      file: 'test/cluster/readers/slow-readers.sim.ts',
-      title: 'a global table that stays behind the cleaner'
+      file: 'packages/client/test/consumer/resume/guarded-reader.sim.ts',
+      title: 'a state that its owner has written to'
     }
   },
   {
     name: 'readers: a reader waits for a truncated end offset',
     breaks: 'X2',
     file: 'packages/client/src/consumer/resume/guarded-reader.ts',
-    edits: [['else if (this.#isTooShort(followed))', 'else if (false)']],
+    edits: [['this.#isTooShort(followed) ?', 'false ?']],
     killedBy: {
       file: 'packages/client/test/consumer/resume/guarded-reader.sim.ts',
       title: 'a reader stops waiting for an end offset'

@@ -140,6 +140,13 @@ export const connectMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'readers: an upsert sink ignores a reported removal',
+    breaks: "A reader has every key's last value",
+    file: 'packages/connect/src/keyed/loss-watch.ts',
+    edits: [["verdict !== 'complete'", "verdict === 'too-old'"]],
+    killedBy: { file: 'packages/connect/test/keyed/loss-watch.test.ts', title: "with a broker's report" }
+  },
+  {
     name: 'pauses: an upsert sink keeps a time from the future',
     breaks: 'I1',
     file: 'packages/connect/src/keyed/loss-watch.ts',

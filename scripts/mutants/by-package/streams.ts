@@ -112,11 +112,14 @@ export const streamsMutants: readonly Mutant[] = [
     killedBy: { file: 'test/cluster/readers/awaited-offsets.sim.ts', title: 'a global table finishes loading' }
   },
   {
-    name: 'readers: a task starts with the suspect store of a standby',
+    name: 'readers: a store that 0.11 has marked as suspect is reused',
     breaks: "A reader has every key's last value",
-    file: 'packages/streams/src/restore/restorer.ts',
-    edits: [['if (details.isSuspect)', 'if (false)']],
-    killedBy: { file: 'test/cluster/readers/slow-readers.sim.ts', title: 'a standby that has deferred its rebuild' }
+    file: 'packages/streams/src/restore/verify-state.ts',
+    edits: [['details.isSuspect || ', '']],
+    killedBy: {
+      file: 'test/cluster/readers/streams.sim.ts',
+      title: 'an old store on disk is rebuilt only if it may keep deleted keys'
+    }
   },
   {
     name: 'readers: a restoration waits for a truncated end offset',
@@ -139,7 +142,7 @@ export const streamsMutants: readonly Mutant[] = [
     name: 'readers: a standby resumes after a gap',
     breaks: "A reader has every key's last value",
     file: 'packages/streams/src/restore/verify-state.ts',
-    edits: [["if (staleReason === 'too-old') return Number.MAX_SAFE_INTEGER", '']],
+    edits: [["details.staleReason === 'too-old'", 'false']],
     killedBy: { file: 'test/cluster/readers/streams.sim.ts', title: 'a standby rebuilds after missed tombstones' }
   },
   {

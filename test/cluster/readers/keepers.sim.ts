@@ -1,11 +1,13 @@
 // Readers that keep a topic's contents are suspended and cut off, while the topic is compacted and loses records.
 // After each step they must have the topic's entries, and only a fault that loses something may cause a rebuild.
+// Every third seed has brokers that report no removals.
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
 import { string } from '@odradek/client'
 import { KafkaStreams, StreamsBuilder } from '@odradek/streams'
 import { sweepSeeds } from '@odradek/testkit'
 import { CALM } from '@odradek/testkit/cluster'
+import { withoutReports } from '../../../packages/client/test/consumer/resume/without-reports.ts'
 import { LogBacking } from '../../../packages/connect/src/offsets/log-backing.ts'
 import { RETENTION_MS, range, Topic } from './topic.ts'
 
@@ -37,7 +39,11 @@ async function startReaders({ name, cluster }: Topic, { world }: ReturnType<Topi
 }
 
 /** Each step returns the number of rebuilds that it allows per reader. */
-function createSteps(topic: Topic, pick: (count: number) => number): Record<string, () => Promise<number>> {
+function createSteps(
+  topic: Topic,
+  pick: (count: number) => number,
+  hasReports: boolean
+): Record<string, () => Promise<number>> {
   const { cluster } = topic
   const someKeys = () => range(1 + pick(10), pick(30))
   const change = () => topic.put(someKeys()).then(() => topic.put(someKeys(), null))
@@ -74,6 +80,16 @@ function createSteps(topic: Topic, pick: (count: number) => number): Record<stri
       ).then(allow(0)),
     'long pause without removals': () =>
       away(() => cluster.sleep(2 * RETENTION_MS).then(() => topic.put(someKeys()))).then(allow(0)),
+    'long pause with overwrites': async () => {
+      await change().then(() => cluster.sleep(1000))
+      await away(() => topic.compact())
+      return hasReports ? 0 : 1
+    },
+    'clean election during a short pause': () =>
+      away(async () => {
+        for (const _ of range(2)) await change().then(() => cluster.sleep(1100))
+        await topic.failOver({ isClean: true }, change)
+      }).then(allow(0)),
     'clean election': () => topic.failOver({ isClean: true }, change).then(allow(0)),
     'long pause': () => away(() => change().then(() => topic.compact())).then(allow(1)),
     // The partitions may learn of their new leader one after the other.
@@ -94,13 +110,15 @@ sweepSeeds(
   'readers end with the entries of their topic, and rebuild only after a loss',
   { seeds: 6, simulation: CALM },
   async (sim, seed) => {
+    const hasReports = seed % 3 > 0
+    using _ = hasReports ? undefined : withoutReports()
     const run = async (): Promise<void> => {
       const topic = await Topic.start(sim, 'table', 1 + (seed % 2))
       const machine = topic.machine(HOST)
       await topic.put([...range(30), 'permanent'])
       const read = await startReaders(topic, machine)
       const pick = (count: number): number => sim.node('dice').world.random.bytes(1)[0] % count
-      const steps = Object.entries(createSteps(topic, pick))
+      const steps = Object.entries(createSteps(topic, pick, hasReports))
 
       while (steps.length > 0) {
         const [[name, step]] = steps.splice(pick(steps.length), 1)

@@ -67,7 +67,7 @@ async function send({ cluster }: Topic, keys: readonly string[], value: string |
   await cluster.sleep(700)
 }
 
-test('a standby rebuilds after missed tombstones and after an unclean election, but not without DescribeConfigs', () =>
+test('a standby rebuilds after missed tombstones and after an unclean election, but not after missed values', () =>
   withTopic(async (topic) => {
     const { cluster } = topic
     await start(topic, 'active', table, { numStandbyReplicas: 1 })
@@ -87,12 +87,9 @@ test('a standby rebuilds after missed tombstones and after an unclean election, 
     }
     await expectRebuilds(0)
 
-    {
-      using _denial = cluster.inject('DescribeConfigs', { error: 'TOPIC_AUTHORIZATION_FAILED' })
-      await pause(range(5), 'w')
-      await expectRebuilds(0)
-    }
-    cluster.sim.jumpWallClocks(60_000)
+    using _denial = cluster.inject('DescribeConfigs', { error: 'TOPIC_AUTHORIZATION_FAILED' })
+    await pause(range(5), 'w')
+    await expectRebuilds(0)
     await pause(range(5), null)
     await expectRebuilds(1)
 
@@ -201,6 +198,30 @@ for (const [kind, program] of Object.entries({ task: table, global: globalTable 
       await run(['last'], 'v')
       await run(['last'], 'w')
       assert.deepEqual(rebuildCounts, [0, 0, 0, 1, 0])
+    })
+  })
+}
+
+for (const { cause, value, isSuspect, rebuildCount } of [
+  { cause: 'missed values', value: 'w', isSuspect: false, rebuildCount: 0 },
+  { cause: 'missed tombstones', value: null, isSuspect: false, rebuildCount: 1 },
+  { cause: 'a rebuild that 0.11 has deferred', value: 'w', isSuspect: true, rebuildCount: 1 }
+]) {
+  test(`an old store on disk is rebuilt only if it may keep deleted keys (${cause})`, (t) => {
+    const storage = new DurableStorage()
+    t.mock.method(StateFolder.prototype, 'openTask', async () => storage)
+
+    return withTopic(async (topic) => {
+      const before = await start(topic, 'a', table, { stateDir: '/state' })
+      await send(topic, range(5), 'v')
+      await before.streams.close()
+      await topic.put(range(2), value)
+      await topic.compact()
+      storage.details('s').isSuspect = isSuspect
+
+      const { rebuilds, entries } = await start(topic, 'a', table, { stateDir: '/state' })
+      await send(topic, ['last'], 'v')
+      assert.deepEqual([rebuilds.length, entries()], [rebuildCount, await topic.table()])
     })
   })
 }

@@ -8,7 +8,7 @@ import { mayHaveDelayedRecords, type ReadResult, type RemoteLoad } from '@odrade
 import type { FileRegion, Pause, World } from '@odradek/world'
 import type { LocalReplicas } from '../cluster/topic-lookup.ts'
 import { missingPartitionCode, missingTopicCode } from '../cluster/topic-lookup.ts'
-import { reportCompaction, reportLosses } from '../replica/compaction-report.ts'
+import { reportCompaction, reportLosses, reportRemovals } from '../replica/compaction-report.ts'
 import { reportEpochs } from '../replica/copied-epochs.ts'
 import { COPY_AGAIN } from '../replica/fetch-failures.ts'
 import type { Partition } from '../replica/partition.ts'
@@ -49,7 +49,7 @@ export interface PartitionRead extends FetchOutcome {
   readonly release: (() => void) | undefined
   /** Set while the records are being loaded from tiered storage. */
   readonly remoteLoad: RemoteLoad | undefined
-  /** For a follower: what compaction had removed when the records were read. */
+  /** For a follower, or a consumer that asks: what compaction had removed when the records were read. */
   readonly unknownTaggedFields: UnknownTaggedField[] | undefined
 }
 
@@ -82,6 +82,8 @@ export interface ReadLimits {
   readonly takesRegions?: boolean
   /** The cursors of a session rest if they have nothing to read. */
   readonly mayRest?: boolean
+  /** The consumer has asked what compaction has removed. */
+  readonly wantsRemovals?: boolean
   /** The client to which reads from tiered storage are charged. */
   readonly owner?: string
   /** Decides which batches of a topic with delayed delivery the reader gets. */
@@ -294,6 +296,7 @@ function readAvailable(
     minOneBatch: options.minOneBatch,
     end,
     takesRegion: options.limits.takesRegions,
+    wantsRemovals: options.limits.wantsRemovals,
     owner: options.limits.owner,
     sender: options.limits.sender
   })
@@ -364,6 +367,7 @@ interface LogRead {
   readonly minOneBatch: boolean
   readonly end: ReadableEnd
   readonly takesRegion: boolean | undefined
+  readonly wantsRemovals: boolean | undefined
   readonly owner: string | undefined
   readonly sender: ReadLimits['sender']
 }
@@ -486,9 +490,10 @@ function withAborted(
 
   const { region, sizeInBytes, release, nextOffset } = read
   const buffers = region === undefined ? read.buffers : [region]
-  const compaction = end === 'logEnd' ? reportCompaction(partition.log) : undefined
+  let compaction = end === 'logEnd' ? reportCompaction(partition.log) : undefined
   // Tagged fields must ascend, and the epochs' tag lies between the other two.
   compaction?.splice(1, 0, ...reportEpochs(partition.log, { startOffset: entry.fetchOffset, endOffset: nextOffset }))
+  if (options.wantsRemovals) compaction ??= reportRemovals(partition.log)
   const found = { buffers, sizeInBytes, release, endOffset, hasMore: nextOffset < endOffset, compaction }
   if (end !== 'lastStableOffset' || sizeInBytes === 0) return result(entry, partition, found)
 

@@ -4,7 +4,15 @@
 // responds at once. Otherwise the request is parked until there are enough or its wait is over; then the handler is
 // called with `isResumed`, and responds with what there is. fetch/ has the reading and the response.
 
-import { ErrorCode, ExtensionValue, FetchRequest, FetchResponse, ReplicaId } from '@odradek/protocol'
+import {
+  ErrorCode,
+  ExtensionTag,
+  ExtensionValue,
+  FetchRequest,
+  FetchResponse,
+  ReplicaId,
+  readExtension
+} from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
 import { byHandler, CLUSTER, CLUSTER_ACTION, READ, TOPIC } from '../access/access.ts'
 import { createGate } from '../access/gate.ts'
@@ -168,6 +176,7 @@ class Fetch {
       replicaId: follower?.replicaId,
       refuses: findRefusedTopics(broker, request, context),
       reader: mayUseCloserReplica ? { rackId: request.rackId, listenerName: context.listenerName } : undefined,
+      wantsRemovals: readExtension(request, ExtensionTag.REMOVALS) !== undefined,
       owner: context.identity.owner,
       sender: context,
       takesRegions: context.sendsFiles === true && broker.config.get('odradek.zero.copy.enable')

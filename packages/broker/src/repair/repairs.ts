@@ -6,7 +6,7 @@
 // user gives up on the records (`odradek.lost.records`).
 
 import { errorText, type OffsetSpan, SerialQueue } from '@odradek/base'
-import { CommandSetting } from '@odradek/protocol'
+import { CommandSetting, type RemovalReport } from '@odradek/protocol'
 import {
   compareGaps,
   type DamagedRange,
@@ -18,7 +18,6 @@ import {
   type PartitionLog,
   patchRange,
   type ReadCopy,
-  type RemovalReport,
   repairLog,
   repairWithoutTornTail,
   type Segment

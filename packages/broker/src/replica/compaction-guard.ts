@@ -1,6 +1,7 @@
 // Guards one log that takes a leader's records: a follower's own, or its second copy. It gathers what is known about
 // the leader's compaction, asks `judgeCopy` whether the log may continue, and keeps the log's own record up to date.
 // docs/internals/broker.md has the model.
+import { readRemovals } from '@odradek/protocol'
 import {
   addSuccessors,
   type CopyVerdict,
@@ -13,7 +14,7 @@ import {
   type SourceFacts,
   UNKNOWN_ID
 } from '@odradek/storage'
-import { readRemovals, readSuccessors } from './compaction-report.ts'
+import { readSuccessors } from './compaction-report.ts'
 import type { FetchedRecords } from './fetched-records.ts'
 import { type FetchTimes, RemovalEstimate } from './removal-estimate.ts'
 import type { EpochEnd } from './truncation.ts'

@@ -1,10 +1,9 @@
 // The record of compaction that a leader sends with its records, in two tagged fields. Release 0.9 sends only the
 // removals. Apache Kafka and earlier releases send neither.
-import { ExtensionTag, extensionField, readExtension, type UnknownTaggedField } from '@odradek/protocol'
-import { describeSource, type PartitionLog, type RemovalReport, type Successors } from '@odradek/storage'
+import { ExtensionTag, extensionField, readExtension, removalsField, type UnknownTaggedField } from '@odradek/protocol'
+import { describeSource, type PartitionLog, type Successors } from '@odradek/storage'
 import type { FetchedRecords } from './fetched-records.ts'
 
-const REMOVALS_BYTES = 24
 const SUCCESSORS_BYTES = 16
 
 /** The tagged fields of a leader's response to a follower; undefined for a log that was never compacted. */
@@ -12,28 +11,21 @@ export function reportCompaction({ state, config }: PartitionLog): UnknownTagged
   if (!config.isCompact && state.removals.id === 0 && state.successors.endOffset === 0) return undefined
   const { removals, successors } = describeSource(state)
 
-  const first = Buffer.allocUnsafe(REMOVALS_BYTES)
-  first.writeBigInt64BE(BigInt(removals.endOffset), 0)
-  first.writeBigInt64BE(BigInt(removals.id), 8)
-  first.writeBigInt64BE(BigInt(removals.cleanedOffset), 16)
-
   const second = Buffer.allocUnsafe(SUCCESSORS_BYTES)
   second.writeBigInt64BE(BigInt(successors.endOffset), 0)
   second.writeInt32BE(successors.epoch, 8)
   second.writeInt32BE(successors.lossEpoch, 12)
-  return [extensionField(ExtensionTag.REMOVALS, first), extensionField(ExtensionTag.SUCCESSORS, second)]
+  return [removalsField(removals), extensionField(ExtensionTag.SUCCESSORS, second)]
+}
+
+/** The field for a consumer that has asked for the removals. */
+export function reportRemovals(log: PartitionLog): UnknownTaggedField[] | undefined {
+  return reportCompaction(log)?.filter(({ tag }) => tag === ExtensionTag.REMOVALS)
 }
 
 /** The fields of a response without records. A follower needs them only if the leader has lost keys. */
 export function reportLosses(log: PartitionLog): UnknownTaggedField[] | undefined {
   return log.state.successors.lossEpoch < 0 ? undefined : reportCompaction(log)
-}
-
-export function readRemovals(fetched: FetchedRecords): RemovalReport | undefined {
-  const data = readExtension(fetched, ExtensionTag.REMOVALS)
-  if (data?.length !== REMOVALS_BYTES) return undefined
-  const [endOffset, id, cleanedOffset] = [0, 8, 16].map((at) => Number(data.readBigInt64BE(at)))
-  return { endOffset, id, cleanedOffset }
 }
 
 export function readSuccessors(fetched: FetchedRecords): Successors | undefined {

@@ -85,7 +85,7 @@ export class TopicLog {
       'auto.offset.reset': 'earliest',
       'isolation.level': isReadCommitted ? 'read_committed' : 'read_uncommitted'
     })
-    this.#history = new RebuildHistory(options.world, { scope: 'topic', canDefer: true })
+    this.#history = new RebuildHistory(options.world)
     this.#reader = this.#createReader()
   }
 

@@ -1,7 +1,7 @@
 // Detects that a topic has lost records which an upsert sink needs. There are these kinds of loss:
 //
 //   changes     Retention or DeleteRecords has removed records after the sink's position.
-//   tombstones  Compaction has left a gap there, and the sink was behind for longer than delete.retention.ms.
+//   tombstones  Compaction has removed a tombstone there, or may have (`decideRemovals`).
 //   snapshot    A new sink reads the changes of a database, whose first records are gone.
 //               For other topics that is ordinary.
 //   moved       A compacted topic has gaps, and old records of keys that have moved since (moved-keys.ts).
@@ -12,12 +12,21 @@
 
 import { topicPartitionKey } from '@odradek/base'
 import { type Admin, type ConsumerRecord, KafkaError, type TopicPartition } from '@odradek/client'
+import {
+  type Coverage,
+  decideRemovals,
+  type FetchedSpan,
+  FULL_COVERAGE,
+  type TakeSpans,
+  type Watchable,
+  watchRemovals
+} from '@odradek/client/internal'
 import { isChangeEvent } from '../data/change-event.ts'
 import type { SchemaAndValue } from '../data/schema.ts'
 import type { Skips } from './generations/decision.ts'
 import { type MovableRecord, MovedKeys } from './moved-keys.ts'
 
-/** A new sink has at least this long to catch up, even if `delete.retention.ms` is shorter. */
+/** Where its age decides, a new sink has at least this long to catch up, even if `delete.retention.ms` is shorter. */
 const INITIAL_CATCH_UP_MS = 600_000
 /** A topic's settings are read again after this time. */
 const SETTINGS_MS = 300_000
@@ -53,7 +62,7 @@ export const recreatedTopicLoss = (topic: string, table: string): Loss => ({
 
 export interface LossWatchOptions {
   readonly clock: { now(): number }
-  readonly consumer: {
+  readonly consumer: Watchable & {
     consumedOffsets(): readonly (TopicPartition & { readonly offset: number })[]
     caughtUpAgoMs(partition: TopicPartition): number
   }
@@ -70,6 +79,9 @@ interface Progress extends TopicPartition {
   next: number
   safeMs: number
   isTransactional: boolean | undefined
+  /** The coverage before `spans`, which are those of the latest poll. A checkpoint does not store it. */
+  coverage: Coverage | undefined
+  spans: readonly FetchedSpan[]
   /** The log's start, while that is beyond `next`. */
   start: number | undefined
   /** Whether the consumer may have jumped to the log's start. */
@@ -93,9 +105,11 @@ export class LossWatch {
   readonly #isDatabase = new Map<string, boolean>()
   readonly #skips = new Map<string, Skips>()
   readonly #movedKeys = new MovedKeys()
+  readonly #takeSpans: TakeSpans
 
   constructor(options: LossWatchOptions) {
     this.#options = options
+    this.#takeSpans = watchRemovals(options.consumer)
   }
 
   /** Whether records were missing between those that were checked. */
@@ -138,6 +152,8 @@ export class LossWatch {
         safeMs: stored?.safeMs ?? nowMs,
         firstSafeMs: stored?.safeMs ?? nowMs,
         isTransactional: stored === undefined ? false : stored.isTransactional,
+        coverage: stored === undefined ? FULL_COVERAGE : undefined,
+        spans: [],
         start: start > next ? start : undefined,
         mayHaveJumped: false,
         hasGaps: false,
@@ -167,6 +183,7 @@ export class LossWatch {
     const { clock, consumer } = this.#options
     await this.#refresh()
     const nowMs = clock.now()
+    this.#advanceSpans()
 
     const catchingUp = this.#findCatchingUp()
     let progress: Progress | undefined
@@ -306,6 +323,33 @@ export class LossWatch {
     }
   }
 
+  #advanceSpans(): void {
+    for (const position of this.#options.consumer.consumedOffsets()) {
+      const spans = this.#takeSpans(position)
+      const progress = this.#partitions.get(topicPartitionKey(position))
+      if (progress === undefined) continue
+
+      const { coverage } = decideRemovals({ ...progress, ageMs: undefined, tombstoneRetentionMs: Infinity })
+      // After a rewind, the sink reads gaps again that it has already passed.
+      const isRewound = spans.length > 0 && spans[0].offset < progress.next && coverage !== FULL_COVERAGE
+      progress.coverage = isRewound ? undefined : coverage
+      progress.spans = spans
+    }
+  }
+
+  /** Judges the gap from the sink's position to `end`. */
+  #judgeRemovals({ next, spans, coverage, safeMs, trustedUntilMs }: Progress, end: number, keptMs: number) {
+    if (!Number.isFinite(keptMs)) return 'complete'
+    const nowMs = this.#options.clock.now()
+    const read = spans.filter(({ offset }) => offset < end)
+    const withGap = (read.length > 0 ? read : [{ offset: next, removals: undefined }]).map((span, at, all) => {
+      const endsBeforeGap = (all.at(at + 1)?.offset ?? end) <= next
+      return { ...span, gapOffset: endsBeforeGap ? undefined : Math.max(span.offset, next) }
+    })
+    const ageMs = nowMs > trustedUntilMs ? nowMs - safeMs : undefined
+    return decideRemovals({ coverage, spans: withGap, ageMs, tombstoneRetentionMs: keptMs }).verdict
+  }
+
   /** `isTransactional` is that of the record at `end`, if there is one. */
   #checkGap(progress: Progress, end: number, isTransactional: boolean | undefined): void {
     const { clock, onLoss, warn } = this.#options
@@ -323,14 +367,14 @@ export class LossWatch {
     }
 
     const keptMs = this.#tombstones.get(topic)?.keptMs ?? Number.POSITIVE_INFINITY
-    const mayLackTombstones = clock.now() > Math.max(safeMs + keptMs, progress.trustedUntilMs)
+    const verdict = isMarker ? 'complete' : this.#judgeRemovals(progress, end, keptMs)
     if (!isMarker && start !== undefined) {
       this.#onMissingRecords({
         kind: 'changes',
         topic,
         cause: `${key} has lost the offsets ${next} to ${start - 1} before they were read`
       })
-    } else if (!isMarker && mayLackTombstones) {
+    } else if (verdict !== 'complete') {
       const since = new Date(safeMs).toISOString()
       const cause = `${key} was compacted ahead of the target table, which was last up to date at ${since}. The topic keeps tombstones for ${keptMs} ms (delete.retention.ms), so the table may keep rows that were deleted`
       onLoss({ kind: 'tombstones', topic, cause })

@@ -1,6 +1,7 @@
 // An upsert sink of a compacted topic after a pause, and after a wall clock that was wrong.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { type FetchedSpan, INSPECT } from '@odradek/client/internal'
 import { type Checkpoint, LossWatch } from '../../src/keyed/loss-watch.ts'
 
 const DAY_MS = 86_400_000
@@ -14,11 +15,19 @@ class Sink {
   #stored: Checkpoint = { offset: 10, isTransactional: false, safeMs: this.day * DAY_MS }
 
   /** Each step is a poll on a day, at whose end the consumer is at `offset` and has caught up. */
-  async run(...polls: { day: number; offset: number; keptMs?: number }[]): Promise<void> {
+  async run(...polls: { day: number; offset: number; keptMs?: number; removedEndOffset?: number }[]): Promise<void> {
     let offset = this.#stored.offset
+    const spans: FetchedSpan[] = []
     const watch = new LossWatch({
       clock: { now: () => this.day * DAY_MS },
-      consumer: { consumedOffsets: () => [{ ...PARTITION, offset }], caughtUpAgoMs: () => 0 },
+      consumer: {
+        consumedOffsets: () => [{ ...PARTITION, offset }],
+        caughtUpAgoMs: () => 0,
+        [INSPECT]: {
+          fetcher: { watchesRemovals: false, endSeenAtMs: () => 0 },
+          assignment: { require: () => ({ spans }) as never }
+        }
+      },
       beginningOffsets: async () => new Map(),
       readTombstoneMs: async () => this.keptMs,
       onLoss: ({ kind }) => this.reports.push(kind),
@@ -29,6 +38,9 @@ class Sink {
     for (const poll of polls) {
       this.day = poll.day
       this.keptMs = poll.keptMs ?? this.keptMs
+      const { removedEndOffset: endOffset } = poll
+      if (endOffset !== undefined)
+        spans.push({ offset, gapOffset: offset, removals: { endOffset, id: endOffset, cleanedOffset: poll.offset } })
       offset = poll.offset
       await watch.check([])
     }
@@ -42,6 +54,14 @@ test('a gap is a loss after a weekend, but not after a night, or after 40 days w
   await sink.run({ day: 140, offset: 20 })
   assert.deepEqual(sink.reports, [])
   await sink.run({ day: 143, offset: 30 })
+  assert.deepEqual(sink.reports, ['tombstones'])
+})
+
+test("with a broker's report, a gap is a loss only if a removal has passed the sink", async () => {
+  const sink = new Sink()
+  await sink.run({ day: 140, offset: 20, removedEndOffset: 10 })
+  assert.deepEqual(sink.reports, [])
+  await sink.run({ day: 140, offset: 30, removedEndOffset: 10 }, { day: 140, offset: 40, removedEndOffset: 31 })
   assert.deepEqual(sink.reports, ['tombstones'])
 })
 

@@ -1,7 +1,7 @@
 // Decides whether a copy of a compacted log may continue from a source, and what the copy must record if it does.
 // Followers, second copies, moves between disks and repairs all ask here. Everything is pure. docs/internals/broker.md
 // has the model.
-import { nextBatch } from '@odradek/protocol'
+import { nextBatch, type RemovalReport } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { LogStateView } from './log-state.ts'
 import {
@@ -17,13 +17,6 @@ export interface CopyState extends CompactionRecord {
   readonly isEmpty: boolean
   readonly endOffset: number
   readonly hasOpenTransactions: boolean
-}
-
-/** A source's `Removals`, and the offset up to which its log is cleaned. */
-export interface RemovalReport {
-  readonly endOffset: number
-  readonly id: number
-  readonly cleanedOffset: number
 }
 
 /** What is known about a source. A verdict covers only the facts that are given. */

@@ -1,6 +1,7 @@
 // The decision whether a copy of a compacted log may continue from a source (O4).
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { RemovalReport } from '@odradek/protocol'
 import { partial } from '@odradek/testkit/partial'
 import type { World } from '@odradek/world'
 import {
@@ -8,7 +9,6 @@ import {
   type CopyVerdict,
   inheritRecord,
   judgeCopy,
-  type RemovalReport,
   type SourceFacts,
   UNKNOWN_ID
 } from '../../src/log/continuation.ts'

@@ -91,7 +91,7 @@ export class GlobalStores {
   constructor(kafka: Kafka, world: World, options: GlobalStoresOptions) {
     this.#world = world
     this.#slices = new TimeSlices(world)
-    this.#history = new RebuildHistory(world, { scope: 'topic', canDefer: true })
+    this.#history = new RebuildHistory(world)
     this.#options = options
     this.task = new GlobalTask(options)
     if (this.task.topics.length === 0) return
@@ -136,7 +136,7 @@ export class GlobalStores {
   }
 
   /** Reads each partition from its checkpoint, if the checkpoint is still valid. */
-  async #seekToStores(consumer: Consumer, previousEnds?: Reading['ends']): Promise<Reading> {
+  async #seekToStores(consumer: Consumer): Promise<Reading> {
     const { signal } = this.#closing
     const { admin } = this.#options
     const atMs = this.#world.clock.now()
@@ -168,16 +168,11 @@ export class GlobalStores {
 
     consumer.assign(topicPartitions)
     const reader = guardReader(admin, { consumer, history: this.#history }, signal)
-    const targets = new Map(ends)
     for (const each of topicPartitions) {
       const offset = this.#checkpoints.get(each.topic)?.offsets[each.partition] ?? 0
       reader.seek(each, { offset, leaderEpoch: findEpoch(each) }, this.#details(each.topic).freshness(each.partition))
-      // A store that cannot keep up with its topic would never reach an end that moves with each verification.
-      const key = partitionKey(each.topic, each.partition)
-      if (this.#details(each.topic).isSuspect)
-        targets.set(key, Math.min(ends.get(key) ?? 0, previousEnds?.get(key) ?? 0))
     }
-    return { consumer, reader, topicPartitions, ends: targets }
+    return { consumer, reader, topicPartitions, ends }
   }
 
   /** Verifies the stores again after their reader has stopped, and loads them. After a failure the tasks keep waiting. */
@@ -199,7 +194,7 @@ export class GlobalStores {
         if (reason !== 'reset') this.#details(topic).staleReason = reason
       }
       try {
-        reading = await this.#seekToStores(reading.consumer, reading.ends)
+        reading = await this.#seekToStores(reading.consumer)
       } catch (error) {
         if (this.#isClosing || !(error instanceof KafkaError && error.retriable)) throw error
         waiter.report(error)
@@ -297,7 +292,7 @@ export class GlobalStores {
         ...(partitions.at(at) ?? { startOffset: 0, endOffset: 0 }),
         offset: offsets[at] ?? 0
       })),
-      deferRebuild: () => this.#history.onLate(topic, 'overrun') === 'defer',
+      onOverrun: () => this.#history.onLate(topic, 'retention'),
       clear: () => {
         storage.clear(name)
         this.task.get(name)?.onCleared?.()

@@ -109,7 +109,7 @@ export async function seekToStores(
       isLossAccepted: isLossAccepted(store.name, host.options.acceptStateLoss),
       topicId: { stored: details.topicId, current: topicIds.get(topic) },
       partitions: [{ offset, startOffset, endOffset: Math.min(endOffset, changelog.upTo), epochEndOffset }],
-      deferRebuild: () => history.onLate(history.key(changelog), 'overrun') === 'defer',
+      onOverrun: () => history.onLate(partitionKey(topic, partition), 'retention'),
       clear: () => changelog.clear()
     }
     await verifyState(host, local, signal)
@@ -242,18 +242,15 @@ export async function restoreStores(
   changelogs: readonly TaskChangelog[],
   signal: AbortSignal
 ): Promise<void> {
-  // A task does not start with the suspect store of a standby.
-  for (const { details } of changelogs) {
-    if (details.isSuspect) details.staleReason = 'too-old'
-  }
-
-  const history = new RebuildHistory(host.world, { scope: 'partition', canDefer: false })
+  // Each store may take an attempt to find that its checkpoint is outdated.
+  const attemptsMax = ATTEMPTS_MAX + changelogs.filter(({ position }) => position > 0).length
+  const history = new RebuildHistory(host.world)
   for (let tries = 1; ; tries++) {
     try {
       return await restoreOnce(host, history, changelogs, signal)
     } catch (error) {
       const isTransient = (error instanceof KafkaError && error.retriable) || needsVerification(error)
-      if (signal.aborted || !isTransient || tries === ATTEMPTS_MAX) throw error
+      if (signal.aborted || !isTransient || tries === attemptsMax) throw error
     }
   }
 }

@@ -42,7 +42,7 @@ export class StandbyReader {
   constructor(host: ChangelogHost, events: StandbyEvents) {
     this.#host = host
     this.#events = events
-    this.#history = new RebuildHistory(host.world, { scope: 'partition', canDefer: true })
+    this.#history = new RebuildHistory(host.world)
   }
 
   async add(id: TaskId, standby: Standby): Promise<void> {

@@ -2,7 +2,14 @@
 
 import { ZERO_UUID } from '@odradek/base'
 import { type Admin, type Consumer, KafkaError } from '@odradek/client'
-import { GuardedReader, type RebuildHistory, readTopicCleanup, STALE_EXPLANATIONS } from '@odradek/client/internal'
+import {
+  FULL_COVERAGE,
+  GuardedReader,
+  NO_COVERAGE,
+  type RebuildHistory,
+  readTopicCleanup,
+  STALE_EXPLANATIONS
+} from '@odradek/client/internal'
 import type { World } from '@odradek/world'
 import { isProtected } from '../retention/changelog-policy.ts'
 import { type CheckpointDetails, decideReuse, type RebuildReason, type ReuseEvidence } from '../state/checkpoint.ts'
@@ -28,8 +35,8 @@ interface LocalStore
   readonly topic: string
   readonly details: CheckpointDetails
   readonly isLossAccepted?: boolean
-  /** Called if the log start has passed the store's reader. Returns true to keep the store. */
-  deferRebuild(): boolean
+  /** Called if the log start has passed the store's reader. */
+  onOverrun(): void
   clear(): void
 }
 
@@ -51,35 +58,35 @@ const explanations: Record<RebuildReason, string> = {
 export async function verifyState(host: VerifyHost, store: LocalStore, signal: AbortSignal): Promise<boolean> {
   const { name, topic, details, topicId, partitions = [], isTransactional, isRenamed, localEntries } = store
   const nowMs = host.world.clock.now()
-  const ageMs = findAgeMs(details, nowMs)
   const [stored, current] = [details.segments, details.nextSegments].map((each) => each && formatLayout(each))
-  // A suspect store has passed its gap, and may be at the end of the log.
-  const hasGap = (details.isSuspect && details.staleReason === 'too-old') || undefined
+  // Only a reader sees what compaction has removed. A store that lacks nothing but a marker has missed no deletion.
+  const isOutdated = details.staleReason === 'too-old'
+  const markerCount = isTransactional ? 1 : 0
   const evidence = {
     hasChangelog: true,
     layout: { stored, current },
     topicId,
-    partitions: partitions.map((each) => ({ ...each, hasGap, isEpochAbsent: details.staleReason === 'truncated' })),
+    partitions: partitions.map((each) => ({
+      ...each,
+      hasMissedRemovals: details.isSuspect || (isOutdated && each.offset + markerCount < each.endOffset),
+      isEpochAbsent: details.staleReason === 'truncated'
+    })),
     isTransactional,
     isRenamed,
-    localEntries,
-    ageMs
+    localEntries
   }
 
-  // The topic's configuration is requested only if the decision depends on it.
-  let decision = decideReuse({ ...evidence, tombstoneRetentionMs: 0 })
-  if (decision === 'too-old') {
-    const { tombstoneRetentionMs, configs } = await readTopicCleanup(host.admin, topic, { signal })
-    const keepsEntries = configs !== undefined && isProtected(configs)
+  let { mayLackEntries } = store
+  if (mayLackEntries && decideReuse(evidence) === 'too-old') {
+    const { configs } = await readTopicCleanup(host.admin, topic, { signal })
     // A protected changelog keeps the start offset at which its retention was turned off.
-    const mayLackEntries = store.mayLackEntries && !keepsEntries
-    decision = decideReuse({ ...evidence, tombstoneRetentionMs, mayLackEntries })
-  } else if (store.mayLackEntries) decision = decideReuse({ ...evidence, mayLackEntries: true })
+    mayLackEntries = configs === undefined || !isProtected(configs)
+  }
+  const decision = decideReuse({ ...evidence, mayLackEntries })
   signal.throwIfAborted()
 
   const isOverrun = decision === 'out-of-range' && partitions.every(({ offset, endOffset }) => offset <= endOffset)
-  const isDeferred = isOverrun && details.isFollowed && store.deferRebuild()
-  if (isDeferred) decision = 'reuse'
+  if (isOverrun && details.isFollowed) store.onOverrun()
 
   if (decision === 'unlogged' && !store.isLossAccepted) throw loggingEnabled([name])
   if (decision !== 'reuse') {
@@ -88,9 +95,14 @@ export async function verifyState(host: VerifyHost, store: LocalStore, signal: A
     store.clear()
   }
   const isEmpty = decision !== 'reuse' || partitions.every(({ offset }) => offset === 0)
-  if (isEmpty || details.staleReason === 'too-old')
-    details.restartAge(partitions.length, { upToDateMs: nowMs, isLoading: isEmpty })
-  if (isDeferred) details.freshness(0).isSuspect = true
+  if (isEmpty || isOutdated) {
+    // A store that is kept although it is outdated continues across the removals that lie ahead of it.
+    const coverages = partitions.map(({ offset, endOffset }) =>
+      isEmpty || offset < endOffset ? FULL_COVERAGE : NO_COVERAGE
+    )
+    details.restartReading(coverages.map((coverage) => ({ upToDateMs: nowMs, isLoading: isEmpty, coverage })))
+  }
+  details.isSuspect = false
   details.staleReason = undefined
   details.nextSegments = undefined
   details.topicId = topicId?.current
@@ -98,12 +110,6 @@ export async function verifyState(host: VerifyHost, store: LocalStore, signal: A
   details.isUnlogged = false
   details.isFollowed = true
   return decision === 'reuse'
-}
-
-/** The age of a store that is being followed is left to its reader, which also sees whether offsets are missing. */
-function findAgeMs({ staleReason, isFollowed, upToDateMs }: CheckpointDetails, nowMs: number): number | undefined {
-  if (staleReason === 'too-old') return Number.MAX_SAFE_INTEGER
-  return isFollowed || upToDateMs === undefined ? undefined : nowMs - upToDateMs
 }
 
 /**

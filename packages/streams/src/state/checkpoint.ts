@@ -1,7 +1,7 @@
 // Local state is a cache of its changelog. A checkpoint describes the cached state, and `decideReuse` is the only rule
 // for keeping it, for active tasks, standbys and global stores. See docs/internals/streams-state.md.
 
-import { decideResume, type Freshness, type StaleReason } from '@odradek/client/internal'
+import { type Coverage, decideResume, type Freshness, NO_COVERAGE, type StaleReason } from '@odradek/client/internal'
 
 /** The options of a window or session store that determine its stored keys. */
 export interface SegmentLayout {
@@ -18,7 +18,7 @@ export interface PartitionEvidence {
   /** Where the leader epoch of `offset` ends in the changelog. */
   readonly epochEndOffset?: number | undefined
   readonly isEpochAbsent?: boolean
-  readonly hasGap?: boolean
+  readonly hasMissedRemovals?: boolean
 }
 
 /** An unknown fact, such as one that an earlier release did not record, causes no rebuild unless `isRenamed`. */
@@ -38,10 +38,6 @@ export interface ReuseEvidence {
   readonly isTransactional?: boolean
   /** The brokers may have deleted entries that the store still needs, so the local state may be their only copy. */
   readonly mayLackEntries?: boolean
-  /** The time since the store was last known to be up to date. */
-  readonly ageMs?: number
-  /** The changelog's `delete.retention.ms`; Infinity if it is not compacted. */
-  readonly tombstoneRetentionMs?: number
 }
 
 /** `unlogged` deletes the only copy of some entries, so it needs the user's consent. */
@@ -54,7 +50,7 @@ export type RebuildReason =
   | StaleReason
 
 export function decideReuse(evidence: ReuseEvidence): 'reuse' | RebuildReason {
-  const { partitions = [], ageMs, tombstoneRetentionMs, isTransactional } = evidence
+  const { partitions = [], isTransactional } = evidence
   if (!evidence.hasChangelog) return 'reuse'
   if (evidence.localEntries === 'unlogged') return 'unlogged'
   // A custom store also has such entries after a crash during its first commit, but then the changelog has them too.
@@ -69,7 +65,7 @@ export function decideReuse(evidence: ReuseEvidence): 'reuse' | RebuildReason {
   if (evidence.isRenamed && evidence.topicId?.stored !== evidence.topicId?.current) return 'topic-changed'
   if (partitions.some(({ offset, endOffset }) => offset > endOffset)) return 'out-of-range'
 
-  const decisions = partitions.map((each) => decideResume({ ...each, isTransactional, ageMs, tombstoneRetentionMs }))
+  const decisions = partitions.map((each) => decideResume({ ...each, isTransactional }))
   if (decisions.includes('truncated')) return 'truncated'
   if (evidence.mayLackEntries) return 'reuse'
   return decisions.find((decision) => decision !== 'resume') ?? 'reuse'
@@ -95,6 +91,8 @@ export class CheckpointDetails {
   storeTime: number | undefined
   /** The store last ran without a changelog. */
   isUnlogged = false
+  /** Release 0.11 has kept the store although it may have missed a deletion. */
+  isSuspect = false
   /** This process has accepted the state and has followed the changelog since. Not saved. */
   isFollowed = false
   /** Why a reader has stopped at the position. It sees gaps and epochs that a checkpoint does not show. Not saved. */
@@ -113,9 +111,9 @@ export class CheckpointDetails {
     if (typeof topicId === 'string') details.topicId = topicId
     if (typeof upToDateMs === 'number') details.upToDateMs = upToDateMs
     if (Array.isArray(leaderEpochs) && leaderEpochs.every(Number.isInteger)) details.leaderEpochs = leaderEpochs
-    if (saved.isSuspect === true) {
-      details.freshness(0).isSuspect = true
-      details.staleReason = 'too-old'
+    details.isSuspect = saved.isSuspect === true
+    if (Array.isArray(saved.coverage)) {
+      for (const [index, each] of saved.coverage.entries()) details.freshness(index).coverage = parseCoverage(each)
     }
     if (typeof storeTime === 'number') details.storeTime = storeTime
     if (typeof segmentMs === 'number' && segmentMs > 0) details.segments = { segmentMs, hasIndex: hasIndex === true }
@@ -129,12 +127,10 @@ export class CheckpointDetails {
     if ((topicId ?? upToDateMs ?? segments ?? isUnlogged) === undefined) return undefined
     const leaderEpochs = this.leaderEpochs.length > 0 ? this.leaderEpochs : undefined
     const flags = { isUnlogged, isSuspect: this.isSuspect || undefined }
-    return JSON.stringify({ position, topicId, upToDateMs, leaderEpochs, ...flags, storeTime, ...segments })
-  }
-
-  /** The store may have missed a deletion, and its rebuild is deferred. */
-  get isSuspect(): boolean {
-    return this.#freshness.some(({ isSuspect }) => isSuspect)
+    const coverage = this.#freshness.some((each) => each.coverage)
+      ? this.#freshness.map((each) => each.coverage)
+      : undefined
+    return JSON.stringify({ position, topicId, upToDateMs, leaderEpochs, coverage, ...flags, storeTime, ...segments })
   }
 
   /** The same object for each reader of the store's `index`th partition, so that a new reader keeps its age. */
@@ -145,9 +141,9 @@ export class CheckpointDetails {
     return this.#freshness[index]
   }
 
-  /** The store's age counts from now, because it is empty, or is kept although it is outdated. */
-  restartAge(partitionCount: number, freshness: Freshness): void {
-    this.#freshness = Array.from({ length: partitionCount }, () => ({ ...freshness }))
+  /** Replaces what is known about each partition, because the store is empty, or is kept although it is outdated. */
+  restartReading(partitions: Freshness[]): void {
+    this.#freshness = partitions
   }
 
   /** A running task has moved the position, which is valid in the log of this leader epoch. */
@@ -176,6 +172,13 @@ export class CheckpointDetails {
     this.nextSegments = undefined
     this.#observed = undefined
   }
+}
+
+/** The infinite offset of an empty store is saved as null. By then, a task may have written to that store. */
+function parseCoverage(saved: Partial<Record<keyof Coverage, unknown>> | null): Coverage | undefined {
+  if (saved === null) return undefined
+  const { id, cleanedOffset } = saved
+  return typeof id === 'number' && typeof cleanedOffset === 'number' ? { id, cleanedOffset } : NO_COVERAGE
 }
 
 function parseObject(text = '{}'): Record<string, unknown> {

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { string } from '@odradek/client'
+import { FULL_COVERAGE, NO_COVERAGE } from '@odradek/client/internal'
 import { partial } from '@odradek/testkit/partial'
 import { createNodeWorld } from '@odradek/world/node'
 import { Windowed } from '../../src/dsl/windows.ts'
@@ -26,7 +27,7 @@ test('local state is rebuilt only on evidence that it may differ from its change
     partitions: offsets.map((offset) => ({ offset, startOffset: 5, endOffset: 10 }))
   })
   const changed = { stored: 'a', current: 'b' }
-  const old = { ageMs: 100, tombstoneRetentionMs: 100 }
+  const missed = { partitions: [{ offset: 9, startOffset: 5, endOffset: 10, hasMissedRemovals: true }] }
   const table: [Partial<ReuseEvidence>, ReturnType<typeof decideReuse>][] = [
     [{ isUnreadable: true }, 'unreadable'],
     [{ layout: changed }, 'layout-changed'],
@@ -47,14 +48,8 @@ test('local state is rebuilt only on evidence that it may differ from its change
     [{ ...at(3), isTransactional: true }, 'out-of-range'],
     [{ ...at(3), mayLackEntries: true }, 'reuse'],
     [{ ...at(11), mayLackEntries: true }, 'out-of-range'],
-    [{ ...old, ...at(9), mayLackEntries: true }, 'reuse'],
-    [{ ...old, ...at(0) }, 'reuse'],
-    [{ ...old, ...at(10) }, 'reuse'],
-    [{ ...old, ...at(10, 9) }, 'too-old'],
-    [{ ...old, ...at(9), ageMs: 99 }, 'reuse'],
-    [{ ...old, ...at(9), ageMs: undefined }, 'reuse'],
-    [{ ...old, ...at(9), isTransactional: true }, 'reuse'],
-    [{ ...old, ...at(8), isTransactional: true }, 'too-old']
+    [{ ...missed, mayLackEntries: true }, 'reuse'],
+    [missed, 'too-old']
   ]
   for (const [evidence, expected] of table)
     assert.equal(decideReuse({ hasChangelog: true, ...evidence }), expected, JSON.stringify(evidence))
@@ -87,12 +82,16 @@ test('details keep their leader epochs, and those of a release without epochs st
   assert.deepEqual(CheckpointDetails.decode(details.encode('8'), '9').leaderEpochs, [])
 })
 
-test('a deferred rebuild is due when the store is opened again', () => {
+test('a checkpoint keeps the coverage of an unfinished load, but not that of an empty store', () => {
   const details = CheckpointDetails.decode('{"position":"7","upToDateMs":5}', '7')
-  assert.equal(CheckpointDetails.decode(details.encode('8'), '8').staleReason, undefined)
-  details.freshness(1).isSuspect = true
-  const { isSuspect, staleReason } = CheckpointDetails.decode(details.encode('8'), '8')
-  assert.deepEqual([isSuspect, staleReason], [true, 'too-old'])
+  const loading = { id: 7, cleanedOffset: 50 }
+  for (const [index, coverage] of [loading, undefined, FULL_COVERAGE].entries())
+    details.freshness(index).coverage = coverage
+  const opened = CheckpointDetails.decode(details.encode('8'), '8')
+  assert.deepEqual(
+    [0, 1, 2].map((index) => opened.freshness(index).coverage),
+    [loading, undefined, NO_COVERAGE]
+  )
 })
 
 test('only in-memory stores without uncommitted changes are handed over, isolated from their old task', () => {

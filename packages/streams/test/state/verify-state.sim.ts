@@ -35,7 +35,7 @@ class DurableStorage extends MemoryStorage {
 }
 
 for (const [kind, program] of Object.entries(programs)) {
-  test(`a ${kind} store is reused unless it may have missed tombstones or its changelog was recreated`, async (t) => {
+  test(`a ${kind} store renews its checkpoint, and is reused at any age unless its changelog was recreated`, async (t) => {
     const storage = new DurableStorage()
     for (const method of ['openTask', 'openGlobal'] as const)
       t.mock.method(StateFolder.prototype, method, async () => storage)
@@ -60,12 +60,16 @@ for (const [kind, program] of Object.entries(programs)) {
         return `${keys} ${restored}`
       }
 
+      const ageMs = () => sim.node('a').world.clock.now() - (storage.details('s').upToDateMs ?? 0)
+
       await create('compact')
       assert.equal(await restart('a', { runMs: 1.2 * RETENTION_MS }), 'a 1')
-      assert.equal(await restart('b'), 'ab 1', 'quiet but running')
+      assert.ok(ageMs() < RETENTION_MS, 'quiet but running')
+      assert.equal(await restart('b'), 'ab 1')
       assert.equal(await restart('', { awayMs: RETENTION_MS }), 'ab 0', 'away, but has missed nothing')
-      assert.equal(await restart('c'), 'abc 1', 'the previous start has renewed the checkpoint')
-      assert.equal(await restart('d', { awayMs: RETENTION_MS }), 'abcd 4', 'away and behind')
+      assert.ok(ageMs() < RETENTION_MS, 'the start has renewed the checkpoint')
+      assert.equal(await restart('c'), 'abc 1')
+      assert.equal(await restart('d', { awayMs: RETENTION_MS }), 'abcd 1', 'away and behind, without compaction')
       {
         using _denial = cluster.inject('DescribeConfigs', { error: 'TOPIC_AUTHORIZATION_FAILED' })
         assert.equal(await restart('e'), 'abcde 1', 'without the permission to read the retention')

@@ -72,12 +72,7 @@ scenario(
           onRecords() {}
         }
       )
-      await seekToStores(
-        host,
-        { consumer, history: new RebuildHistory(host.world, { scope: 'partition', canDefer: false }) },
-        [changelog],
-        signal
-      )
+      await seekToStores(host, { consumer, history: new RebuildHistory(host.world) }, [changelog], signal)
       return { isEmptied, from: await consumer.position(IN_0) }
     }
 

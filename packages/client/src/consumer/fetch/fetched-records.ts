@@ -20,6 +20,7 @@ import {
 import { KafkaError } from '../../errors.ts'
 import type { Deserializer } from '../../serdes/serde.ts'
 import { ConsumerRecord, legacyRecord, type RecordSource } from '../record.ts'
+import type { FetchedSpan } from '../resume/decide-removals.ts'
 import type { PartitionState } from './partition-state.ts'
 
 export type FetchedPartition = FetchResponse['responses'][number]['partitions'][number]
@@ -63,6 +64,9 @@ export class FetchedRecords {
   batchLastOffset = Number.POSITIVE_INFINITY
   /** The offset after the last one in this data. */
   readonly endOffset: number
+  /** Set if the consumer watches removals. Each `take` then adds a span to the partition's state. */
+  watched: Pick<FetchedSpan, 'removals'> | undefined
+  #span: FetchedSpan | undefined
   readonly #topicId: string | undefined
   readonly #bytes: Buffer
   readonly #settings: DecodeSettings
@@ -120,6 +124,11 @@ export class FetchedRecords {
     mustStop?: (next: RecordBatch) => boolean
   ): number {
     if (this.#decodeError !== undefined) throw this.#decodeError
+    if (this.watched !== undefined) {
+      this.#span = { offset: this.nextOffset, gapOffset: undefined, removals: this.watched.removals }
+      this.state.spans.push(this.#span)
+    }
+
     const start = out.length
     try {
       while (out.length - start < max) {
@@ -199,7 +208,7 @@ export class FetchedRecords {
       if (this.#settings.checksCrc) batch.ensureValid()
       this.#batch = batch
       this.#read = 0
-      if (hasGap(batch, this.nextOffset)) this.state.gapCount++
+      if (this.#span !== undefined && hasGap(batch, this.nextOffset)) this.#span.gapOffset ??= this.nextOffset
       // Also for control batches: a marker ends its transaction even if the records are not in these bytes.
       const isAborted = this.#isAborted(batch)
       const isSkipped = batch.isControl || (batch.magic >= 2 && batch.nextOffset <= this.nextOffset) || isAborted

@@ -7,7 +7,16 @@
 
 import type { Uuid } from '@odradek/base'
 import type { ConsumerSettings } from '@odradek/config'
-import { ErrorCode, FetchRequest, FetchResponse, IsolationLevel, type RecordBatch } from '@odradek/protocol'
+import {
+  ErrorCode,
+  ExtensionTag,
+  extensionField,
+  FetchRequest,
+  FetchResponse,
+  IsolationLevel,
+  type RecordBatch,
+  readRemovals
+} from '@odradek/protocol'
 import type { ClientConnection, SessionPartition, SessionRequest } from '@odradek/transport'
 import { KafkaError, toKafkaError } from '../../errors.ts'
 import { fetchWaiter } from '../../health/cluster-waits.ts'
@@ -105,10 +114,14 @@ const IDLE_RESPONSES = 5
 const READ_FAILURES_TO_WARN = 10
 /** The first Fetch version that names topics by id. */
 const TOPIC_ID_VERSION = 13
+const TAGGED_FIELDS_VERSION = 12
+const ASK_FOR_REMOVALS = { unknownTaggedFields: [extensionField(ExtensionTag.REMOVALS)] }
 
 export class Fetcher {
   /** True if the last `collect` has left records in the buffer because the turn's budget was spent. */
   isInterrupted = false
+  /** Asks the brokers what compaction has removed, and records the `spans` of each partition. */
+  watchesRemovals = false
   readonly #options: FetcherOptions
   readonly #planner: FetchPlanner
   /** In the order of arrival; a partition may appear twice. */
@@ -318,6 +331,7 @@ export class Fetcher {
     const { sessionId, sessionEpoch } = request
     const body = {
       ...this.#body(),
+      ...(this.watchesRemovals && version >= TAGGED_FIELDS_VERSION && ASK_FOR_REMOVALS),
       maxWaitMs,
       maxBytes: Math.max(1, Math.min(this.#options.maxBytes, room)),
       sessionId,
@@ -451,6 +465,7 @@ export class Fetcher {
 
     if (data.records === null || data.records.length === 0) return
     const fetched = new FetchedRecords(state, offset, data, this.#options)
+    if (this.watchesRemovals) fetched.watched = { removals: readRemovals(data) }
     state.bufferedBytes += fetched.sizeInBytes
     state.arrivedAtMs = now
     this.#options.metrics.fetched(fetched.sizeInBytes)

@@ -7,6 +7,7 @@
 // known to contain the records that were already read (KIP-320).
 import type { Uuid } from '@odradek/base'
 import { partitionKey } from '../../types.ts'
+import type { FetchedSpan } from '../resume/decide-removals.ts'
 import { LinkedQueue } from '../run/linked-queue.ts'
 import type { Isolation } from './log-offsets.ts'
 
@@ -54,8 +55,8 @@ export class PartitionState {
   /** The next offset to fetch; it is ahead of `position` by the buffered records. */
   fetchOffset = -1
   bufferedBytes = 0
-  /** The number of batches that were read although the log lacks offsets in or before them, as after compaction. */
-  gapCount = 0
+  /** What was read since the last seek, and has not been taken yet. Empty unless the consumer watches removals. */
+  readonly spans: FetchedSpan[] = []
   /** The monotonic time in ms at which this partition's last records arrived. */
   arrivedAtMs = Number.NEGATIVE_INFINITY
   reset: ResetStrategy | undefined
@@ -164,6 +165,7 @@ export class PartitionState {
     this.onReset = undefined
     this.retryAtMs = 0
     this.version++
+    this.spans.length = 0
     this.unfinished.clear()
   }
 
@@ -183,6 +185,7 @@ export class PartitionState {
     this.retryAtMs = 0
     this.dropFetched()
     this.version++
+    this.spans.length = 0
     this.unfinished.clear()
   }
 

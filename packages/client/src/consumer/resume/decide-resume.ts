@@ -15,12 +15,8 @@ export interface ResumeEvidence {
   readonly isEpochAbsent?: boolean
   /** The offset may be that of a transaction marker which the reader does not need. */
   readonly isTransactional?: boolean | undefined
-  /** Whether the log lacks offsets after the position. Default: it may, unless the reader is at the end. */
-  readonly hasGap?: boolean
-  /** The time since the reader was last known to be up to date. */
-  readonly ageMs?: number | undefined
-  /** The topic's `delete.retention.ms`; Infinity if it is not compacted. */
-  readonly tombstoneRetentionMs?: number | undefined
+  /** `decideRemovals` has found that the reader may lack a tombstone. */
+  readonly hasMissedRemovals?: boolean | undefined
 }
 
 export type StaleReason = 'reset' | 'truncated' | 'out-of-range' | 'too-old'
@@ -30,11 +26,11 @@ export const STALE_EXPLANATIONS: Readonly<Record<StaleReason, string>> = {
   reset: 'the topic was truncated or recreated',
   truncated: 'the topic has lost records that it had read',
   'out-of-range': 'its checkpoint is outside the offsets to restore',
-  'too-old': 'it is older than delete.retention.ms and may have missed deletions'
+  'too-old': 'compaction may have removed deletions that it had not read'
 }
 
 export function decideResume(evidence: ResumeEvidence): 'resume' | StaleReason {
-  const { offset, startOffset = 0, endOffset = offset, epochEndOffset = offset, ageMs } = evidence
+  const { offset, startOffset = 0, endOffset = offset, epochEndOffset = offset } = evidence
   // A reader that has read nothing has no entry that could be outdated.
   if (offset === 0) return 'resume'
   if (evidence.isReset) return 'reset'
@@ -42,7 +38,5 @@ export function decideResume(evidence: ResumeEvidence): 'resume' | StaleReason {
 
   const markerCount = evidence.isTransactional ? 1 : 0
   if (offset + markerCount < startOffset) return 'out-of-range'
-
-  const { hasGap = offset + markerCount < endOffset, tombstoneRetentionMs = Number.POSITIVE_INFINITY } = evidence
-  return hasGap && ageMs !== undefined && ageMs >= tombstoneRetentionMs ? 'too-old' : 'resume'
+  return evidence.hasMissedRemovals ? 'too-old' : 'resume'
 }

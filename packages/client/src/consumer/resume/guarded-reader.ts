@@ -1,17 +1,18 @@
-// Polls for an owner that keeps a topic's contents, and asks `decideResume` before it returns any record.
+// Polls for an owner that keeps a topic's contents, and asks `decideResume` and `decideRemovals` before it returns any
+// record. The owner seeks and polls only through the reader, and rebuilding is up to the owner.
 //
-// The owner seeks and polls only through the reader. Once a partition is stale, polls return no records until the owner
-// has moved that partition again, so an outdated state never appears to be up to date. Rebuilding is up to the owner.
+// A partition is loading → following → stale, or loading → stale. While one is stale, polls return no records until the
+// owner has moved it again, so an outdated state never appears to be up to date.
+import { assert } from '@odradek/base'
 import { KafkaError } from '../../errors.ts'
-import { KeyedWaiter } from '../../health/waits.ts'
-import type { WorkTracker } from '../../health/work-tracker.ts'
 import { partitionKey, type TopicPartition } from '../../types.ts'
 import type { Consumer } from '../consumer.ts'
 import { ConsumerRecords } from '../consumer-records.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
+import { type Coverage, decideRemovals, FULL_COVERAGE, NO_COVERAGE, type RemovalEvidence } from './decide-removals.ts'
 import { decideResume, type ResumeEvidence, type StaleReason } from './decide-resume.ts'
-import { type ConsumerInspection, INSPECT } from './inspection.ts'
-import type { Lateness, RebuildHistory } from './rebuild-history.ts'
+import { type ConsumerInspection, INSPECT, type TakeSpans, watchRemovals } from './inspection.ts'
+import type { RebuildHistory } from './rebuild-history.ts'
 
 export interface ReadPosition {
   readonly offset: number
@@ -19,16 +20,15 @@ export interface ReadPosition {
   readonly leaderEpoch: number
 }
 
-/** The age of the state that was read from a partition. The reader updates it, and an owner may pass it to the next. */
+/** What is known about the state of a partition. The reader updates it, and an owner may pass it to the next. */
 export interface Freshness {
   /** The state needs no tombstone that compaction could have found before this wall-clock time. */
   upToDateMs: number
   /** The state began empty, and has not reached the end of the partition yet. */
   isLoading: boolean
-  /** Since the load, each read up to an end offset was too late for some records. */
-  isCatchingUp?: boolean
-  /** The state may have missed a deletion, and its rebuild is deferred. */
-  isSuspect?: boolean
+  coverage?: Coverage | undefined
+  /** The position at which a reader first saw `FULL_COVERAGE`. */
+  coveredAtOffset?: number
 }
 
 export interface StalePartition extends TopicPartition {
@@ -36,50 +36,53 @@ export interface StalePartition extends TopicPartition {
 }
 
 export interface GuardedReaderOptions {
-  /** Called only when a log may lack offsets. Infinity if the topic is not compacted. */
+  /** Called only when the age of a state decides. Infinity if the topic is not compacted. */
   readonly readTombstoneRetentionMs: (topic: string) => Promise<number> | number
-  /** Without it, each state that is too old becomes stale, however often that repeats. */
   readonly history?: RebuildHistory
 }
 
+type Phase =
+  /** `backlog` is the lag that was left when the load last reached its target. */
+  | { readonly name: 'loading'; readonly backlog: number }
+  | { readonly name: 'following' }
+  | { readonly name: 'stale'; readonly reason: StaleReason }
+
+const NEXT_PHASES: Readonly<Record<Phase['name'], readonly Phase['name'][]>> = {
+  loading: ['loading', 'following', 'stale'],
+  following: ['stale'],
+  stale: []
+}
+
 interface Followed {
+  phase: Phase
   readonly state: PartitionState
   readonly freshness: Freshness
-  /** The position after the records that were returned, and the counters of `state` at that time. */
+  /** The position after the records that were returned, and the version of `state` at that time. */
   position: ReadPosition
   version: number
-  gapCount: number
   /** The position's leader epoch is that of a batch. That of a checkpoint may have no records. */
   hasRead: boolean
   /** The next confirmed end offset dates from `wallMs` or later. Monotonic clocks stop while a machine is suspended. */
   asked: { readonly monotonicMs: number; readonly wallMs: number }
   /** That end offset, until the position has reached it. */
   target: number | undefined
-  /** A rebuild was deferred on the way to the target. */
-  wasLate: boolean
-  /** The wall-clock times of the last record, of the last record or confirmed end, and of the last interruption's end. */
-  readonly times: { advancedMs: number; activeMs: number; resumedMs: number }
   /** The offset that the owner waits for, and the monotonic time since which it does. */
   awaited?: { readonly offset: number; readonly sinceMs: number }
-  reason: StaleReason | undefined
 }
 
 /**
- * A load is judged by its pauses, and only by those of at least this length. Otherwise a topic that takes longer to
+ * Without reports, a load is judged by its pauses, and only by those of at least this length. Otherwise a topic that takes longer to
  * read than it keeps its tombstones would be loaded forever.
  */
 const LOADING_PAUSE_MS = 60_000
-const INTERRUPTION_MS = 10_000
 const RETENTION_CACHE_MS = 60_000
 /** The high watermark of a new leader may be behind for a moment. */
 const SHORT_LOG_MS = 10_000
 
-/** By consumer, because an owner replaces its reader when it seeks. */
-const deferredRebuilds = new WeakMap<Consumer, KeyedWaiter<PartitionState>>()
-
 export class GuardedReader {
   readonly #consumer: Consumer
   readonly #inspection: ConsumerInspection
+  readonly #takeSpans: TakeSpans
   readonly #options: GuardedReaderOptions
   readonly #followed = new Map<string, Followed>()
   readonly #retentions = new Map<string, { readonly retentionMs: number; readonly atMs: number }>()
@@ -87,13 +90,14 @@ export class GuardedReader {
   constructor(consumer: Consumer, options: GuardedReaderOptions) {
     this.#consumer = consumer
     this.#inspection = consumer[INSPECT]
+    this.#takeSpans = watchRemovals(consumer)
     this.#options = options
   }
 
   /** The partitions whose state has to be rebuilt. */
   get stale(): StalePartition[] {
-    return [...this.#followed.values()].flatMap(({ state: { topic, partition }, reason }) =>
-      reason === undefined ? [] : [{ topic, partition, reason }]
+    return [...this.#followed.values()].flatMap(({ state: { topic, partition }, phase }) =>
+      phase.name === 'stale' ? [{ topic, partition, reason: phase.reason }] : []
     )
   }
 
@@ -135,19 +139,10 @@ export class GuardedReader {
     const observed = [...this.#followed.values()].map((followed) => this.#observe(followed, nowMs))
     let isAccepted = false
     try {
-      for (const { followed, evidence } of observed) {
-        // The topic's configuration is requested only if the decision depends on it.
-        let decision = decideResume({ ...evidence, tombstoneRetentionMs: 0 })
-        if (decision === 'too-old') {
-          const tombstoneRetentionMs = await this.#readRetentionMs(followed)
-          decision = decideResume({ ...evidence, tombstoneRetentionMs })
-          if (decision === 'too-old' && this.#deferRebuild(followed)) decision = 'resume'
-        }
-        if (decision !== 'resume') followed.reason = decision
-        else if (this.#isTooShort(followed)) followed.reason = 'reset'
+      for (const each of observed) {
+        const reason = await this.#judge(each)
+        if (reason !== undefined) become(each.followed, { name: 'stale', reason })
       }
-      this.#startDeferredRebuild()
-      this.#reportDeferredRebuilds()
       isAccepted = !this.#isStale
     } catch (error) {
       // As with a failed fetch, the next poll tries again.
@@ -167,47 +162,21 @@ export class GuardedReader {
   }
 
   get #isStale(): boolean {
-    return this.#followed.values().some(({ reason }) => reason !== undefined)
+    return this.#followed.values().some(({ phase }) => phase.name === 'stale')
   }
 
-  /** Returns true if the owner keeps a state that is too old. */
-  #deferRebuild(followed: Followed): boolean {
-    const { history } = this.#options
-    if (history === undefined) return false
-    const key = history.key(followed.state)
-    const group = [...this.#followed.values().filter(({ state }) => history.key(state) === key)]
-    if (group.some(({ reason }) => reason !== undefined)) return false
-    const discardsLoad = group.some((other) => other !== followed && other.freshness.isLoading)
-    if (history.onLate(key, findLateness(followed, this.#clock.now()), { discardsLoad }) === 'rebuild') return false
-    followed.freshness.isSuspect = true
-    followed.wasLate = true
-    return true
-  }
+  async #judge({ followed, resume, removals }: Observation): Promise<StaleReason | undefined> {
+    const decision = decideResume(resume)
+    if (decision !== 'resume') return decision
 
-  #startDeferredRebuild(): void {
-    const { history } = this.#options
-    const suspects = [...this.#followed.values().filter(({ freshness }) => freshness.isSuspect)]
-    if (history === undefined || suspects.length === 0 || this.#isStale) return
+    // The topic's configuration is requested only if the decision depends on it.
+    let { verdict } = decideRemovals(removals)
+    if (verdict === 'too-old')
+      verdict = decideRemovals({ ...removals, tombstoneRetentionMs: await this.#readRetentionMs(followed) }).verdict
+    if (verdict === 'complete') return this.#isTooShort(followed) ? 'reset' : undefined
 
-    const groups = Map.groupBy(this.#followed.values(), ({ state }) => history.key(state))
-    for (const [key, [suspect]] of Map.groupBy(suspects, ({ state }) => history.key(state))) {
-      const group = groups.get(key) ?? []
-      const idleMs = Math.min(...group.map(({ freshness, times }) => freshness.upToDateMs - times.advancedMs))
-      const hasCaughtUp = group.every(({ freshness }) => !freshness.isLoading && !freshness.isCatchingUp)
-      if (history.startDeferred(key, { idleMs, hasCaughtUp })) suspect.reason = 'too-old'
-    }
-  }
-
-  /** The history has already warned of them. */
-  #reportDeferredRebuilds(): void {
-    const { work } = this.#inspection.cluster
-    const waiter = deferredRebuilds.get(this.#consumer) ?? createRebuildWaiter(work)
-    deferredRebuilds.set(this.#consumer, waiter)
-
-    const suspects = this.#followed.values().filter(({ freshness, reason }) => freshness.isSuspect && !reason)
-    const states = new Set(suspects.map(({ state }) => state))
-    waiter.endIf((state) => !states.has(state))
-    for (const state of states) waiter.report(state, undefined)
+    this.#options.history?.onLate(followed.state.key, 'compaction', followed.freshness)
+    return 'too-old'
   }
 
   #isTooShort({ state, position, awaited }: Followed): boolean {
@@ -217,58 +186,68 @@ export class GuardedReader {
 
   #follow(partition: TopicPartition, position: ReadPosition, freshness: Freshness, hasRead = false): void {
     const state = this.#inspection.assignment.require(partition)
-    const { version, gapCount, key } = state
+    if (position.offset === 0) Object.assign(freshness, { coverage: FULL_COVERAGE, coveredAtOffset: 0 })
+    if (freshness.coverage === FULL_COVERAGE) {
+      freshness.coveredAtOffset ??= position.offset
+      // The owner has written records to the state since it was empty.
+      if (position.offset > freshness.coveredAtOffset)
+        Object.assign(freshness, { coverage: NO_COVERAGE, isLoading: false })
+    }
+
+    const phase: Phase = freshness.isLoading ? { name: 'loading', backlog: Infinity } : { name: 'following' }
     const asked = { monotonicMs: this.#clock.monotonicMs(), wallMs: this.#clock.now() }
-    const { times = { advancedMs: asked.wallMs, activeMs: freshness.upToDateMs, resumedMs: 0 } } =
-      this.#followed.get(key) ?? {}
-    const progress = { position, version, gapCount, hasRead, wasLate: false, times }
-    this.#followed.set(key, { state, freshness, ...progress, asked, target: undefined, reason: undefined })
+    const { version, key } = state
+    this.#followed.set(key, { phase, state, freshness, position, version, hasRead, asked, target: undefined })
   }
 
   /** Copies the consumer's state, which may change while the topic's configuration is requested. */
   #observe(followed: Followed, nowMs: number): Observation {
     const { state, freshness } = followed
-    const { version, gapCount } = state
-    const ageMs = nowMs - freshness.upToDateMs
-    // Progress resets the age of a load, so a pause is judged now, even if the gap comes after these records.
-    const isLoadResuming =
-      freshness.isLoading && followed.target !== undefined && state.position.offset > followed.position.offset
-    const evidence = {
+    const { version } = state
+    const resume = {
       offset: followed.position.offset,
       isReset: version !== followed.version,
-      isEpochAbsent: followed.hasRead && state.absentEpoch === followed.position.leaderEpoch,
-      hasGap: gapCount !== followed.gapCount || isLoadResuming,
-      ageMs: freshness.isLoading && ageMs < LOADING_PAUSE_MS ? undefined : ageMs
+      isEpochAbsent: followed.hasRead && state.absentEpoch === followed.position.leaderEpoch
+    }
+
+    const isLoading = followed.phase.name === 'loading'
+    const ageMs = nowMs - freshness.upToDateMs
+    const removals = {
+      coverage: freshness.coverage,
+      spans: state.isGone ? [] : this.#takeSpans(state),
+      ageMs: isLoading && ageMs < LOADING_PAUSE_MS ? undefined : ageMs,
+      tombstoneRetentionMs: 0,
+      isLoading
     }
 
     const { offset, epoch: leaderEpoch } = state.position
     const lag = state.lag(this.#inspection.isolation)
     const isEndKnown = lag !== undefined && this.#inspection.fetcher.endSeenAtMs(state) >= followed.asked.monotonicMs
     const position = state.hasPosition ? { offset, leaderEpoch } : followed.position
-    return { followed, evidence, version, gapCount, position, end: isEndKnown ? offset + lag : undefined }
+    return { followed, resume, removals, version, position, end: isEndKnown ? offset + lag : undefined }
   }
 
-  #accept({ followed, version, gapCount, position, end }: Observation, nowMs: number): void {
-    const { freshness, times } = followed
+  #accept({ followed, removals, version, position, end }: Observation, nowMs: number): void {
+    const { freshness, phase } = followed
+    assert(phase.name !== 'stale', 'a stale partition returns no records')
+    assert(position.offset >= followed.position.offset, 'only the owner moves a partition back')
+
     const hasAdvanced = position.offset > followed.position.offset
-    if (nowMs - times.activeMs >= INTERRUPTION_MS) times.resumedMs = nowMs
-    if (hasAdvanced) times.advancedMs = times.activeMs = nowMs
-    if (freshness.isLoading && hasAdvanced) freshness.upToDateMs = nowMs
+    if (phase.name === 'loading' && hasAdvanced) freshness.upToDateMs = nowMs
+    freshness.coverage = decideRemovals(removals).coverage
     followed.hasRead ||= hasAdvanced
     followed.position = position
     followed.version = version
-    followed.gapCount = gapCount
 
     // The target is kept until it is reached, so that a reader that always lags a little still advances.
     followed.target ??= end
     if (followed.target === undefined || position.offset < followed.target) return
-    freshness.upToDateMs = freshness.isLoading
-      ? Math.max(freshness.upToDateMs, followed.asked.wallMs)
-      : followed.asked.wallMs
-    freshness.isCatchingUp = freshness.isLoading || (freshness.isCatchingUp && followed.wasLate)
-    freshness.isLoading = false
-    times.activeMs = nowMs
-    followed.wasLate = false
+    if (phase.name === 'loading') {
+      freshness.upToDateMs = Math.max(freshness.upToDateMs, followed.asked.wallMs)
+      // The records that were written during the load belong to it, for as long as the reader gains on the writers.
+      const backlog = (end ?? position.offset) - position.offset
+      become(followed, backlog > 0 && backlog < phase.backlog ? { name: 'loading', backlog } : { name: 'following' })
+    } else freshness.upToDateMs = followed.asked.wallMs
     followed.target = undefined
     followed.asked = { monotonicMs: this.#clock.monotonicMs(), wallMs: this.#clock.now() }
   }
@@ -276,10 +255,10 @@ export class GuardedReader {
   #rewind(observed: readonly Observation[]): void {
     for (const { followed } of observed) {
       const { state, position, freshness } = followed
-      if (followed.reason !== undefined || state.isGone) continue
+      if (followed.phase.name === 'stale' || state.isGone) continue
       if (position.offset === 0) this.seekToBeginning(state)
       // A seek would hide a reset.
-      else if (state.version !== followed.version) followed.reason = 'reset'
+      else if (state.version !== followed.version) become(followed, { name: 'stale', reason: 'reset' })
       else {
         this.#consumer.seek(state, { ...position, inTopicId: state.topicId })
         this.#follow(state, position, freshness, followed.hasRead)
@@ -298,26 +277,16 @@ export class GuardedReader {
   }
 }
 
-function createRebuildWaiter(work: WorkTracker): KeyedWaiter<PartitionState> {
-  return new KeyedWaiter((state) =>
-    work.waiter({
-      kind: 'deferred rebuild',
-      cause: 'hold',
-      topic: state.topic,
-      message: `The state built from ${state.key} may keep deleted keys until its deferred rebuild`,
-      isOver: () => state.isGone
-    })
-  )
+function become(followed: Followed, next: Phase): void {
+  const { name } = followed.phase
+  assert(NEXT_PHASES[name].includes(next.name), `a ${name} partition cannot become ${next.name}`)
+  followed.phase = next
+  if (next.name === 'following') followed.freshness.isLoading = false
 }
 
-function findLateness({ freshness, times }: Followed, nowMs: number): Lateness {
-  // Records that were fetched before an interruption may be returned after it, ahead of the gap.
-  if (nowMs - times.activeMs >= INTERRUPTION_MS || times.resumedMs > freshness.upToDateMs) return 'interrupted'
-  return freshness.isCatchingUp ? 'catching-up' : 'lagging'
-}
-
-interface Observation extends Pick<Followed, 'position' | 'version' | 'gapCount'> {
+interface Observation extends Pick<Followed, 'position' | 'version'> {
   readonly followed: Followed
-  readonly evidence: ResumeEvidence
+  readonly resume: ResumeEvidence
+  readonly removals: RemovalEvidence
   readonly end: number | undefined
 }

@@ -3,12 +3,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '@odradek/protocol'
 import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
+import { FULL_COVERAGE } from '../../../src/consumer/resume/decide-removals.ts'
 import { readTopicCleanup } from '../../../src/consumer/resume/evidence.ts'
 import { GuardedReader } from '../../../src/consumer/resume/guarded-reader.ts'
 import { INSPECT } from '../../../src/consumer/resume/inspection.ts'
-import { RebuildHistory } from '../../../src/consumer/resume/rebuild-history.ts'
 import { KafkaError } from '../../../src/errors.ts'
 import { ParkingLog } from '../../../src/share/worker/apache/parking-log.ts'
+import { withoutReports } from './without-reports.ts'
 
 const DAY_MS = 86_400_000
 const partition = { topic: 't', partition: 0 }
@@ -62,8 +63,9 @@ async function openReader(
   return { reader, read, missGap }
 }
 
-test('a gap stops a reader only if it was away for as long as tombstones are kept', () =>
+test('without reports, a gap stops a reader only if it was away for as long as tombstones are kept', () =>
   withCluster({ settings, topics: { t: 1 } }, async (cluster) => {
+    using _ = withoutReports()
     const { reader, read, missGap } = await openReader(cluster)
     cluster.sim.jumpWallClocks(2 * DAY_MS)
     assert.equal(await read(), '', 'idle time is not age')
@@ -77,6 +79,7 @@ test('a gap stops a reader only if it was away for as long as tombstones are kep
 
 test('one missing offset between two batches is a gap', () =>
   withCluster({ settings, topics: { t: 1 } }, async (cluster) => {
+    using _ = withoutReports()
     const { reader, read } = await openReader(cluster, () => 0)
     const producer = cluster.kafka.producer()
     cluster.sim.node('reader').suspend()
@@ -89,8 +92,17 @@ test('one missing offset between two batches is a gap', () =>
     assert.deepEqual([await read(), reader.stale], ['', [{ ...partition, reason: 'too-old' }]])
   }))
 
+test('a transaction marker is not a gap', () =>
+  withCluster({ topics: { t: 1 } }, async (cluster) => {
+    const { reader, read } = await openReader(cluster, () => 0)
+    await using producer = cluster.kafka.producer({ transactionalId: 'id' })
+    await producer.transaction((tx) => tx.send('t', { key: 'a', value: 'v' }))
+    assert.deepEqual([await read(), reader.stale], ['a', []])
+  }))
+
 test('a reader loses no record if the retention cannot be read', () =>
   withCluster({ settings, topics: { t: 1 } }, async (cluster) => {
+    using _ = withoutReports()
     let calls = 0
     const { read, missGap } = await openReader(cluster, () => {
       if (calls++ === 0) throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT)
@@ -102,6 +114,7 @@ test('a reader loses no record if the retention cannot be read', () =>
 
 test('without DescribeConfigs, a reader assumes that tombstones are kept for a day', () =>
   withCluster({ settings, topics: { t: 1 } }, async (cluster) => {
+    using _ = withoutReports()
     using _denial = cluster.inject('DescribeConfigs', { error: 'TOPIC_AUTHORIZATION_FAILED' })
     const admin = cluster.connect(cluster.machine('restricted').world).admin()
     const readRetentionMs = async () => (await readTopicCleanup(admin, 't')).tombstoneRetentionMs
@@ -115,6 +128,7 @@ test('without DescribeConfigs, a reader assumes that tombstones are kept for a d
 
 test('a topic that keeps no tombstones can be loaded', () =>
   withCluster({ settings, topics: { t: 1 } }, async (cluster) => {
+    using _ = withoutReports()
     await cluster.kafka.producer().send('t', { key: 'x', value: 'v' })
     await writeGap(cluster)
     const consumer = cluster.kafka.consumer({ maxPollRecords: 1 })
@@ -130,6 +144,7 @@ test('a topic that keeps no tombstones can be loaded', () =>
 for (const isLoading of [true, false]) {
   test(`a reader that is behind the end is not up to date (${isLoading ? 'paused load' : 'existing state'})`, () =>
     withCluster({ settings, topics: { t: 1 } }, async (cluster) => {
+      using _ = withoutReports()
       const producer = cluster.kafka.producer()
       for (const key of 'xy') await producer.send('t', { key, value: 'v' })
       await writeGap(cluster)
@@ -148,7 +163,7 @@ for (const isLoading of [true, false]) {
     }))
 }
 
-test('a loaded partition that misses a tombstone while another one loads is rebuilt, with a warning', () =>
+test('a loaded partition that misses a tombstone while another one loads is stale', () =>
   withCluster(
     { settings: { ...settings, 'log.cleaner.delete.retention.ms': '100' }, topics: { t: 2 } },
     async (cluster) => {
@@ -157,9 +172,9 @@ test('a loaded partition that misses a tombstone while another one loads is rebu
       await write('deleted', 'v')
       const node = cluster.sim.node('reader')
       const consumer = cluster.connect(node.world).consumer()
-      const { world, warnings } = cluster.machine('owner')
-      const history = new RebuildHistory(world, { scope: 'topic', canDefer: true })
-      const reader = new GuardedReader(consumer, { readTombstoneRetentionMs: () => 100, history })
+      const reader = new GuardedReader(consumer, {
+        readTombstoneRetentionMs: () => assert.fail('the age is not needed')
+      })
       const loading = { topic: 't', partition: 1 }
       consumer.assign([partition, loading])
       for (const each of [partition, loading]) reader.seekToBeginning(each)
@@ -179,9 +194,60 @@ test('a loaded partition that misses a tombstone while another one loads is rebu
       for (const key of 'abcde') await cluster.sleep(1000).then(() => write(key, 'v'))
       node.resume()
       assert.deepEqual([await read(), reader.stale], [[], [{ ...partition, reason: 'too-old' }]])
-      assert.match(warnings.join(), /is loaded again\. Raise the topic's delete\.retention\.ms/)
     }
   ))
+
+const EAGER = { ...settings, 'log.cleaner.delete.retention.ms': '100' }
+
+/** Deletes the key x, and waits until the cleaner has removed the tombstone. */
+async function removeTombstone(cluster: SimulatedCluster): Promise<void> {
+  await using producer = cluster.kafka.producer()
+  await producer.send('t', { key: 'x', value: null })
+  for (const key of 'pqrs') await cluster.sleep(1000).then(() => producer.send('t', { key, value: 'v' }))
+}
+
+test('a pause of any length does not stop a reader if compaction has removed only values', () =>
+  withCluster({ settings, topics: { t: 1 } }, async (cluster) => {
+    const { reader, read, missGap } = await openReader(cluster)
+    await missGap(30 * DAY_MS)
+    assert.deepEqual([await read(), reader.stale], ['abc', []])
+  }))
+
+test('a load continues across earlier removals, but not across the tombstone of a key that it has read', () =>
+  withCluster({ settings: EAGER, topics: { t: 1 } }, async (cluster) => {
+    const producer = cluster.kafka.producer()
+    await removeTombstone(cluster)
+    for (const key of 'xyz') await producer.send('t', { key, value: 'v' })
+    const consumer = cluster.kafka.consumer({ maxPollRecords: 1, maxPartitionFetchBytes: 1, fetchMaxBytes: 1 })
+    const reader = new GuardedReader(consumer, { readTombstoneRetentionMs: () => DAY_MS })
+    consumer.assign([partition])
+    reader.seekToBeginning(partition)
+    let keys = ''
+    const readUpTo = async (key: string): Promise<void> => {
+      for (let polls = 0; polls < 30 && !keys.includes(key); polls++) {
+        for (const { rawKey } of await reader.poll({ timeoutMs: 100 })) keys += rawKey
+      }
+    }
+    await readUpTo('x')
+    assert.deepEqual([keys, reader.stale], ['pqrsx', []])
+
+    await removeTombstone(cluster)
+    await readUpTo('none')
+    assert.deepEqual(reader.stale, [{ ...partition, reason: 'too-old' }])
+  }))
+
+test('a state that its owner has written to is no longer treated as empty', () =>
+  withCluster({ settings: EAGER, topics: { t: 1 } }, async (cluster) => {
+    const consumer = cluster.kafka.consumer()
+    const reader = new GuardedReader(consumer, { readTombstoneRetentionMs: () => DAY_MS })
+    const freshness = { upToDateMs: Number.MAX_SAFE_INTEGER, isLoading: true, coverage: FULL_COVERAGE }
+    await cluster.kafka.producer().send('t', { key: 'x', value: 'v' })
+    await removeTombstone(cluster)
+    consumer.assign([partition])
+    for (const offset of [0, 1]) reader.seek(partition, { offset, leaderEpoch: -1 }, freshness)
+    await reader.poll({ timeoutMs: 1000 })
+    assert.deepEqual(reader.stale, [{ ...partition, reason: 'too-old' }])
+  }))
 
 function openParkingLog({ kafka }: Pick<SimulatedCluster, 'kafka'>) {
   const options = { cluster: kafka.consumer()[INSPECT].cluster, jobsTopic: 'jobs', groupId: 'g' }
@@ -248,6 +314,7 @@ test('a queue worker forgets a parked job whose tombstone it has missed', () =>
 
 test('a queue worker warns of reloads that repeat within an hour, but not of daily ones', () =>
   withCluster({ settings, topics: { jobs: 1, 'jobs.set-aside': 1 } }, async (cluster) => {
+    using _ = withoutReports()
     const ops = [{ op: 'SET', name: 'delete.retention.ms', value: '1000' }] as const
     await cluster.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: 'jobs.set-aside', ops }])
     const { world, warnings } = cluster.machine('worker')

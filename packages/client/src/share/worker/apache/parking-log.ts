@@ -89,7 +89,7 @@ export class ParkingLog {
   constructor(options: ParkingLogOptions) {
     this.topic = setAsideTopic(options.jobsTopic)
     this.#options = options
-    this.#history = new RebuildHistory(options.cluster.world, { scope: 'topic', canDefer: false })
+    this.#history = new RebuildHistory(options.cluster.world)
   }
 
   /** Creates the topic, and resolves to its id. Rejects if it could lose a job, or if this client could not read it. */
