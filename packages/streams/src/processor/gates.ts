@@ -32,6 +32,7 @@ export class Gates {
   /** The gate for flushing all stores. */
   readonly flush: Gate
   readonly #nodes: readonly TopologyNode[]
+  readonly #afterCaches = new Set<string | undefined>()
   readonly #byName = new Map<string, Gate>()
   readonly #resources = new Map<Gate, readonly string[]>()
 
@@ -49,6 +50,12 @@ export class Gates {
       const stores = node.kind === 'processor' ? [...node.stores].map((name) => `store ${name}`) : []
       this.#resources.set(gate, node.kind === 'sink' ? [OUTPUT] : [`node ${node.name}`, ...stores])
     }
+    const cached = new Set<string>()
+    for (const node of nodes) {
+      if (node.kind === 'processor' && [...node.stores].some(isCached)) cached.add(node.name)
+      if (node.parents.some((parent) => cached.has(parent) || this.#afterCaches.has(parent)))
+        this.#afterCaches.add(node.name)
+    }
     const processors = nodes.filter((node): node is ProcessorNode => node.kind === 'processor')
     const forwarding = (): TopologyNode[] =>
       processors.filter(
@@ -64,6 +71,11 @@ export class Gates {
 
   get(node: string): Gate {
     return this.#byName.get(node) as Gate
+  }
+
+  /** True if records for this node may be waiting in a cache. */
+  followsCache({ node }: Gate): boolean {
+    return this.#afterCaches.has(node)
   }
 
   /** The reach of work that uses the resources of `own`, and forwards records from `origins`. */

@@ -4,19 +4,16 @@
 import type { Consumer, TopicPartition } from '@odradek/client'
 import { partitionKey, RebuildHistory, workTracker } from '@odradek/client/internal'
 import type { TaskId } from '../processor/task-id.ts'
-import { type CommittedOffsets, committedTime } from '../thread/offset-metadata.ts'
+import type { CommittedOffsets } from '../thread/offset-metadata.ts'
 import { isRecoverable } from '../thread/record-collector.ts'
 import { applyRecords, type ChangelogHost, changelogReader, needsVerification, seekToStores } from './restorer.ts'
 import type { TaskChangelog } from './task-changelog.ts'
 
 interface Standby {
   readonly changelogs: readonly TaskChangelog[]
-  readonly task: { committedTime: number }
-  /**
-   * The input partitions whose offset metadata holds the task's committed stream time; empty if that time is not
-   * needed.
-   */
+  /** The input partitions whose offset metadata holds the task's committed times; empty if those are not needed. */
   readonly inputs: readonly TopicPartition[]
+  readonly onOffsets: (committed: CommittedOffsets) => void
   /** Writes the state that was read to disk. */
   readonly commit: () => Promise<void>
 }
@@ -116,11 +113,16 @@ export class StandbyReader {
     await this.#updateOffsetLimits(sources, signal)
     const reading = await seekToStores(this.#host, { consumer, history: this.#history }, changelogs, signal)
     let [commitMs, limitsMs] = [clock.monotonicMs() + COMMIT_MS, clock.monotonicMs() + LIMITS_MS]
+    let readAtMs = clock.monotonicMs()
     for (;;) {
-      for (const [{ topic, partition, store, position }, count] of await applyRecords(reading, changelogs, signal))
+      for (const [{ topic, partition, store, position }, count] of await applyRecords(reading, changelogs, signal)) {
+        readAtMs = clock.monotonicMs()
         this.#host.options.standbyUpdateListener?.onBatchLoaded?.({ topic, partition }, store.name, position - 1, count)
+      }
       onRead()
-      if (clock.monotonicMs() >= limitsMs) {
+      // The committed times matter only to writes.
+      const isIdle = sources.length === 0 && readAtMs < limitsMs - LIMITS_MS
+      if (clock.monotonicMs() >= limitsMs && !isIdle) {
         limitsMs = clock.monotonicMs() + LIMITS_MS
         await this.#updateOffsetLimits(sources, signal)
         const behind = sources.filter(({ position, upTo }) => position < upTo)
@@ -149,7 +151,7 @@ export class StandbyReader {
     if (wanted.length === 0) return
     const distinct = new Map(wanted.map((each) => [partitionKey(each.topic, each.partition), each]))
     const committed = await this.#events.committed([...distinct.values()], signal)
-    for (const { task, inputs } of timed) task.committedTime = committedTime(inputs, committed)
+    for (const { onOffsets } of timed) onOffsets(committed)
     for (const changelog of sources)
       changelog.upTo = committed.get(partitionKey(changelog.topic, changelog.partition))?.offset ?? 0
   }

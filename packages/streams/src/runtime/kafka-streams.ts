@@ -442,7 +442,7 @@ export class KafkaStreams implements AsyncDisposable {
       { ...scope, name: 'failed-stream-threads', value: this.#failedThreadCount, isCounter: true },
       { ...scope, name: 'oldest-work-age-ms', value: oldestWorkAgeMs, isCounter: false },
       ...this.#globalMetrics.metrics(),
-      ...threads.flatMap((thread) => [...thread.metrics.read()]),
+      ...threads.flatMap((thread) => [...thread.metrics.read(), ...thread.watermarks.metrics(thread.name)]),
       ...threads.flatMap((thread) => thread.slots()).flatMap(({ metrics, task }) => [...metrics.read(task)]),
       ...this.#global.metrics()
     ])

@@ -145,6 +145,8 @@ const own = [
 
 export interface ReadOptions extends Pick<StreamsOptions, (typeof own)[number] | 'topicConfigs'> {
   readonly settings: StreamsSettings
+  /** False if `commit.interval.ms` is a default. */
+  readonly hasCommitInterval: boolean
   readonly dslStores: DslStores
   /** The user's entries and `settings`. */
   readonly appConfigs: AppConfigs
@@ -190,6 +192,7 @@ export function readOptions(options: StreamsOptions): ReadOptions {
   const builtInStores = takeBuiltInStores(rest)
   for (const name of own) delete rest[name]
   const prefixed = takePrefixed(rest)
+  const hasCommitInterval = (rest.commitIntervalMs ?? rest['commit.interval.ms']) !== undefined
   const settings = takeSettings(rest)
   const unprefixed = extractClientOptions(rest)
   const consumerOptions = (kind: 'main' | 'restore' | 'global'): ConsumerOptions =>
@@ -215,6 +218,7 @@ export function readOptions(options: StreamsOptions): ReadOptions {
   const read: ReadOptions = {
     ...Object.fromEntries(own.map((name) => [name, options[name]])),
     settings,
+    hasCommitInterval,
     dslStores: chooseDslStores(settings, dslStoreSuppliers ?? builtInStores),
     appConfigs: mergeAppConfigs(appConfigs, settings),
     topicConfigs: asText(prefixed.topic, topicConfigs),

@@ -122,6 +122,7 @@ export interface SegmentedState {
   time(): number
   /** Expires entries as a write with this time would. */
   advanceTime(time: number): void
+  followWatermark(): void
   forgetCheckpointTime(): void
   isEmpty(): boolean
   /** Entries before this time can no longer be read or written. */
@@ -301,17 +302,20 @@ export class Segments implements OuterChanges {
     return {
       retentionMs: this.#retentionMs,
       time: () => this.time.value,
-      advanceTime: (time) => {
-        if (time <= this.time.value) return
-        this.time.observe(time)
-        this.#expireBelow(this.#segmentNumber(this.time.value - this.#retentionMs))
-      },
+      advanceTime: (time) => this.#advanceTime(time),
+      followWatermark: () => this.#advanceTime(this.time.heldBack),
       isEmpty: () => this.#live.length === 0,
       forgetCheckpointTime: () => this.time.forgetCheckpoint(),
       removedBefore: () => this.#segmentNumber(this.time.value - this.#retentionMs) * this.#segmentMs,
       keyTime: this.#schema.time,
       rewrite: (timestamp) => this.#visit((key, stored) => log(key, stored, timestamp))
     }
+  }
+
+  #advanceTime(time: number): void {
+    if (time <= this.time.value) return
+    this.time.observe(time)
+    this.#expireBelow(this.#segmentNumber(this.time.value - this.#retentionMs))
   }
 
   /** The store may change between two steps, so each value is read when it is visited. */
@@ -365,6 +369,7 @@ export class Segments implements OuterChanges {
     this.#firstSegment = 0
     this.#removedTime = -1
     this.time.value = -1
+    this.time.heldBack = -1
   }
 
   #segmentNumber(time: number): number {

@@ -3,6 +3,7 @@
 import type { OffsetAndMetadata, TopicPartition } from '@odradek/client'
 import { partitionKey } from '@odradek/client/internal'
 import { isOptional } from '../processor/observed-time.ts'
+import { WATERMARK } from '../processor/task.ts'
 import { longBytes, readLong } from '../state/bytes.ts'
 import { intBytes, sized } from '../state/record-context.ts'
 
@@ -46,6 +47,15 @@ export function decodeOffsetMetadata(text: string | undefined): OffsetMetadata {
 
 /** Keyed by `partitionKey`. */
 export type CommittedOffsets = ReadonlyMap<string, OffsetAndMetadata | undefined>
+
+/** The watermark of a task at its last commit, or its stream time if its owner has no watermarks. */
+export function committedWatermark(inputs: readonly TopicPartition[], committed: CommittedOffsets): number {
+  const found = inputs.map(({ topic, partition }) =>
+    decodeOffsetMetadata(committed.get(partitionKey(topic, partition))?.metadata)
+  )
+  const watermarks = found.flatMap(({ processors }) => processors.get(WATERMARK) ?? [])
+  return Math.max(-1, ...(watermarks.length > 0 ? watermarks : found.map(({ partitionTime }) => partitionTime)))
+}
 
 /** The stream time of a task at its last commit: -1 before the first, and Infinity when a tool has set the offsets. */
 export function committedTime(inputs: readonly TopicPartition[], committed: CommittedOffsets): number {
