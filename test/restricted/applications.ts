@@ -297,13 +297,14 @@ const outboxRelay: Program = {
   topics: { orders: ONE },
   ownTopics: { 'odradek-outbox': ONE },
   async run({ kafka }) {
-    const publisher = new Publisher(kafka, kafka.admin(), 'shop', {})
-    const unset = { queue: null, partition: null, key: null, timeMs: null, delayMs: null }
+    const host = { kafka, admin: kafka.admin(), producer: {} }
+    const publisher = new Publisher(host, 'shop', { isPatient: false })
+    const unset = { queue: null, partition: null, key: null, timeMs: null, delayMs: null, bytes: 0 }
     const row = { ...unset, positionText: '1', id: 'm', topic: 'orders', value: Buffer.from('tea'), headers: '[]' }
     await publisher.takeOver()
     await publisher.publish({ id: 'batch', rows: [row] })
     // As in the relay, only a new producer takes over. Its registration waits until the commit is complete.
-    const successor = new Publisher(kafka, kafka.admin(), 'shop', {})
+    const successor = new Publisher(host, 'shop', { isPatient: false })
     assert.equal(await successor.takeOver(), 'batch')
   }
 }
