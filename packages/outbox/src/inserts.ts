@@ -34,14 +34,17 @@ const CURRENT_ID = 'pg_current_xact_id()::text AS id'
  * than the rows' positions, on which floor.ts relies.
  */
 function insertSql(count: number, notifies: boolean): string {
-  const toTuple = (_: unknown, row: number) =>
-    `(${TYPES.map((type, column) => `$${2 + row * TYPES.length + column}::${type}`).join(', ')})`
+  const rows = Array.from({ length: count }, (_, row) =>
+    TYPES.map((type, column) => `$${2 + row * TYPES.length + column}::${type}`).join(', ')
+  )
+  // The server plans the statement for every call, and each subquery adds to that cost.
+  const given = count === 1 ? rows[0] : `* FROM (VALUES (${rows.join('), (')})) given`
   return `WITH added AS (
   INSERT INTO odradek_outbox (${COLUMNS})
-  SELECT * FROM (VALUES ${Array.from({ length: count }, toTuple).join(', ')}) given
+  SELECT ${given}
   WHERE pg_current_xact_id_if_assigned()::text = coalesce($1::text, pg_current_xact_id_if_assigned()::text)
   RETURNING 1)
-SELECT added, ${CURRENT_ID} FROM (SELECT count(*)::text AS added FROM added) counted${notifies ? `, pg_notify('${CHANNEL}', '')` : ''}`
+SELECT count(*)::text AS added, ${CURRENT_ID}${notifies ? `, pg_notify('${CHANNEL}', '')` : ''} FROM added`
 }
 
 export class Inserter {
