@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { setImmediate } from 'node:timers/promises'
 import type { ConsumerRecord } from '@odradek/client'
 import { postgresStore } from '@odradek/outbox'
 import { postgresTest } from '../connect/postgres/server.ts'
@@ -57,3 +58,24 @@ postgresTest(
     assert.deepEqual(await service.effects(), ['before', 'slow'])
   }
 )
+
+postgresTest('no keep-alive statement queues behind a slow statement, which pg deprecates', async (database) => {
+  await using service = await startService(database, ['orders'])
+  await service.producer.send('orders', { value: 'a' })
+  const record = await new Promise<ConsumerRecord>((resolve) => void service.consumer('reader').run('orders', resolve))
+  const warnings: string[] = []
+  process.on('warning', ({ message }) => warnings.push(message))
+
+  const timeout = new AbortController()
+  const slow = service.store.once(
+    'slow',
+    async (_, { tx }) => {
+      setTimeout(() => timeout.abort(new DOMException('Too slow', 'TimeoutError')), 700)
+      await tx.query('SELECT pg_sleep(5)')
+    },
+    { freezeTimeoutMs: 1000 }
+  )
+  await assert.rejects(slow(record, { ...context(), signal: timeout.signal }), { name: 'TimeoutError' })
+  await setImmediate()
+  assert.deepEqual(warnings, [])
+})

@@ -226,10 +226,9 @@ export class InboxReader {
   }
 
   /** Keeps the transaction from timing out while the handler waits for something else, but not while it is frozen. */
-  #keepAlive(attempt: Attempt, { query, watchdog }: Session): () => void {
+  #keepAlive(attempt: Attempt, { client, query, watchdog }: Session): () => void {
     const { clock, timers } = this.#world
     const { freezeTimeoutMs } = this.#settings
-    let isPinging = false
     let tickedAtMs = clock.monotonicMs()
     const noteFreeze = (): void => {
       attempt.wasFrozen ||= clock.monotonicMs() - tickedAtMs >= freezeTimeoutMs
@@ -239,15 +238,14 @@ export class InboxReader {
       if (attempt.isOver) return
       noteFreeze()
       timer = timers.schedule(freezeTimeoutMs / 4, tick)
-      if (isPinging) return
+      // A session is not idle while a statement runs, and pg deprecates queuing another behind it.
+      if (Object(client).readyForQuery === false) return
 
-      isPinging = true
       const hasResponded = await query('SELECT 1', []).then(
         () => true,
         (error) => !isLostConnection(error)
       )
       if (hasResponded) watchdog.onResponse()
-      isPinging = false
     }
     let timer: TimerHandle = timers.schedule(freezeTimeoutMs / 4, tick)
     return () => {

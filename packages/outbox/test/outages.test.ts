@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { isDatabaseOutage } from '../src/outages.ts'
+import { isDatabaseOutage, isFreeLoss } from '../src/outages.ts'
 
 const error = (message: string, fields: object = {}) => Object.assign(new Error(message), fields)
 const refused = error('connect ECONNREFUSED 127.0.0.1:5432', { code: 'ECONNREFUSED' })
@@ -43,4 +43,14 @@ test('errors of an unavailable database are outages, even inside those of a libr
 
 test('errors that a message or another server can cause are not outages', () => {
   for (const [name, thrown] of Object.entries(FAILURES)) assert.equal(isDatabaseOutage(thrown), false, name)
+})
+
+test('a full disk uses no attempt, unless the temporary files of the same message keep filling it', () => {
+  const diskFull = (what: string) => error(`${what}: No space left on device`, { code: '53100' })
+  const isFree = (thrown: Error, count: number) => isFreeLoss({ error: thrown, wasFrozen: false, count })
+  const spill = diskFull('could not write to file "base/pgsql_tmp/pgsql_tmp4711.0"')
+  assert.equal(isFree(diskFull('could not extend file "base/5/16384"'), 1000), true)
+  assert.equal(isFree(spill, 3), true)
+  assert.equal(isFree(spill, 4), false)
+  assert.equal(isFree(drizzle(spill), 4), false)
 })
