@@ -23,6 +23,7 @@ export const GATE_END_TO_END: readonly string[] = [
   'test/connect/postgres/processes.e2e.ts',
   'test/outbox/outbox.e2e.ts',
   'test/outbox/tables.e2e.ts',
+  'test/outbox/inbox-model.e2e.ts',
   'test/outbox/relay-progress.e2e.ts',
   'test/connect/postgres/administration.e2e.ts',
   'test/rest/service.e2e.ts',

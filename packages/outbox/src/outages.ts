@@ -23,8 +23,6 @@ const SOCKET_CODES = /^(ECONN(REFUSED|RESET|ABORTED)|EPIPE|ETIMEDOUT|E(HOST|NET)
 const DEPTH_MAX = 8
 /** A full disk and too many connections last until an operator acts, and would fail one message after another. */
 const EXHAUSTED_STATES = /^53[13]00$/
-/** Foreign text: the path of a statement's temporary files. Its rollback frees them, so no operator has to act. */
-const TEMPORARY_FILE = /pgsql_tmp/
 /** How many lost transactions of one message use no attempt. A freeze is more often the handler's own fault. */
 const FREE_LOSSES = { frozen: 1, other: 3 }
 
@@ -37,7 +35,8 @@ export interface Loss {
 
 /** True if a transaction that was lost after its handler had started still counts as an outage. */
 export function isFreeLoss({ error, wasFrozen, count }: Loss): boolean {
-  const isExhausted = someCause(error, (code, message) => EXHAUSTED_STATES.test(code) && !TEMPORARY_FILE.test(message))
+  // Foreign text: PostgreSQL's path for temporary files. A failed statement frees them, so no operator has to act.
+  const isExhausted = someCause(error, (code, message) => EXHAUSTED_STATES.test(code) && !message.includes('pgsql_tmp'))
   return isExhausted || count <= (wasFrozen ? FREE_LOSSES.frozen : FREE_LOSSES.other)
 }
 

@@ -59,7 +59,9 @@ async function connect<Client>(pool: WatchedPool<Client>, world: World): Promise
   while (!pool.options.connectionTimeoutMillis && !pool.ending) {
     const logins = pool._clients?.filter((client) => client._connecting) ?? []
     if (await endsWithin(world, request, LOGIN_MS)) break
-    for (const login of logins) if (login._connecting) login.connection?.stream.destroy()
+    for (const login of logins) {
+      if (login._connecting) login.connection?.stream.destroy()
+    }
   }
   return request
 }
