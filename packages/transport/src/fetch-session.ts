@@ -109,6 +109,11 @@ export class FetchSession {
     this.#epoch = INITIAL_EPOCH
   }
 
+  /** Makes the next response report the partition. Within a session, the broker omits it while it is unchanged. */
+  requireReport(key: string): void {
+    if (this.#partitions.has(key)) this.#epoch = INITIAL_EPOCH
+  }
+
   /** The request that ends the session, if there is one. */
   final(): { sessionId: number; sessionEpoch: number } | undefined {
     return this.#id === 0 ? undefined : { sessionId: this.#id, sessionEpoch: FINAL_EPOCH }

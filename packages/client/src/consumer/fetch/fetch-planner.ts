@@ -52,6 +52,8 @@ export class NodeFetch {
   add(state: PartitionState, { cluster, partitionMaxBytes }: PlannerOptions): void {
     const { topic, partition, fetchOffset, fetchVersion } = state
     state.endSeenAtMs = this.endSeenAtMs(state)
+    // A partition that was revoked and assigned again is still in the session, but its new state has no end offset.
+    if (state.highWatermark < 0) this.session.requireReport(state.key)
     this.#entries.set(state.key, {
       topic,
       topicId: cluster.topicId(topic),
