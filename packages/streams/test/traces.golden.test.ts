@@ -45,6 +45,13 @@ const earlyUnmatchedSteps = new Map([
   ['stream-stream-outerJoin-asymmetric-named 0', 54]
 ])
 
+/** The steps at which Java's `suppress` releases a window that still accepts records. The comparison ends there too. */
+const earlyFinalSteps = new Map([
+  ['suppress-window-close-session 0', 17],
+  ['suppress-window-close-session 1', 19],
+  ['suppress-window-close-sliding 0', 39]
+])
+
 const toHex = (bytes: Buffer | null): string | null => bytes?.toString('hex') ?? null
 
 function headersOf(text: string | undefined): { key: string; value: Buffer }[] {
@@ -105,6 +112,12 @@ function replay({ name, variant, outline, steps, storesAtEnd }: Trace): (string 
         outputs.map(({ topic }) => topic).filter((topic) => /^out$|shared/i.test(topic))
       assert.deepEqual(topics(expected), ['out'])
       assert.match(topics(all).join(), /^[^,]*shared[^,]*$/i, 'the record waits for a match')
+      driver.close()
+      return lost
+    }
+    if (earlyFinalSteps.get(`${name} ${variant}`) === index) {
+      const results = (outputs: readonly Output[]) => outputs.filter(({ topic }) => topic === 'out')
+      assert.deepEqual(results(all), results(expected).slice(0, -1))
       driver.close()
       return lost
     }

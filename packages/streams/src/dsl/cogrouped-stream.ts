@@ -8,6 +8,7 @@ import {
   type AggregateOptions,
   type Aggregator,
   aggregation,
+  closingDelayMs,
   type KGroupedStream,
   materializeWindows,
   minimumRetentionMs,
@@ -86,7 +87,7 @@ export class TimeWindowedCogroupedKStream<K, VOut> {
     return join(
       this.#groups,
       given.name,
-      { store, isQueryable, key, value, traits: { graceMs: windows.graceMs } },
+      { store, isQueryable, key, value, traits: { graceMs: closingDelayMs(windows) } },
       (aggregator) => {
         const operator = windowAggregate(
           windows,
@@ -123,7 +124,8 @@ export class SessionWindowedCogroupedKStream<K, VOut> {
     const key = sessionWindowedSource(materialized.key)
     const merge = merger as (key: K, a: VOut | null, b: VOut) => VOut
     let first: TableOperator<Windowed<K>, VOut> | undefined
-    return join(this.#groups, given.name, { store, isQueryable, key, value, traits: { graceMs } }, (aggregator) => {
+    const traits = { graceMs: closingDelayMs(this.#windows) }
+    return join(this.#groups, given.name, { store, isQueryable, key, value, traits }, (aggregator) => {
       const operator = sessionAggregate(
         this.#windows,
         { ...aggregation(initializer, aggregator), merge },
@@ -168,7 +170,12 @@ function join<K, KOut, VOut>(
   operatorOf: (aggregator: Aggregator<K, never, VOut>) => TableOperator<KOut, VOut>
 ): KTable<KOut, VOut> {
   const graph = sharedGraph(groups)
-  const places = [...groups.keys()].map((group) => group.meet(store))
+  // A repartition topic without a name is named after the store, so each further one needs a suffix.
+  const unnamed = [...groups.keys()].filter((group) => group[part].needsRepartition && group.groupName === undefined)
+  const places = [...groups.keys()].map((group) => {
+    const index = unnamed.indexOf(group)
+    return group.meet(index > 0 ? `${store}-${index}` : store)
+  })
   const sources = new Set(places.flatMap((place) => [...place.sources]))
   graph.topology.copartition(sources)
   const operators: TableOperator<KOut, VOut>[] = []

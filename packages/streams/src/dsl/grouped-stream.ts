@@ -237,6 +237,12 @@ export function minimumRetentionMs(windows: FixedWindows | SlidingWindows): numb
   return windows.graceMs + (windows instanceof SlidingWindows ? 2 * windows.timeDifferenceMs : windows.sizeMs)
 }
 
+/** How long after its end a window closes. Sliding and session windows include their end, so they need 1 ms more. */
+export function closingDelayMs(windows: FixedWindows | SlidingWindows | SessionWindows): number {
+  if (windows instanceof SessionWindows) return windows.inactivityGapMs + windows.graceMs + 1
+  return windows.graceMs + (windows instanceof SlidingWindows ? 1 : 0)
+}
+
 export function windowedKeySerde<K>(
   windows: FixedWindows | SlidingWindows,
   key: SerdeSource<K>
@@ -306,7 +312,7 @@ export class TimeWindowedKStream<K, V> {
       name,
       operator,
       { ...materialized, key },
-      { isVersioned: false, graceMs: this.#windows.graceMs }
+      { isVersioned: false, graceMs: closingDelayMs(this.#windows) }
     )
   }
 }
@@ -383,7 +389,7 @@ export class SessionWindowedKStream<K, V> {
       name,
       operator,
       { ...materialized, key: sessionWindowedSource(materialized.key) },
-      { isVersioned: false, graceMs }
+      { isVersioned: false, graceMs: closingDelayMs(this.#windows) }
     )
   }
 }

@@ -135,7 +135,8 @@ export abstract class SessionBase<K, Raw, V>
     }
     const [firstKey, lastKey, earliestEnd, latestStart] = search
     const { from, has } = this.keyRange(firstKey, lastKey)
-    const fromTime = Math.max(earliestEnd, this.#oldest, 0)
+    // As in Java, a scan of several keys omits the sessions at the limit.
+    const fromTime = Math.max(earliestEnd, this.#oldest + 1, 0)
     for (const [key, bytes] of this.#segments.entries({ fromTime, toTime: LONG_MAX, from, reverse })) {
       const { start, end } = windowIn(key)
       if (end >= fromTime && start <= latestStart && has(key.slice(0, -16)))
@@ -177,8 +178,9 @@ export abstract class SessionBase<K, Raw, V>
     this.#write(text, value === null ? null : this.fromLog(value, headers))
   }
 
+  /** Inclusive: a record at the limit of the grace period continues a session that ended exactly one gap before it. */
   get #oldest(): number {
-    return this.#segments.time.value - this.#options.retentionMs + 1
+    return this.#segments.time.value - this.#options.retentionMs
   }
 
   #write(key: string, stored: Buffer | null): void {

@@ -215,9 +215,16 @@ export abstract class WindowBase<K, Raw, V>
     return new Windowed(this.keyFrom(fromLatin1(key.slice(0, -SUFFIX))), window)
   }
 
-  /** Entries before this time have expired, even if their segment still exists. */
+  /**
+   * Entries before this time have expired, even if their segment still exists. A join's window includes its end, so its
+   * stores, which keep duplicates, still need an entry that is exactly as old as the retention.
+   */
   get #oldest(): number {
-    return this.#segments.time.value - this.options.retentionMs + (this.options.isByTime ? 0 : 1)
+    return (
+      this.#segments.time.value -
+      this.options.retentionMs +
+      (this.options.isByTime || this.options.keepsDuplicates ? 0 : 1)
+    )
   }
 
   #write(key: string, stored: Buffer | null, start: number): void {

@@ -27,7 +27,7 @@ export function findLinks(groups: readonly Group[]): string[] {
   return groups
     .flatMap(({ sources }) => [...sources])
     .map((topic) => ({ topic, ancestors: reachable(inputs(topic), inputs) }))
-    .filter(({ topic, ancestors }) => ancestors.size > 0 && !ancestors.has(topic))
+    .filter(({ topic, ancestors }) => groups.some(({ sinks }) => sinks.has(topic)) && !ancestors.has(topic))
     .sort((a, b) => a.ancestors.size - b.ancestors.size)
     .map(({ topic }) => topic)
 }

@@ -1,0 +1,131 @@
+// Faults that the seeded comparison has found, each with its shortest input.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { JoinWindows, SessionWindows, SlidingWindows, StreamsBuilder, TopologyTestDriver } from '@odradek/streams'
+import { simulate } from '@odradek/testkit'
+import { CALM, withCluster } from '@odradek/testkit/cluster'
+import { type Program, SimulatedCluster, text } from '../simulated.ts'
+
+type Input = readonly [topic: string, key: string, timestamp: number]
+
+/** The value of a record is its timestamp. Returns the values in the topic `out`. */
+function run(program: (builder: StreamsBuilder) => unknown, inputs: readonly Input[]): unknown[] {
+  const builder = new StreamsBuilder()
+  program(builder)
+  using driver = new TopologyTestDriver(builder.build(), { ...text, statestoreCacheMaxBytes: 0 })
+  for (const [topic, key, timestamp] of inputs)
+    driver.createInputTopic<string, string>(topic).pipeInput(key, String(timestamp), { timestamp })
+  return driver
+    .createOutputTopic('out')
+    .readRecordsToList()
+    .map(({ value }) => String(value))
+}
+
+const concat = (a: string, b: string | null): string => `${a}+${b}`
+
+test('a record exactly one gap after a session continues it', () => {
+  for (const isSuppressed of [false, true]) {
+    const program = (builder: StreamsBuilder): void => {
+      const sessions = builder.stream('in', text).groupByKey().windowedBy(new SessionWindows(1000))
+      const final = isSuppressed
+        ? sessions.reduce(concat).suppress({ untilWindowCloses: true })
+        : sessions.emitStrategy('onWindowClose').reduce(concat)
+      final.toStream(({ key }) => key).to('out', text)
+    }
+    const results = run(program, [
+      ['in', 'a', 5000],
+      ['in', 'b', 6000],
+      ['in', 'a', 6000],
+      ['in', 'c', 9000]
+    ])
+    assert.deepEqual(results.sort(), ['5000+6000', '6000'])
+  }
+})
+
+test('suppress keeps a sliding window until no record can have its last timestamp', () => {
+  const program = (builder: StreamsBuilder): void =>
+    builder
+      .stream('in', text)
+      .groupByKey()
+      .windowedBy(new SlidingWindows(1000))
+      .reduce(concat)
+      .suppress({ untilWindowCloses: true })
+      .toStream(({ key }) => key)
+      .to('out', text)
+  assert.deepEqual(
+    run(program, [
+      ['in', 'a', 5000],
+      ['in', 'a', 5000],
+      ['in', 'b', 9000]
+    ]),
+    ['5000+5000']
+  )
+})
+
+test('a join with a one-sided window finds a match at its far end', () => {
+  const program = (builder: StreamsBuilder): void =>
+    builder
+      .stream('orders', text)
+      .join(builder.stream('payments', text), concat, new JoinWindows(1000, { beforeMs: 0 }))
+      .to('out', text)
+  assert.deepEqual(
+    run(program, [
+      ['orders', 'a', 5000],
+      ['orders', 'b', 6000],
+      ['payments', 'a', 6000]
+    ]),
+    ['5000+6000']
+  )
+})
+
+test('a cogroup can repartition two streams without names', () => {
+  const program = (builder: StreamsBuilder): void => {
+    const [first, second] = ['first', 'second'].map((topic) => builder.stream(topic, text).groupBy(() => 'all', text))
+    const add = (_: string, value: string, all: string): string => concat(all, value)
+    first
+      .cogroup(add)
+      .cogroup(second, add)
+      .aggregate(() => '0', text)
+      .toStream()
+      .to('out', text)
+  }
+  assert.deepEqual(
+    run(program, [
+      ['first', 'a', 1],
+      ['second', 'b', 2]
+    ]),
+    ['0+1', '0+1+2']
+  )
+})
+
+test('a left join reports the unmatched records at the end of a backlog', async () => {
+  await simulate(CALM, async (sim) => {
+    const cluster = await SimulatedCluster.start(sim, { orders: 1, payments: 1, out: 1 })
+    const program: Program = (builder) =>
+      builder
+        .stream('orders', text)
+        .leftJoin(builder.stream('payments', text), concat, new JoinWindows(1000))
+        .to('out', text)
+    const nowMs = sim.node('client').world.clock.now()
+    const orders = [3, 2, 1].map((age) => ({ key: 'a', value: String(age), timestamp: nowMs - age * 5000 }))
+    const results = cluster.follow('out')
+
+    await sim.complete(cluster.kafka.producer().sendBatch('orders', orders))
+    await sim.complete(cluster.instance('a', program).start())
+    await sim.advance(5000)
+    assert.deepEqual(results, ['a=3+null', 'a=2+null'])
+  })
+})
+
+// Without its lag, a task with a second input would wait for this partition.
+test('a consumer learns the end of an idle partition that is assigned again', () =>
+  withCluster({ topics: { idle: 1 } }, async ({ kafka }) => {
+    const partition = { topic: 'idle', partition: 0 }
+    await using consumer = kafka.consumer()
+    for (let round = 0; round < 2; round++) {
+      consumer.assign([])
+      consumer.assign([partition])
+      await consumer.poll(2000)
+      assert.ok(consumer.caughtUpAgoMs(partition) < 2000, `round ${round}`)
+    }
+  }))
