@@ -42,6 +42,7 @@ import { storageJournalMutants } from './by-package/storage-journal.ts'
 import { storageLogMutants } from './by-package/storage-log.ts'
 import { storageManagerMutants } from './by-package/storage-manager.ts'
 import { streamsMutants } from './by-package/streams.ts'
+import { streamsEventTimeMutants } from './by-package/streams-event-time.ts'
 import { streamsRetentionMutants } from './by-package/streams-retention.ts'
 import { streamsThreadMutants } from './by-package/streams-thread.ts'
 import { transportMutants } from './by-package/transport.ts'
@@ -92,6 +93,7 @@ export const allMutants: readonly Mutant[] = [
   ...storageLogMutants,
   ...storageManagerMutants,
   ...storageMutants,
+  ...streamsEventTimeMutants,
   ...streamsRetentionMutants,
   ...streamsThreadMutants,
   ...streamsMutants,

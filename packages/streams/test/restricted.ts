@@ -12,9 +12,16 @@ export async function startAnyCluster(
   inputs: Record<string, number>,
   outputs: Record<string, number>
 ): Promise<SimulatedCluster> {
-  const topics = { ...inputs, ...outputs }
-  if (!sim.prng.fork('cluster').chance(0.4)) return await SimulatedCluster.start(sim, topics)
+  if (sim.prng.fork('cluster').chance(0.4)) return await startRestrictedCluster(sim, inputs, outputs)
+  return await SimulatedCluster.start(sim, { ...inputs, ...outputs })
+}
 
+export async function startRestrictedCluster(
+  sim: Simulation,
+  inputs: Record<string, number>,
+  outputs: Record<string, number>
+): Promise<SimulatedCluster> {
+  const topics = { ...inputs, ...outputs }
   const { settings, extraListener } = restrictedOptions(['app'])
   const cluster = await SimulatedCluster.start(sim, topics, 1, settings, extraListener)
 
