@@ -28,11 +28,9 @@ builder
 const streams = new KafkaStreams(builder.build(), {
   applicationId: 'sales',
   brokers,
-  processingGuarantee: 'exactly_once_v2',
   errorsDeadLetterQueueTopicName: 'sales.failed',
   ensureExplicitInternalResourceNaming: true,
-  streamTimeIdleAdvanceMs: 30_000,
-  requireCommittedOffsets: true
+  streamTimeIdleAdvanceMs: 30_000
 })
 onShutdown(() => streams.close())
 await streams.start()

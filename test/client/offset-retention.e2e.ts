@@ -35,7 +35,7 @@ test('quiet consumers and Streams keep their offsets on Apache Kafka', { timeout
   const createStreams = () => {
     const builder = new StreamsBuilder()
     builder.stream(SALES).groupByKey().count({ store: 'sold' })
-    const options = { applicationId: 'streams', commitIntervalMs: 500, requireCommittedOffsets: true, ...own }
+    const options = { applicationId: 'streams', commitIntervalMs: 500, ...own }
     const exact = { groupProtocol: 'streams', processingGuarantee: 'exactly_once_v2' } as const
     return new KafkaStreams(builder.build(), { ...options, ...exact })
   }

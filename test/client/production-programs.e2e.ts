@@ -101,8 +101,8 @@ test(
 )
 
 for (const [title, ending, exitCode] of [
-  ['exits with 1 and prints the cause', 'await streams.closed', 1],
-  ['that never reads closed has no unhandled rejection', '', 0]
+  ['exits with 1 and prints the cause, even beside a timer', 'setInterval(() => {}, 1000)', 1],
+  ['leaves the exit to a program that catches closed', 'await streams.closed.catch(() => {})', 0]
 ] as const)
   test(`a failed Streams application ${title}`, options, async (t) => {
     // It fails only after the startup, whose rejection would end the process by itself.

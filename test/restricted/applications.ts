@@ -312,6 +312,6 @@ const outboxRelay: Program = {
 export const CLIENT_PROGRAMS = [producer, consumer('classic'), consumer('consumer'), deadLetters, outboxRelay]
 export const QUEUE_PROGRAMS = [queueCreator, queueProducer, queueWorker, queueOperator, resultsWriter, resultsReader]
 export const STREAMS_PROGRAMS = [
-  streams('stats', { processingGuarantee: 'exactly_once_v2' }),
-  streams('trends', { groupProtocol: 'streams' }, { 'WRITE TRANSACTIONAL_ID trends-': 'it uses no transactions' })
+  streams('stats', {}),
+  streams('trends', { groupProtocol: 'streams', processingGuarantee: 'at_least_once' }, { 'WRITE TRANSACTIONAL_ID trends-': 'it uses no transactions' })
 ]

@@ -62,7 +62,12 @@ export interface ErrorReasons {
   TICKET_UNKNOWN: { readonly queue: string }
   /** The signature of a JSON Web Token does not match the key. */
   TOKEN_SIGNATURE_INVALID: Record<never, never>
-  /** A Streams application with `require.committed.offsets` has state, but its committed offsets are gone. */
+  /**
+   * The brokers have deleted internal records that a Streams application still needs. Each of its `problems` has an
+   * `id` for `acceptStateLoss`.
+   */
+  STATE_RECORDS_DELETED: { readonly problems: readonly { readonly id: string; readonly message: string }[] }
+  /** A Streams application has state, but its committed offsets are gone. */
   STATE_WITHOUT_OFFSETS: { readonly applicationId: string }
   /**
    * A Streams application cannot use the state of its previous version. Each of its `problems` has a `kind`, and a
@@ -71,6 +76,8 @@ export interface ErrorReasons {
   TOPOLOGY_INCOMPATIBLE: { readonly problems: readonly { readonly kind: string; readonly message: string }[] }
   /** The broker has forgotten an idle transactional producer. Its next `transaction()` registers the id again. */
   TRANSACTIONAL_ID_EXPIRED: { readonly transactionalId: string }
+  /** A Streams application needs transactions, but lacks the permission, or the cluster cannot provide them. */
+  TRANSACTIONS_UNAVAILABLE: Record<never, never>
   /** An Iceberg upsert sink has no key columns, and the record's key has no fields. */
   UPSERT_KEY_MISSING: Record<never, never>
 }

@@ -221,7 +221,7 @@ export const ROLES = {
       topic('{applicationId}-…', ['CREATE'], CREATING),
       topic('{applicationId}-…', ['DELETE'], 'purging repartition topics, and `acceptStateLoss`'),
       topic('{applicationId}-…', ['ALTER_CONFIGS'], 'updating the settings of an existing changelog'),
-      transactionalId('{applicationId}-…', ['WRITE'], '`exactly_once_v2`')
+      transactionalId('{applicationId}-…', ['WRITE'], '`exactly_once_v2`, the default with a store')
     ]
   },
   'connect-worker': {

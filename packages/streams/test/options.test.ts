@@ -31,7 +31,7 @@ test('settings of clients are taken with the prefixes and the precedence of Java
 
 test('settings that cannot work are refused with advice', () => {
   const cases: [object, RegExp][] = [
-    [{ processingGuarantee: 'exactly_once_v2', commitIntervalMs: 30_000 }, /raise producer.transaction.timeout.ms/],
+    [{ requireCommittedOffsets: false }, /cannot be false/],
     [{ commitIntervalMs: -1 }, /at least 0/],
     [{ numStandbyReplicas: '' }, /is empty/],
     [{ numStreamThread: 2 }, /did you mean num.stream.threads/],
@@ -47,4 +47,23 @@ test('settings that cannot work are refused with advice', () => {
     [{ rackAwareAssignmentTags: ['zone'] }, /set client.tag.zone/]
   ]
   for (const [options, message] of cases) assert.throws(() => read(options), { code: 'INVALID_CONFIG', message })
+})
+
+test('a topology with a store is exactly-once by default, and explicit values keep their meaning', () => {
+  const rows: [hasStores: boolean, options: object, expected: string][] = [
+    [false, {}, 'at_least_once 30000'],
+    [true, {}, 'exactly_once_v2 1000'],
+    [true, { commitIntervalMs: 60_000 }, 'exactly_once_v2 60000'],
+    [true, { 'processing.guarantee': 'at_least_once' }, 'at_least_once 30000'],
+    [true, { processingGuarantee: 'exactly_once_v2' }, 'exactly_once_v2 100']
+  ]
+  for (const [hasStores, options, expected] of rows) {
+    const { settings } = readOptions({ applicationId: 'app', ...options }, { hasStores })
+    assert.equal(`${settings['processing.guarantee']} ${settings['commit.interval.ms']}`, expected)
+  }
+})
+
+test('a slow transaction gets more time only if the timeout is not set', () => {
+  assert.equal(read({}).slowTransactionTimeoutMs, 60_000)
+  assert.equal(read({ 'producer.transaction.timeout.ms': '10000' }).slowTransactionTimeoutMs, 10_000)
 })

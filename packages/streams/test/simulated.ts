@@ -9,6 +9,7 @@ import type { StreamsOptions } from '../src/runtime/options.ts'
 
 export const text = { key: string(), value: string() }
 export const exactlyOnce = { processingGuarantee: 'exactly_once_v2' } as const
+export const atLeastOnce = { processingGuarantee: 'at_least_once' } as const
 export const SESSION_MS = 3000
 
 /** `sleep` runs on the machine of the instance, so it stops while that is frozen. */
@@ -49,13 +50,16 @@ export class SimulatedCluster extends Brokers {
     program(builder, (ms) => new Promise((resolve) => void world.timers.schedule(ms, resolve)))
     const consumer = { sessionTimeoutMs: SESSION_MS, heartbeatIntervalMs: 500, ...options.consumer }
     const login = this.login(world)
-    return new KafkaStreams(builder.build({ topologyOptimization: 'reuse.ktable.source.topics' }), {
+    const streams = new KafkaStreams(builder.build({ topologyOptimization: 'reuse.ktable.source.topics' }), {
       applicationId: 'app',
       ...login,
       ...options,
       world: login.world,
       consumer
     })
+    // Scenarios read `state` and `error`.
+    streams.closed.catch(() => {})
+    return streams
   }
 
   async send(topic: string, pairs: readonly (readonly [key: string, value: string])[]): Promise<void> {

@@ -43,13 +43,13 @@ export const streamsMutants: readonly Mutant[] = [
     }
   },
   {
-    name: 'applications: repartitionAfterProcessors has no effect',
+    name: 'applications: a merged repartition topic moves in front of a processor',
     breaks: 'records are partitioned by their current key',
-    file: 'packages/streams/src/dsl/streams-builder.ts',
-    edits: [['if (traits.isCustom)', 'if (false)']],
+    file: 'packages/streams/src/dsl/k-stream.ts',
+    edits: [['{ stopsRepartition: true, mayChangeKey: true }', '{}']],
     killedBy: {
       file: 'packages/streams/test/dsl/optimisation.test.ts',
-      title: 'with repartitionAfterProcessors, the repartition topic gets the values that processValues returns'
+      title: 'repartition topics stay behind a processor'
     }
   },
   {
@@ -345,13 +345,27 @@ export const streamsMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'applications: a store runs at least once by default',
+    breaks: 'a crash counts no record twice',
+    file: 'packages/streams/src/runtime/settings.ts',
+    edits: [["hasStores ? 'exactly_once_v2'", "false ? 'exactly_once_v2'"]],
+    killedBy: { file: 'packages/streams/test/runtime/default-guarantee.sim.ts', title: 'a crash counts no record twice' }
+  },
+  {
+    name: 'applications: a task continues without deleted records',
+    breaks: 'state is lost only with consent',
+    file: 'packages/streams/src/upgrade/problems.ts',
+    edits: [['!options.acceptStateLoss?.includes(id)', 'false']],
+    killedBy: { file: 'packages/streams/test/retention/repartitions.sim.ts', title: 'during a stop need consent' }
+  },
+  {
     name: 'offsets: Streams starts without them',
     breaks: 'G2',
     file: 'packages/streams/src/upgrade/missing-offsets.ts',
     edits: [['if (await hasOffsets()) return\n', 'return\n']],
     killedBy: {
       file: 'packages/streams/test/upgrade/missing-offsets.sim.ts',
-      title: 'requireCommittedOffsets refuses before any record is read'
+      title: 'state without offsets is refused before any record is read'
     }
   },
   {

@@ -1,6 +1,7 @@
 // Where an outcome is deliberately worse than that of the latest release, or differs from it. An entry for a changed
 // default has the old value as its remedy, which is also the upgrade step in the changelog.
 import type { Entry } from './entry.ts'
+import { isStateful } from './programs/streams.ts'
 import { DAY, hasStep, hasTransactions, type Outcome, type Scenario, SECOND } from './scenario.ts'
 
 /** Whether the program leaves the setting to the default on both sides. */
@@ -66,6 +67,20 @@ export const DIFFERENCES: readonly Entry[] = [
       program: { kind: 'streams' },
       topics: { a: { recordsPerStep: 10 } },
       steps: [{ do: 'transact', to: 'crash' }, { do: 'recreateTopic' }]
+    }
+  },
+  {
+    reason: 'A Streams application with a store commits in transactions every second, and its output waits for the commit.',
+    names: /^(ms |bytes|requests)/,
+    applies: (scenario) =>
+      scenario.program.kind === 'streams' &&
+      (isStateful(scenario.program) || hasStep(scenario, 'changeTopology', 'changeInputs')) &&
+      usesDefault(scenario, 'processingGuarantee'),
+    remedy: { processingGuarantee: 'at_least_once' },
+    example: {
+      program: { kind: 'streams', counts: true },
+      topics: { a: { recordsPerStep: 10 } },
+      steps: Array.from({ length: 12 }, () => ({ do: 'wait' as const, ms: 2 * SECOND }))
     }
   },
   {

@@ -137,6 +137,11 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return offsets.deleteRecordsChecked(this.#cluster, partitions, topicId, {})
   }
 
+  /** @internal */
+  [clusterInfo.PROBE_TRANSACTIONS](transactionalId: string) {
+    return clusterInfo.probeTransactions(this.#cluster, transactionalId)
+  }
+
   // ---- groups
 
   /**

@@ -1,8 +1,9 @@
 // Admin calls for the cluster as a whole: its brokers, the metadata quorum, and feature levels.
 
+import { nameCoordinatorPermission } from '../denials.ts'
 import type { Uuid } from '@odradek/base'
 import { METADATA_TOPIC, toPlainObject, VERSION } from '@odradek/base'
-import {
+import { TxnOffsetCommitRequest,
   AddRaftVoterRequest,
   AddRaftVoterResponse,
   ApiVersionsRequest,
@@ -347,4 +348,25 @@ export function updateFeatures(
     },
     options
   )
+}
+
+/** The method of an admin client with which Streams calls `probeTransactions`. */
+export const PROBE_TRANSACTIONS = Symbol('probeTransactions')
+
+/** Whether the cluster can fence the transactions of a group's members (KIP-447). Does not wait for a coordinator. */
+export function probeTransactions(
+  cluster: Cluster,
+  transactionalId: string
+): Promise<'available' | 'no-coordinator' | 'unsupported'> {
+  return cluster.retry('Finding the transaction coordinator', {}, async (signal) => {
+    const found = (await cluster.findCoordinators('transaction', [transactionalId], signal)).get(transactionalId)
+    if (found instanceof KafkaError) {
+      if (found.errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) return 'no-coordinator'
+      throw nameCoordinatorPermission(found, transactionalId)
+    }
+
+    const { apiKeys } = await cluster.attempt({ anyNode: true }, ApiVersionsRequest, ApiVersionsResponse, clientSoftware, { signal })
+    const canFence = apiKeys.some(({ apiKey, maxVersion }) => apiKey === TxnOffsetCommitRequest.apiKey && maxVersion >= 3)
+    return canFence ? 'available' : 'unsupported'
+  })
 }

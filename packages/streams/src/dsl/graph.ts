@@ -35,9 +35,7 @@ export interface NodeTraits {
   value?: SerdeSource<unknown>
   /** A repartition topic that also feeds other nodes than those it was created for. */
   isShared?: boolean
-  /** A processor of the application, which may change the value. */
-  isCustom?: boolean
-  /** A processor of the application that may also change the key. */
+  /** A processor of the application that may change the key. */
   mayChangeKey?: boolean
   isMerge?: boolean
   /** True for a join that also accepts records without a key. */

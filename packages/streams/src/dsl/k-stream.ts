@@ -334,7 +334,7 @@ export class KStream<K, V> {
       name ?? this[part].graph.nextName('KSTREAM-PROCESSOR-'),
       'value',
       userSupplier(supplier),
-      { isCustom: true, mayChangeKey: true },
+      { stopsRepartition: true, mayChangeKey: true },
       stores
     )
     return new KStream<KOut, VOut>({
@@ -357,7 +357,7 @@ export class KStream<K, V> {
       name ?? this[part].graph.nextName('KSTREAM-PROCESSVALUES-'),
       'value',
       userSupplier(supplier),
-      { isCustom: true },
+      { stopsRepartition: true },
       stores
     )
     return new KStream<K, VOut>({ ...this[part], node, name: node.name, value: undefined })

@@ -113,12 +113,16 @@ function moveChildren(children: readonly GraphNode[], from: GraphNode, to: Graph
   }
 }
 
+function mayChangeKey({ changes, traits }: GraphNode): boolean {
+  return changes === 'key' || traits.mayChangeKey === true
+}
+
 /** The nearest repartition topic, change of the key or root on each path to the node. */
-function findOrigins(node: GraphNode, changesKey = (each: GraphNode) => each.changes === 'key'): GraphNode[] {
+function findOrigins(node: GraphNode): GraphNode[] {
   const upstream = new Set([node])
   const origins: GraphNode[] = []
   for (const each of upstream) {
-    if (each.traits.repartition !== undefined || changesKey(each) || each.parents.size === 0) origins.push(each)
+    if (each.traits.repartition !== undefined || mayChangeKey(each) || each.parents.size === 0) origins.push(each)
     else for (const parent of each.parents) upstream.add(parent)
   }
   return origins
@@ -135,10 +139,7 @@ function repartitionAgain(graph: LogicalGraph, { node, merged, parent }: Replace
 
   const topic = `${prefix}-repartition`
   const repartition = describeRepartition(graph, topic, { ...serdes, isMergeable: false })
-  // Without `repartitionAfterProcessors`, optimization assumes that `process` keeps the key.
-  const changesKey = ({ changes, traits }: GraphNode) =>
-    changes === 'key' || (traits.mayChangeKey === true && traits.stopsRepartition === true)
-  const isKeyed = !findOrigins(parent, changesKey).some(changesKey)
+  const isKeyed = !findOrigins(parent).some(mayChangeKey)
   graph.topology.mergeTopics.set(topic, { ...repartition, isKeyed })
 
   const added = graph.add(parent, repartitionNode(repartition))
@@ -152,16 +153,11 @@ function mergedRepartition(graph: LogicalGraph, changer: GraphNode, nodes: reado
   const output = all.find((each) => each.value !== undefined)?.value
 
   const passed = findPassed(changer, nodes)
-  const changing = passed.filter(({ changes }) => changes !== 'nothing')
-  const builtIn = changing.find(({ traits }) => !traits.isCustom)
-  const value = builtIn === undefined ? output : movedValues({ output, input: changer.traits.value })
-
-  // Whether a processor changes the type of its records is known only when one of them fails.
-  const custom = changing.find(({ traits }) => traits.isCustom)
-  const advice = custom
-    ? `Optimization has moved this topic in front of ${custom.name}. If that processor changes the type of the key or value, pass repartitionAfterProcessors: true to build()`
-    : builtIn &&
-      `Optimization has moved this topic in front of ${builtIn.name}. If that step changes the type of the value, call repartition() after it`
+  const changing = passed.find(({ changes }) => changes !== 'nothing')
+  const value = changing === undefined ? output : movedValues({ output, input: changer.traits.value })
+  const advice =
+    changing &&
+    `Optimization has moved this topic in front of ${changing.name}. If that step changes the type of the value, call repartition() after it`
 
   const node = repartitionNode(describeRepartition(graph, all[0].topic, { key, value, isMergeable: true, advice }))
   const isOnPath = (child: GraphNode): boolean => passed.includes(child) || nodes.includes(child)

@@ -45,10 +45,7 @@ export interface BuildOptions {
    */
   readonly topologyOptimization?: string | readonly string[]
   readonly 'topology.optimization'?: string | readonly string[]
-  /**
-   * Keeps `merge.repartition.topics` from moving a repartition topic in front of `process` or `processValues`. Set it
-   * in new applications. It can change the repartition topics of an application that has run.
-   */
+  /** Must be true: a merged repartition topic always stays behind `process` and `processValues`. */
   readonly repartitionAfterProcessors?: boolean
 }
 
@@ -167,9 +164,8 @@ export class StreamsBuilder {
   build(options: BuildOptions = {}): Topology {
     if (this.#topology === undefined) {
       const requested = options.topologyOptimization ?? options['topology.optimization'] ?? 'none'
-      for (const { traits } of options.repartitionAfterProcessors ? this.#graph.nodes : []) {
-        if (traits.isCustom) traits.stopsRepartition = true
-      }
+      if (options.repartitionAfterProcessors === false)
+        throw topologyInvalid('repartitionAfterProcessors cannot be false, because records would be partitioned by an outdated key: remove it')
       optimise(this.#graph, readOptimisations(requested))
       this.#graph.write()
       this.#topology = new Topology(this.#graph.topology)

@@ -41,6 +41,7 @@ interface Instance {
   readonly global: GlobalTask
   readonly threads: Iterable<StreamThread>
   readonly world: World
+  isClosing(): boolean
   isGlobalLoaded(): boolean
   /** The partitions of a store for which the metadata sends queries to this instance. */
   expectedPartitions(store: string): readonly number[]
@@ -58,9 +59,6 @@ export class LocalState {
   readonly #instance: Instance
   /** The partitions that have been active here, by store. The value is the time at which the partition was removed. */
   readonly #seen = new Map<string, Map<number, number | undefined>>()
-  #hasRun = false
-  #hasHadStandbys = false
-  #hasWarned = false
 
   constructor(topology: TopologyBuilder, applicationId: string, instance: Instance) {
     this.#topology = topology
@@ -74,13 +72,8 @@ export class LocalState {
    * Records the current location of tasks. `mayHandOver` is true if a removed task may move to another local thread
    * without notice.
    */
-  onChange({ isRunning, mayHandOver }: { readonly isRunning: boolean; readonly mayHandOver: boolean }): void {
+  onChange({ mayHandOver }: { readonly mayHandOver: boolean }): void {
     const nowMs = this.#instance.world.clock.monotonicMs()
-    this.#hasRun ||= isRunning
-    this.#hasHadStandbys ||= [...this.#threads].some((thread) =>
-      thread.slots().some(({ state }) => state === 'standby')
-    )
-
     for (const name of this.#topology.stores.keys()) {
       const seen = this.#seen.get(name) ?? new Map<number, number | undefined>()
       const goneSinceMs = mayHandOver ? nowMs : Number.NEGATIVE_INFINITY
@@ -118,7 +111,8 @@ export class LocalState {
 
     const parts = this.#parts(name)
     if (parts.some(({ isRestoring }) => isRestoring)) return false
-    if ([...this.#threads].some(({ awaitsTasks }) => awaitsTasks)) return false
+    const threads = [...this.#threads]
+    if (threads.length === 0 || this.#instance.isClosing() || threads.some(({ awaitsTasks }) => awaitsTasks)) return false
 
     const running = new Set(parts.filter(({ isActive }) => isActive).map(({ partition }) => partition))
     const nowMs = this.#instance.world.clock.monotonicMs()
@@ -154,22 +148,7 @@ export class LocalState {
     }
 
     const isIncomplete = partitions === undefined && !this.#isComplete(name)
-    return new Results(results, isIncomplete ? () => this.#onUnprovenMiss(name, requireActive) : undefined)
-  }
-
-  /**
-   * Throws, unless applications are expected to poll until a key appears: during startup, and when standbys serve
-   * queries.
-   */
-  #onUnprovenMiss(name: string, requireActive: boolean): void {
-    const isStarting = !this.#hasRun || !this.#parts(name).some(({ isActive }) => isActive)
-    const acceptsStale = !requireActive && (isStarting || this.#hasHadStandbys)
-    if (!acceptsStale) throw storeMovingError(name)
-    if (this.#hasWarned) return
-
-    this.#hasWarned = true
-    const message = `A query of ${name} has no result while a part of the store is being moved or restored, so the key may exist: with requireActive such a query throws`
-    this.#instance.world.logger.log('WARN', 'odradek.streams', message)
+    return new Results(results, isIncomplete ? name : undefined)
   }
 
   #queryWithInfo<R>(part: LocalPartition, query: StoreQueryRequest<R>['query']): QueryResult<R> {
@@ -266,10 +245,10 @@ function failed(
 class Results<R> implements StateQueryResult<R> {
   readonly partitionResults: ReadonlyMap<number, QueryResult<R>>
   /** Set when a missing result does not prove that the key is absent. */
-  readonly #onUnprovenMiss: (() => void) | undefined
+  readonly #incompleteStore: string | undefined
 
-  constructor(results: ReadonlyMap<number, QueryResult<R>>, onUnprovenMiss: (() => void) | undefined) {
-    this.#onUnprovenMiss = onUnprovenMiss
+  constructor(results: ReadonlyMap<number, QueryResult<R>>, incompleteStore: string | undefined) {
+    this.#incompleteStore = incompleteStore
     this.partitionResults = results
   }
 
@@ -278,10 +257,7 @@ class Results<R> implements StateQueryResult<R> {
     if (found.length > 1) throw storeUnavailable(`${found.length} partitions have a result: read partitionResults`)
     if (found[0]?.isSuccess) return found[0].result
 
-    if (this.#onUnprovenMiss !== undefined) {
-      this.#onUnprovenMiss()
-      return undefined
-    }
+    if (this.#incompleteStore !== undefined) throw storeMovingError(this.#incompleteStore)
     for (const [partition, each] of this.partitionResults) {
       if (!each.isSuccess && each.failureReason === 'STORE_EXCEPTION')
         throw storeUnavailable(`The query failed in partition ${partition}: ${each.failureMessage}`)

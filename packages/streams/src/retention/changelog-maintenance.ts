@@ -9,6 +9,7 @@ import type { ChangelogHost } from '../restore/restorer.ts'
 import type { TaskChangelog } from '../restore/task-changelog.ts'
 import { segmentedState } from '../state/segments.ts'
 import { isRecoverable, type RecordCollector } from '../thread/record-collector.ts'
+import { requireAcceptedLosses } from '../upgrade/problems.ts'
 import { ChangelogCleaner, MARKER_PREFIX, markerName } from './changelog-cleaner.ts'
 import { ChangelogRewriter } from './changelog-rewriter.ts'
 import type { ChangelogTopic } from './changelog-topic.ts'
@@ -46,16 +47,18 @@ export class ChangelogMaintenance {
     this.#host = host
   }
 
-  /** Takes over the changelogs of a restored task, and reports the state that they have lost. `topics` is by store. */
+  /**
+   * Takes over the changelogs of a restored task. Throws if they have lost state, unless that is accepted. `topics` is
+   * by store.
+   */
   add(task: StreamTask, changelogs: readonly TaskChangelog[], topics?: ReadonlyMap<string, ChangelogTopic>): void {
+    this.#checkLosses(task, changelogs)
     const markers: string[] = []
     for (const restored of changelogs) {
       const { store, topic, partition, details } = restored
       const state = segmentedState(store)
       const marker = markerName(topic, details.topicId)
       const offset = task.metadata.get(marker) ?? 0
-      const loss = describeLoss(restored, { state, cleanedOffset: offset })
-      if (loss !== undefined) this.#host.world.logger.log('WARN', 'odradek.streams', loss)
 
       const shared = topics?.get(store.name)
       if (state === undefined || shared === undefined) continue
@@ -70,6 +73,26 @@ export class ChangelogMaintenance {
     for (const name of task.metadata.keys()) {
       const isUnused = name.startsWith(MARKER_PREFIX) && !markers.some((marker) => name.startsWith(marker))
       if (isUnused) task.metadata.delete(name)
+    }
+  }
+
+  #checkLosses(task: StreamTask, changelogs: readonly TaskChangelog[]): void {
+    const losses = changelogs.flatMap((changelog) => {
+      const { store, topic, details } = changelog
+      const cleanedOffset = task.metadata.get(markerName(topic, details.topicId)) ?? 0
+      const message = describeLoss(changelog, { state: segmentedState(store), cleanedOffset })
+      return message === undefined ? [] : [{ changelog, topic, message }]
+    })
+    try {
+      requireAcceptedLosses(this.#host, losses)
+    } catch (error) {
+      // A store on disk returns to the start of its gap, or the next startup would not find the loss.
+      for (const { changelog } of losses) {
+        const { gaps, storage, positions } = changelog.task
+        changelog.advance(gaps.get(changelog.store.name)?.from ?? 0)
+        storage.commit(positions)
+      }
+      throw error
     }
   }
 

@@ -1,5 +1,5 @@
 // Finds out whether the brokers have deleted entries that a task still needs from a changelog with wall-clock retention,
-// which also deletes expired entries all the time. The answer only prevents a rebuild or causes a warning. It never
+// which also deletes expired entries all the time. The answer only prevents a rebuild or stops the task. It never
 // justifies a deletion.
 import type { Admin, CallOptions, TopicPartition } from '@odradek/client'
 import type { World } from '@odradek/world'
@@ -38,7 +38,7 @@ export async function hasRecentRecord(
   return [...(await admin.listOffsets(wanted, options)).values()].some(({ offset }) => offset >= 0)
 }
 
-/** Returns the warning for a restored store that has missed records, unless those had expired. */
+/** Describes the loss of a restored store that has missed records, unless those had expired. */
 export function describeLoss(
   { store, topic, partition, task }: TaskChangelog,
   { state, cleanedOffset }: { readonly state: SegmentedState | undefined; readonly cleanedOffset: number }

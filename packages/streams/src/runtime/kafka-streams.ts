@@ -50,6 +50,7 @@ import { InternalTopics } from './internal-topics.ts'
 import { guardListeners } from './listeners.ts'
 import { type ReadOptions, readOptions, type StreamsOptions } from './options.ts'
 import { rejectUnlisted } from './required-topics.ts'
+import { requireTransactions } from './required-transactions.ts'
 
 /** How long startup waits for source topics that may just have been created. */
 const NEW_TOPIC_MS = 2000
@@ -132,13 +133,15 @@ export class KafkaStreams implements AsyncDisposable {
   #closing: Promise<void> | undefined
   readonly #closeRequest = Promise.withResolvers<void>()
   #closed: Promise<void> | undefined
+  /** True if the program has learned of `#error` without `closed`. */
+  #isErrorReported = false
 
   /** Throws INVALID_CONFIG. Nothing connects before `start()`. */
   constructor(topology: Topology, options: StreamsOptions) {
     // Startup may remove merge topics, and other instances may share the topology.
     if (topology.builder.mergeTopics.size > 0) topology = new Topology(topology.builder.copy())
     this.#topology = topology
-    this.#options = guardListeners(readOptions(options), (error) =>
+    this.#options = guardListeners(readOptions(options, { hasStores: topology.builder.stores.size > 0 }), (error) =>
       this.#world.logger.log('WARN', 'odradek.streams', 'A restore or standby listener has failed', error)
     )
     if (this.#options.settings['ensure.explicit.internal.resource.naming']) requireExplicitNames(topology.builder)
@@ -187,6 +190,7 @@ export class KafkaStreams implements AsyncDisposable {
       global: this.#global.task,
       threads: this.#threads,
       world: this.#world,
+      isClosing: () => this.#closing !== undefined,
       isGlobalLoaded: () => this.#isGlobalLoaded,
       expectedPartitions: (store) => this.#metadata.expectedAt(settings['application.server'], store)
     })
@@ -208,11 +212,10 @@ export class KafkaStreams implements AsyncDisposable {
 
   /**
    * A promise that resolves when the application has been closed. If the application fails, the promise rejects with
-   * the cause, after the application has closed itself. End your program with `await streams.closed`, so that a failure
-   * gives a nonzero exit code.
+   * the cause, after the application has closed itself. Unless you catch it, that rejection ends the process, except
+   * if `start()`, `onThreadFailure` or a listener of `onStateChange` has reported the failure.
    */
   get closed(): Promise<void> {
-    // Created on first access, so that a program that never uses it gets no unhandled rejection.
     this.#closed ??= this.#closeRequest.promise
       .then(() => this.#closing)
       .finally(() => {
@@ -387,8 +390,7 @@ export class KafkaStreams implements AsyncDisposable {
   /**
    * Queries each local partition of a store, including standbys (KIP-796). A request has `skipCache()`,
    * `enableExecutionInfo()` and `requireActiveTask()`. `onlyPartitionResult` throws STORE_UNAVAILABLE if a missing key
-   * may belong to a partition that is moving to this instance. During initial startup, while no task of the store runs
-   * here, and on an instance with standbys, it only warns unless the request has `requireActiveTask()`.
+   * may belong to a partition that is moving to this instance, or if the application is not running.
    */
   query<R>(request: StoreQueryRequest<R>): StateQueryResult<R> {
     return this.#local.query(request)
@@ -518,6 +520,8 @@ export class KafkaStreams implements AsyncDisposable {
     await this.#kafka.close()
     await this.#folder.close()
     this.#setState(isFailed ? 'ERROR' : 'NOT_RUNNING')
+    // Creates the promise, whose unhandled rejection ends a program that would otherwise miss the failure.
+    if (isFailed && !this.#isErrorReported) void this.closed
   }
 
   async #prepareState(): Promise<void> {
@@ -538,13 +542,17 @@ export class KafkaStreams implements AsyncDisposable {
     rejectEnabledLogging(host)
 
     const connected = { ...host, world: this.#world, kafka: this.#kafka, admin: this.#admin }
+    const { 'application.id': applicationId, 'processing.guarantee': guarantee } = this.#options.settings
+    if (guarantee === 'exactly_once_v2')
+      await requireTransactions({ ...connected, applicationId }, `${applicationId}-${this.#processId}-1`)
+
     const upgrade = new UpgradeCheck({
       ...connected,
       plan: (current) => this.#internalTopics.plan(current),
       validateCreation: (topic, current) => this.#internalTopics.validateCreation(topic, current)
     })
     const checked = await upgrade.run(counts)
-    if (this.#options.settings['require.committed.offsets']) await requireCommittedOffsets(connected, checked.counts)
+    await requireCommittedOffsets(connected, checked.counts)
     this.#fills.push(...checked.fills)
     this.#changelogTopics = checked.changelogs
     await this.#prepare(checked.counts)
@@ -621,7 +629,7 @@ export class KafkaStreams implements AsyncDisposable {
       return
     }
     if (decision === 'shutdownApplication') thread.requestsShutdown = true
-    this.#fail(error)
+    this.#fail(error, { isReported: !isAsked && this.#options.onThreadFailure !== undefined })
   }
 
   /** Repartition topics have no retention limit, so processed records are deleted, but not from a recreated topic. */
@@ -672,13 +680,14 @@ export class KafkaStreams implements AsyncDisposable {
     // thread.
     const hasSeveralThreads = this.#threads.size + this.#leaving.size > 1
     const mayHandOver = hasSeveralThreads && this.#options.settings['application.server'] === ''
-    this.#local.onChange({ isRunning, mayHandOver })
+    this.#local.onChange({ mayHandOver })
     this.#setState(isRunning ? 'RUNNING' : 'REBALANCING')
   }
 
-  #fail(error: unknown): void {
+  #fail(error: unknown, { isReported = false } = {}): void {
     if (this.#error !== undefined || this.#closing !== undefined) return
     this.#error = error
+    this.#isErrorReported = isReported || this.#listeners.size > 0
     const message = `The application ${this.#options.settings['application.id']} stops`
     // `start()` rejects with a refusal, so a log entry would only repeat it.
     if (!isRefusal(error) || this.#threads.size > 0) this.#world.logger.log('ERROR', 'odradek.streams', message, error)
@@ -697,6 +706,7 @@ export class KafkaStreams implements AsyncDisposable {
   async #waitForState(wanted: StreamsState): Promise<void> {
     while (this.#state !== wanted) {
       if (this.#error !== undefined) {
+        this.#isErrorReported = true
         await this.close()
         throw this.#error
       }

@@ -17,7 +17,7 @@ import type { FailedRecord } from '../processor/record.ts'
 import type { AppConfigs, ProcessorWrapper, TimestampExtractor } from '../processor/types.ts'
 import type { DslStores } from '../state/state-store.ts'
 import { BuiltInDslStoreSuppliers, chooseStore, type DslStoreSuppliers } from '../state/stores.ts'
-import { invalid, mergeAppConfigs, type SettingName, type StreamsSettings, streamsSettings } from './settings.ts'
+import { defaultGuarantee, invalid, mergeAppConfigs, type SettingName, type StreamsSettings, streamsSettings } from './settings.ts'
 
 type CamelCase<S extends string> = S extends `${infer Head}.${infer Tail}` ? `${Head}${Capitalize<CamelCase<Tail>>}` : S
 type Settings = { readonly [K in Exclude<SettingName, keyof KafkaOptions> as K | CamelCase<K>]?: StreamsSettings[K] }
@@ -122,8 +122,9 @@ export interface StreamsOptions extends Settings, KafkaOptions {
   /** Options of the producers. */
   readonly producer?: Omit<ProducerOptions, 'transactionalId' | 'transactional.id'>
   /**
-   * The ids of incompatible topology changes to accept, as printed by a failed `start()`. The affected internal topics
-   * are deleted. An id covers one specific change, so it does not accept a different one in a later deployment.
+   * The ids of incompatible topology changes to accept, as printed by a failed `start()`. The error says what each id
+   * gives up. An id covers one specific change, so it does not accept a different one in a later deployment. The id for
+   * records that the brokers have deleted covers their whole topic, so remove it afterwards.
    */
   readonly acceptStateLoss?: readonly string[]
   /** The configuration of internal topics. It overrides the defaults of Kafka Streams. */
@@ -155,6 +156,8 @@ export interface ReadOptions extends Pick<StreamsOptions, (typeof own)[number] |
   readonly client: KafkaOptions
   readonly consumers: Readonly<Record<'main' | 'restore' | 'global', ConsumerOptions>>
   readonly producer: ProducerOptions
+  /** The `transaction.timeout.ms` of a thread that could not write a transaction in time. */
+  readonly slowTransactionTimeoutMs: number
   readonly admin: AdminOptions
 }
 
@@ -181,19 +184,22 @@ const replaced: readonly (readonly [name: RegExp, advice: string])[] = [
 const LINGER_MS = 5
 /** Fetched records wait in the consumer and again in their task, so a small buffer keeps a thread busy. */
 const PREFETCH_BYTES = 4 * 1024 * 1024
+/** Short, because the open transaction of a crashed instance delays the readers of its partitions. */
 const TRANSACTION_TIMEOUT_MS = 10_000
+/** The default of other producers. A quota can stall a transaction for more than ten seconds, whatever its size. */
+const SLOW_TRANSACTION_TIMEOUT_MS = 60_000
 
 type Values = Record<string, unknown>
 
 /** Throws INVALID_CONFIG. */
-export function readOptions(options: StreamsOptions): ReadOptions {
+export function readOptions(options: StreamsOptions, { hasStores = false } = {}): ReadOptions {
   const { consumer, producer, topicConfigs, clientTags, appConfigs, dslStoreSuppliers, ...flat } = options
   const rest: Values = { ...flat }
   const builtInStores = takeBuiltInStores(rest)
   for (const name of own) delete rest[name]
   const prefixed = takePrefixed(rest)
   const hasCommitInterval = (rest.commitIntervalMs ?? rest['commit.interval.ms']) !== undefined
-  const settings = takeSettings(rest)
+  const settings = takeSettings(rest, hasStores)
   const unprefixed = extractClientOptions(rest)
   const consumerOptions = (kind: 'main' | 'restore' | 'global'): ConsumerOptions =>
     merge(
@@ -215,6 +221,7 @@ export function readOptions(options: StreamsOptions): ReadOptions {
       }
     )
   const alone = { groupId: undefined, groupInstanceId: undefined }
+  const givenProducer = merge(unprefixed.producer, prefixed.producer, producer)
   const read: ReadOptions = {
     ...Object.fromEntries(own.map((name) => [name, options[name]])),
     settings,
@@ -229,12 +236,8 @@ export function readOptions(options: StreamsOptions): ReadOptions {
       restore: { ...consumerOptions('restore'), ...alone },
       global: { ...consumerOptions('global'), ...alone }
     },
-    producer: merge(
-      { transactionTimeoutMs: TRANSACTION_TIMEOUT_MS, lingerMs: LINGER_MS },
-      unprefixed.producer,
-      prefixed.producer,
-      producer
-    ),
+    producer: merge({ transactionTimeoutMs: TRANSACTION_TIMEOUT_MS, lingerMs: LINGER_MS }, givenProducer),
+    slowTransactionTimeoutMs: Number(givenProducer.transactionTimeoutMs ?? SLOW_TRANSACTION_TIMEOUT_MS),
     admin: prefixed.admin
   }
   requireConsistent(read)
@@ -272,7 +275,7 @@ function takePrefixed(rest: Values): Record<Prefix, Values> {
   return found
 }
 
-function takeSettings(rest: Values): StreamsSettings {
+function takeSettings(rest: Values, hasStores: boolean): StreamsSettings {
   const take = (name: string): unknown => {
     const given = rest[toCamelCase(name)] ?? rest[name]
     if (!adminConfigDefinitions.has(name)) {
@@ -282,9 +285,14 @@ function takeSettings(rest: Values): StreamsSettings {
   }
   const olderCacheBytes = take('cache.max.bytes.buffering')
   rest['statestore.cache.max.bytes'] ??= olderCacheBytes
-  const settings = streamsSettings.read(Object.fromEntries(streamsSettings.names.map((name) => [name, take(name)])))
-  if (Number.isNaN(settings['commit.interval.ms']))
-    settings['commit.interval.ms'] = settings['processing.guarantee'] === 'exactly_once_v2' ? 100 : 30_000
+  const given = Object.fromEntries(streamsSettings.names.map((name) => [name, take(name)]))
+  const stated = given['processing.guarantee']
+  const settings = streamsSettings.read({ ...given, 'processing.guarantee': stated ?? defaultGuarantee(hasStores) })
+  if (Number.isNaN(settings['commit.interval.ms'])) {
+    // Each commit flushes the caches, so Java's 100 ms would multiply the updates of a program that did not ask for it.
+    const transactionalMs = stated ? 100 : 1000
+    settings['commit.interval.ms'] = settings['processing.guarantee'] === 'exactly_once_v2' ? transactionalMs : 30_000
+  }
   return settings
 }
 
@@ -307,18 +315,16 @@ function extractClientOptions(rest: Values): Record<'consumer' | 'producer', Val
   return found
 }
 
-function requireConsistent({ settings, producer, clientTags, acceptStateLoss = [] }: ReadOptions): void {
+function requireConsistent({ settings, clientTags, acceptStateLoss = [] }: ReadOptions): void {
   if (!Array.isArray(acceptStateLoss) || acceptStateLoss.some((each) => typeof each !== 'string'))
     throw invalid('acceptStateLoss must be an array of ids: start without it, and copy the ids from the error')
-  const { 'application.id': id, 'application.server': server, 'commit.interval.ms': commitMs } = settings
+  const { 'application.id': id, 'application.server': server } = settings
   if (id === '') throw invalid('An application needs an applicationId: its group and its topics are named after it')
   if (settings['state.dir'] !== '' && id.split(/[/\\]/).some((part) => /^\.{0,2}$/.test(part)))
     throw invalid(`application.id is ${id}: it must be the name of a folder in state.dir`)
   if (server !== '' && !/^.+:\d+$/.test(server)) throw invalid(`application.server is ${server}: it must be host:port`)
-  if (settings['processing.guarantee'] === 'exactly_once_v2' && commitMs > Number(producer.transactionTimeoutMs))
-    throw invalid(
-      `commit.interval.ms is ${commitMs}, and transactions are aborted after ${producer.transactionTimeoutMs} ms: lower it, or raise producer.transaction.timeout.ms`
-    )
+  if (!settings['require.committed.offsets'])
+    throw invalid('require.committed.offsets cannot be false, because input would be applied to the state twice: remove it')
   const missing = settings['rack.aware.assignment.tags'].find((tag) => !Object.hasOwn(clientTags, tag))
   if (missing !== undefined) throw invalid(`rack.aware.assignment.tags contains ${missing}: set client.tag.${missing}`)
 }

@@ -21,9 +21,9 @@ export interface StreamsSettings {
   'group.protocol': 'classic' | 'streams'
   /** The number of processing loops that run concurrently in this process. Default 1. */
   'num.stream.threads': number
-  /** Default `at_least_once`. */
+  /** Default `exactly_once_v2` if the topology has a store that is not global, and otherwise `at_least_once`. */
   'processing.guarantee': ProcessingGuarantee
-  /** Default 30 000, and 100 with exactly_once_v2. */
+  /** Default 30 000 with `at_least_once`, 100 if you set `exactly_once_v2`, and 1000 if that is the default. */
   'commit.interval.ms': number
   /** Replication factor of internal topics. Default: the broker's. */
   'replication.factor': number
@@ -113,10 +113,7 @@ export interface StreamsSettings {
   'default.dsl.store': 'rocksDB' | 'in_memory'
   /** Rejects a topology whose stores or internal topics have generated names. Default false. */
   'ensure.explicit.internal.resource.naming': boolean
-  /**
-   * Refuses to start if the application has state but its committed offsets are gone, instead of processing its input a
-   * second time. Apache Kafka deletes them after `offsets.retention.minutes`. Default false.
-   */
+  /** Must be true: an application that has state but no committed offsets always refuses to start. */
   'require.committed.offsets': boolean
   /** `onRecordFailure` also handles failures in the processors of global stores. Default false. */
   'processing.exception.handler.global.enabled': boolean
@@ -166,7 +163,7 @@ export const streamsSettings = defineSettings<StreamsSettings>(
     'dsl.store.format': setting.oneOf(['DEFAULT', 'HEADERS'], 'DEFAULT'),
     'default.dsl.store': setting.oneOf(['rocksDB', 'in_memory'], 'rocksDB'),
     'ensure.explicit.internal.resource.naming': setting.boolean(false),
-    'require.committed.offsets': setting.boolean(false),
+    'require.committed.offsets': setting.boolean(true),
     'processing.exception.handler.global.enabled': setting.boolean(false),
     'metrics.recording.level': setting.oneOf(['INFO', 'DEBUG', 'TRACE'], 'INFO'),
     'metrics.num.samples': setting.wholeNumber(2, { min: 1 }),
@@ -176,6 +173,11 @@ export const streamsSettings = defineSettings<StreamsSettings>(
 )
 
 export const { defaults } = streamsSettings
+
+/** Repeating a record corrupts a store, while it only duplicates the output of a stateless topology. */
+export function defaultGuarantee(hasStores: boolean): ProcessingGuarantee {
+  return hasStores ? 'exactly_once_v2' : 'at_least_once'
+}
 
 /** Also accepts strings, as read from a properties file. Throws INVALID_CONFIG. */
 export function parseSetting<N extends SettingName>(name: N, given: unknown): StreamsSettings[N] {

@@ -14,7 +14,7 @@ import { GLOBAL, StreamTask, sourceFor } from '../processor/task.ts'
 import type { TaskOptions } from '../processor/task-options.ts'
 import type { ProcessorWrapper, TimestampExtractor } from '../processor/types.ts'
 import { chooseDslStores, type StreamsOptions } from '../runtime/options.ts'
-import { defaults, mergeAppConfigs, parseSetting } from '../runtime/settings.ts'
+import { defaultGuarantee, defaults, mergeAppConfigs, parseSetting } from '../runtime/settings.ts'
 import type { DefaultSerdes } from '../serdes/serde-source.ts'
 import { CACHE_BYTES_MAX } from '../state/change-cache.ts'
 import { CustomStorage } from '../state/custom-storage.ts'
@@ -129,6 +129,7 @@ export class TopologyTestDriver {
     const settings = {
       'application.id': applicationId,
       'dsl.store.format': format,
+      'processing.guarantee': defaultGuarantee(builder.stores.size > 0),
       'max.in.flight.calls.per.task': parseSetting('max.in.flight.calls.per.task', options.maxInFlightCallsPerTask),
       'stream.time.idle.advance.ms': parseSetting('stream.time.idle.advance.ms', options.streamTimeIdleAdvanceMs),
       'statestore.cache.max.bytes': statestoreCacheMaxBytes,

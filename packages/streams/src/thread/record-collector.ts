@@ -14,16 +14,27 @@ import {
 } from '@odradek/client'
 import { FIND_LEADER_EPOCH, forCopies } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
+import type { World } from '@odradek/world'
 import { processingFailed } from '../errors.ts'
 import type { OutgoingRecord } from '../processor/record.ts'
 import type { ReadOptions } from '../runtime/options.ts'
+import { explainDenial } from '../runtime/required-transactions.ts'
 import { decideOnFailure, handlesFailures } from './failed-records.ts'
+import { type Pace, paceAfterAbort, paceAfterCommit, type Transaction } from './transaction-pace.ts'
 
 export interface OffsetToCommit {
   readonly topic: string
   readonly partition: number
   readonly offset: number
   readonly metadata: string
+}
+
+interface CollectorHost {
+  readonly kafka: Kafka
+  readonly world: World
+  readonly options: ReadOptions
+  /** The size of the changes that the next commit flushes from the caches. */
+  cachedBytes(): number
 }
 
 interface Rejection {
@@ -70,12 +81,16 @@ function estimateBytes({ key, value, headers }: OutgoingRecord): number {
 }
 
 export class RecordCollector {
+  readonly #host: CollectorHost
   readonly #makeProducer: () => Producer
   readonly #isTransactional: boolean
   #producer: Producer
   #isOpen = false
   #hasRecords = false
   #heldBytes = 0
+  #pace: Pace
+  /** The start of the open transaction, and the size of the records that the producer has received in it. */
+  #opened = { atMs: 0, bytes: 0 }
   #isDraining = false
   #isAbandoned = false
   readonly #waiting: OutgoingRecord[] = []
@@ -86,12 +101,11 @@ export class RecordCollector {
   /** The next offset of each partition that was written to, by topic and partition. */
   readonly #written = new Map<string, number[]>()
 
-  constructor(
-    kafka: Kafka,
-    options: Pick<ReadOptions, 'producer' | 'settings' | 'onRecordFailure'>,
-    transactionalId: string | undefined
-  ) {
+  constructor(host: CollectorHost, transactionalId: string | undefined) {
+    const { kafka, options } = host
     const { producer, settings } = options
+    this.#host = host
+    this.#pace = { bytesMax: Number.POSITIVE_INFINITY, timeoutMs: Number(producer.transactionTimeoutMs) }
     this.#isTransactional = transactionalId !== undefined
     const deadLetters = settings['errors.dead.letter.queue.topic.name']
     if (!this.#isTransactional && handlesFailures(options))
@@ -107,12 +121,12 @@ export class RecordCollector {
         const deadLetter = decideOnFailure(options, failure, { record, node: undefined, refusedBy: topic })
         if (deadLetter !== undefined) this.send(deadLetter)
       }
-    this.#makeProducer = () => forCopies(kafka.producer({ ...producer, transactionalId }))
+    this.#makeProducer = () => forCopies(kafka.producer({ ...producer, transactionalId, transactionTimeoutMs: this.#pace.timeoutMs }))
     this.#producer = this.#makeProducer()
   }
 
   async start(): Promise<void> {
-    if (this.#isTransactional) await this.#producer.initTransactions()
+    if (this.#isTransactional) await this.#producer.initTransactions().catch(explainDenial)
   }
 
   /** Accepts a record immediately; `drain` passes it to the producer. */
@@ -122,9 +136,13 @@ export class RecordCollector {
     if (this.#isTransactional) this.#heldBytes += estimateBytes(record)
   }
 
-  /** True when the buffered records use so much memory that they should be committed. */
+  /** True when the buffered records use too much memory, or more of them might not be written in time. */
   get wantsCommit(): boolean {
-    return this.#heldBytes > HELD_BYTES_MAX / 2
+    return this.#heldBytes > HELD_BYTES_MAX / 2 || this.#heldBytes + this.#host.cachedBytes() >= this.#pace.bytesMax
+  }
+
+  get #transaction(): Transaction {
+    return { bytes: this.#opened.bytes, durationMs: this.#host.world.clock.monotonicMs() - this.#opened.atMs }
   }
 
   get #isBuffering(): boolean {
@@ -159,6 +177,7 @@ export class RecordCollector {
 
     assert(!this.#isDraining, 'records reach the producer once and in order')
     this.#begin()
+    this.#opened.bytes += this.#heldBytes
     this.#isDraining = true
     try {
       for (const record of this.#waiting) {
@@ -255,6 +274,7 @@ export class RecordCollector {
       this.#begin()
       await this.#producer.sendOffsetsToTransaction(offsets, consumer.groupMetadata(), { signal })
       await this.#producer.commitTransaction()
+      this.#pace = paceAfterCommit(this.#pace, this.#transaction)
       this.#isOpen = false
       this.#throwFailure()
       return true
@@ -282,7 +302,10 @@ export class RecordCollector {
 
   /** Aborts the transaction and starts a new producer. */
   async reset(): Promise<void> {
-    if (this.#isOpen) await this.#producer.abortTransaction({ timeoutMs: 5000 }).catch(() => {})
+    if (this.#isOpen) {
+      this.#pace = paceAfterAbort(this.#pace, this.#transaction, this.#host.options.slowTransactionTimeoutMs)
+      await this.#producer.abortTransaction({ timeoutMs: 5000 }).catch(() => {})
+    }
     await this.#producer.close({ timeoutMs: 5000 }).catch(() => {})
     // The collector has been abandoned, so nothing would abort the calls of a new producer.
     if (this.#isAbandoned) return
@@ -310,6 +333,7 @@ export class RecordCollector {
   #begin(): void {
     if (!this.#isTransactional || this.#isOpen) return
     this.#producer.beginTransaction()
+    this.#opened = { atMs: this.#host.world.clock.monotonicMs(), bytes: 0 }
     this.#isOpen = true
   }
 

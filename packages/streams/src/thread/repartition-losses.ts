@@ -2,11 +2,44 @@
 // records that no task has processed, during a stop or a backfill.
 import type { Consumer, TopicPartition } from '@odradek/client'
 import { partitionKey } from '@odradek/client/internal'
+import type { ChangelogHost } from '../restore/restorer.ts'
+import { requireAcceptedLosses } from '../upgrade/problems.ts'
 
-/** Returns a warning if records after a position that is out of range were deleted. `consumer` has the group's id. */
-export async function findRepartitionLoss(
+type Position = TopicPartition & { readonly offset: number }
+
+export class RepartitionLosses {
+  readonly #host: ChangelogHost
+  readonly #consumer: Consumer
+  readonly #isInternal: (topic: string) => boolean
+  /** The first position of each partition that was out of range since the last check. */
+  readonly #unchecked = new Map<string, Position>()
+
+  /** `consumer` has the group's id. */
+  constructor(host: ChangelogHost, consumer: Consumer, isInternal: (topic: string) => boolean) {
+    this.#host = host
+    this.#consumer = consumer
+    this.#isInternal = isInternal
+  }
+
+  onOutOfRange(position: Position): void {
+    const key = partitionKey(position.topic, position.partition)
+    if (this.#isInternal(position.topic) && !this.#unchecked.has(key)) this.#unchecked.set(key, position)
+  }
+
+  /** Rejects for a loss that is not accepted. Call it before records or positions after a reset are used. */
+  async check(): Promise<void> {
+    for (const [key, position] of this.#unchecked) {
+      const message = await describeLoss(this.#consumer, position)
+      if (message !== undefined) requireAcceptedLosses(this.#host, [{ topic: position.topic, message }])
+      this.#unchecked.delete(key)
+    }
+  }
+}
+
+/** Undefined unless records after the position were deleted. */
+async function describeLoss(
   consumer: Consumer,
-  { offset, ...topicPartition }: TopicPartition & { readonly offset: number }
+  { offset, ...topicPartition }: Position
 ): Promise<string | undefined> {
   const key = partitionKey(topicPartition.topic, topicPartition.partition)
   const logStart = (await consumer.beginningOffsets([topicPartition])).get(key) ?? offset

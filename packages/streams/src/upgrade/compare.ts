@@ -10,7 +10,7 @@ import { findConflicts, findRenumbered } from './conflicts.ts'
 import { type Progress, planDerivedStores } from './derived-stores.ts'
 import { type StateDescription, type StoredDescription, topologyFingerprint } from './description.ts'
 import { type Conflict, conflictId, toProblem, type UpgradeProblem } from './problems.ts'
-import { describeStaleRows } from './stale-rows.ts'
+import { describeSkippedRows, findStaleRows } from './stale-rows.ts'
 
 export const RETENTION_CONFIGS = ['retention.ms', 'min.compaction.lag.ms'] as const
 const HISTORY_MAX = 10
@@ -81,7 +81,13 @@ export function compare(upgrade: Upgrade, facts: ClusterFacts): Comparison {
 
   const dropped = new Set([...givenUp, ...derived.dropped, ...removed])
   const deleted = [...dropped].filter((topic) => partitions.has(topic) && !discarded.includes(topic))
-  const open = [...loses.filter(({ topic }) => !givenUp.has(topic)), ...derived.conflicts]
+  const hasRows = activity === undefined || activity.isRunning || activity.consumed.size > 0
+  const stale = hasRows ? findStaleRows({ previous, next, dropped }) : []
+  const open = [
+    ...loses.filter(({ topic }) => !givenUp.has(topic)),
+    ...derived.conflicts,
+    ...stale.filter((each) => !accepted.includes(conflictId(each)))
+  ]
   if (facts.activity?.isRunning) open.push(...deleted.map((topic): Conflict => ({ kind: 'instances-running', topic })))
 
   const kept = [...keep.map(({ topic }) => topic), ...discarded].filter((topic) => !deleted.includes(topic))
@@ -94,7 +100,7 @@ export function compare(upgrade: Upgrade, facts: ClusterFacts): Comparison {
       ...retentionAdjustments(upgrade, facts).filter(({ topic }) => !dropped.has(topic))
     ],
     unused: unused.filter((topic) => !dropped.has(topic)),
-    warnings: describeStaleRows({ previous, next, incomplete: derived.incomplete, dropped }),
+    warnings: derived.incomplete.map(describeSkippedRows),
     description: nextDescription(upgrade, facts, {
       kept,
       deleted,

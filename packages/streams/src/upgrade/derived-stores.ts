@@ -41,7 +41,7 @@ export interface DerivedPlan {
   readonly fillIds: ReadonlyMap<string, string>
   /** The topics of new and returning stores, whose plan depends on the group's progress. */
   readonly added: readonly string[]
-  /** New tables that are allowed to start without the rows before the committed offsets. */
+  /** New tables that start without the rows that a reset has skipped. */
   readonly incomplete: readonly StoreDescription[]
 }
 
@@ -150,8 +150,7 @@ class Planner {
   }
 
   #startsIncomplete(store: Store): boolean {
-    const isUnfilled = store.method === 'input' || store.method === 'transformer'
-    const isAllowed = store.method === 'stream' || (isUnfilled && this.#followsReset(store))
+    const isAllowed = ['input', 'transformer', 'stream'].includes(store.method) && this.#followsReset(store)
     return isAllowed && this.#lacksInput(store) && !isLossAccepted(store.name, this.#situation.accepted)
   }
 
@@ -226,6 +225,8 @@ class Planner {
 
     const conflict = { kind: 'store-incomplete', topic: changelog, store: name, sources } as const
     if (method === 'input' && this.#lacksInput(store)) return { ...conflict, cause: 'input-consumed' }
+    if (method === 'stream' && this.#lacksInput(store) && !this.#isDiscarded(store))
+      return { ...conflict, cause: 'stream-consumed' }
     if (this.#live(store) || !this.#isBehind(store)) return undefined
     if (method === 'transformer') return { ...conflict, cause: 'stateful-transformer' }
     const isShared = this.#siblings(store).some((each) => !this.#isNew(each) && !this.#dormant(each))

@@ -1,6 +1,5 @@
 // State is only correct together with the offsets of the input that it contains. Odradek's brokers keep those offsets
-// as long as the state, but Apache Kafka expires them. A task that finds state without offsets warns, or refuses to run
-// with `require.committed.offsets`.
+// as long as the state, but Apache Kafka expires them. An application that finds state without offsets refuses to run.
 import { shellWord } from '@odradek/base'
 import { type CallOptions, KafkaError, type TopicPartition } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
@@ -32,6 +31,7 @@ export async function requireCommittedOffsets(
     const [{ offsets }] = (await admin.listConsumerGroupOffsets([applicationId])).values()
     return offsets.size > 0
   }
+  if (topology.stores.size === 0) return
   if (await hasOffsets()) return
 
   const { stores, repartitions } = describeTopologyState(topology, options)
@@ -67,19 +67,12 @@ export async function checkTaskWithoutOffsets(
   options: CallOptions
 ): Promise<void> {
   const { settings } = host.options
-  const isRequired = settings['require.committed.offsets']
   const written = changelogs.filter(({ isSource, position }) => !isSource && position > 0)
-  if (written.length === 0) return
-
-  const checking = hasRecentRecord(host, written, RECENT_MS, options)
-  // A check that only warns must not stop the task when it fails.
-  if (await (isRequired ? checking : checking.catch(() => true))) return
+  if (written.length === 0 || (await hasRecentRecord(host, written, RECENT_MS, options))) return
 
   const subject = `Task ${id} has state in ${written.map(({ store }) => store.name).join(', ')}`
   const topics = partitions.map(({ topic }) => topic)
-  if (isRequired) throw refusal(settings['application.id'], subject, topics)
-  const message = `${subject}, but no committed offsets. ${CAUSE}. Retained input may be processed a second time, and final results may be repeated; require.committed.offsets prevents that. ${REBUILD}`
-  host.world.logger.log('WARN', 'odradek.streams', message)
+  throw refusal(settings['application.id'], subject, topics)
 }
 
 /** `topics` are inputs that the user may not think of, such as repartition topics. */
@@ -89,7 +82,7 @@ function refusal(applicationId: string, subject: string, topics: readonly string
   return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
     code: 'ILLEGAL_STATE',
     retriable: false,
-    message: `${subject}, but no committed offsets, and require.committed.offsets is set. ${CAUSE}. To keep the state, set the offsets of each input topic${including} to the time of the stop, or earlier if the application had lag: ${command}. ${REBUILD}`,
+    message: `${subject}, but no committed offsets, so its input would be applied twice. ${CAUSE}. To keep the state, set the offsets of each input topic${including} to the time of the stop, or earlier if the application had lag: ${command}. ${REBUILD}`,
     reason: 'STATE_WITHOUT_OFFSETS',
     details: { applicationId }
   })

@@ -1,5 +1,6 @@
 // The ways in which a new topology can conflict with existing state, and the message and fix for each.
 import { OdradekError } from '@odradek/base'
+import type { World } from '@odradek/world'
 import { fingerprint } from './description.ts'
 
 export interface FormatChange {
@@ -18,8 +19,10 @@ export type Conflict = { readonly topic: string } & (
       readonly kind: 'store-incomplete'
       readonly store: string
       readonly sources: readonly string[]
-      readonly cause: 'input-consumed' | 'shared-topic' | 'stateful-transformer'
+      readonly cause: 'input-consumed' | 'stream-consumed' | 'shared-topic' | 'stateful-transformer'
     }
+  | { readonly kind: 'join-changed'; readonly stores: readonly string[]; readonly from: string; readonly to: string }
+  | { readonly kind: 'source-removed'; readonly store: string; readonly sources: readonly string[] }
   | { readonly kind: 'partitions-changed'; readonly from: number; readonly to: number }
   | { readonly kind: 'repartition-removed' }
   | { readonly kind: 'repartition-changed'; readonly changes: readonly FormatChange[] }
@@ -50,6 +53,7 @@ export function toProblem(conflict: Conflict, all: readonly Conflict[] = [confli
 }
 
 function describeLoss(conflict: Conflict): string {
+  if (conflict.kind === 'join-changed' || conflict.kind === 'source-removed') return 'keep those rows'
   if (conflict.kind !== 'store-incomplete') return 'delete this data'
   return conflict.cause === 'shared-topic' ? 'rebuild all aggregations of that groupBy' : 'start without those rows'
 }
@@ -75,10 +79,36 @@ export function topologyIncompatible(
   )
 }
 
+/** Records of an internal topic that the brokers have deleted although a task needed them. */
+export interface DeletedRecords {
+  /** The full name. */
+  readonly topic: string
+  readonly message: string
+}
+
+/**
+ * Throws unless all losses are accepted, and then logs them. An id covers all partitions of its topic, because tasks
+ * find their losses one at a time, and on different instances.
+ */
+export function requireAcceptedLosses(
+  { world, options }: { readonly world: World; readonly options: { readonly acceptStateLoss?: readonly string[] } },
+  losses: readonly DeletedRecords[]
+): void {
+  const problems = losses
+    .map(({ topic, message }) => ({ id: `${topic}:deleted-records`, message }))
+    .filter(({ id }) => !options.acceptStateLoss?.includes(id))
+  if (problems.length > 0) {
+    const texts = problems.map(({ id, message }) => `${message}. To continue without those records, add '${id}' to acceptStateLoss for one deployment.`)
+    throw new OdradekError('STATE_STORE_FAILED', texts.join('\n'), { reason: 'STATE_RECORDS_DELETED', details: { problems } })
+  }
+  for (const { message } of losses) world.logger.log('WARN', 'odradek.streams', message)
+}
+
 const DRAIN = 'let the previous version process all its input, and stop all its instances before you start this one'
 const FILL_FIXES = {
   'input-consumed':
     "To restore them from that topic, give its table() a store option, and call build({ topologyOptimization: 'reuse.ktable.source.topics' }). This applies to all tables, and a rollback must keep it.",
+  'stream-consumed': 'To fill it from the retained input, reset the application.',
   'shared-topic':
     'It shares a repartition topic with an existing aggregation. To fill it, give it its own groupBy with a different name.',
   'stateful-transformer':
@@ -106,6 +136,10 @@ function explainConflict(conflict: Conflict, all: readonly Conflict[]): string {
       return `The store ${conflict.store} was restored from ${conflict.restoredFrom}, and a changelog of its own would lack those records. Build the topology with the optimization reuse.ktable.source.topics, as before.`
     case 'store-incomplete':
       return `The new store ${conflict.store} would lack the rows that were already read from ${conflict.sources.join(', ')}. ${FILL_FIXES[conflict.cause]}`
+    case 'join-changed':
+      return `The join of ${conflict.stores.join(' and ')} has changed from ${conflict.from} to ${conflict.to}. Its existing results are not recomputed, so rows without a match would stay wrong, and so would aggregations of them. Restore the previous join, or reset the application.`
+    case 'source-removed':
+      return `The store ${conflict.store} has rows from ${conflict.sources.join(', ')}, which it no longer reads. To remove them, reset the application.`
     case 'partitions-changed':
       return `The internal topic ${topic} has ${conflict.from} partitions and needs ${conflict.to}. To keep the state, pass each input of the stateful operator through repartition({ name, partitions: ${conflict.from} }). For a table, use stream(…).repartition(…).toTable({ store }).`
     case 'repartition-removed':

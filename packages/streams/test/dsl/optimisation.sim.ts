@@ -109,7 +109,7 @@ for (const { other, isAdded } of [
       }
       a.merge(others[other]()).groupByKey(text).count({ store: 'both' })
       a.groupByKey(text).count()
-      const topology = builder.build({ topologyOptimization: 'all', repartitionAfterProcessors: true })
+      const topology = builder.build({ topologyOptimization: 'all' })
 
       const run = async (): Promise<void> => {
         const records = [...'12345678'].map((key, at) => [key, 'wxyz'[at % 4]] as const)

@@ -14,7 +14,7 @@ interface Sale {
 const text = { key: string(), value: string() }
 const sales = topic('sales', { key: string(), value: json<Sale>() })
 const baskets = topic('baskets', text)
-const AFTER = { topologyOptimization: 'all', repartitionAfterProcessors: true }
+const ALL = { topologyOptimization: 'all' }
 
 function pickItem() {
   let context: FixedKeyProcessorContext<string, string>
@@ -31,7 +31,7 @@ function byCustomer() {
   return { builder, stream: builder.stream(sales).selectKey((_, sale) => sale.customer) }
 }
 
-test('with repartitionAfterProcessors, the repartition topic gets the values that processValues returns', () => {
+test('the repartition topic gets the values that processValues returns', () => {
   const { builder, stream } = byCustomer()
   stream
     .processValues(pickItem)
@@ -40,14 +40,14 @@ test('with repartitionAfterProcessors, the repartition topic gets the values tha
     .toStream()
     .to(baskets)
 
-  const driver = new TopologyTestDriver(builder.build(AFTER))
+  const driver = new TopologyTestDriver(builder.build(ALL))
   for (const item of ['tea', 'cake']) driver.createInputTopic(sales).pipeInput('till', { customer: 'c', item })
   assert.deepEqual(driver.createOutputTopic(baskets).readValuesToList(), ['tea', 'tea+cake'])
 })
 
-test('repartition topics behind a processor stay merged unless the option is set', () => {
+test('repartition topics stay behind a processor, with or without the option', () => {
   for (const method of ['process', 'processValues'] as const) {
-    const topics = [{ topologyOptimization: 'all' }, AFTER].map((options) => {
+    const topics = [ALL, { ...ALL, repartitionAfterProcessors: true }].map((options) => {
       const { builder, stream } = byCustomer()
       const supplier = () => ({ process() {} })
       for (const name of ['first', 'second']) {
@@ -56,21 +56,19 @@ test('repartition topics behind a processor stay merged unless the option is set
       }
       return [...new Set(String(builder.build(options).describe()).match(/\w+(?=-repartition)/g))].sort()
     })
-    assert.deepEqual(topics, [['first'], ['first', 'second']], method)
+    assert.deepEqual(topics, [['first', 'second'], ['first', 'second']], method)
   }
 })
 
-test('a repartition topic that fails in front of a processor reports the option, and no other topic does', () => {
-  const failure = (isMoved: boolean) => {
-    const { builder, stream } = byCustomer()
-    const broken = { serialize: () => assert.fail('unwritable'), deserialize: (): Sale => assert.fail() }
-    if (isMoved) stream.processValues(pickItem).groupByKey(text).count()
-    else stream.groupByKey({ key: string(), value: broken }).count()
-    const driver = new TopologyTestDriver(builder.build({ topologyOptimization: 'all' }))
-    return () => driver.createInputTopic(sales).pipeInput('till', { customer: 'c', item: 'tea' })
-  }
-  assert.throws(failure(true), /in front of KSTREAM-PROCESSVALUES-\d+.*repartitionAfterProcessors: true/)
-  assert.throws(failure(false), /unwritable$/)
+test('repartitionAfterProcessors cannot be turned off', () => {
+  assert.throws(() => byCustomer().builder.build({ repartitionAfterProcessors: false }), /cannot be false/)
+})
+
+test('a merge of a processor with its own input is repartitioned behind the processor', () => {
+  const { builder, stream } = byCustomer()
+  const all = stream.filter(() => true)
+  all.filter(() => true).merge(all.process<string, Sale>(() => ({ process() {} }))).groupByKey({ name: 'both' }).count()
+  assert.match(String(builder.build(ALL).describe()), /both-merge-repartition/)
 })
 
 const SEEDS = Array.from({ length: 400 }, (_, seed) => seed)

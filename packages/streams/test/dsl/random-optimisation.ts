@@ -112,7 +112,7 @@ export function buildRandomTopology(seed: number, topologyOptimization: string) 
     last.stream.join(table, (value) => value, { key, value: last.type.serde }),
     last.type
   )
-  return { topology: builder.build({ topologyOptimization, repartitionAfterProcessors: true }), inputType, outputs }
+  return { topology: builder.build({ topologyOptimization }), inputType, outputs }
 }
 
 /** The records of each input topic, tables first. They have one timestamp, so that no order makes a record late. */

@@ -105,18 +105,22 @@ export class App {
       .addStateStore(keyValueStore('s', { ...text, storeSupplier: this.storeSupplier }), 'p')
   }
 
-  /** The consumer of changelogs has the client id `restore`. */
+  /** The consumer of changelogs has the client id `restore`. Scenarios with transactions set the guarantee. */
   create(options: StreamsOptions = {}, topology = this.topology()): KafkaStreams {
-    return new KafkaStreams(topology, {
+    const streams = new KafkaStreams(topology, {
       applicationId: 'app',
       brokers: this.cluster.brokers,
       world: this.machine.world,
       groupProtocol: 'streams',
       commitIntervalMs: 1000,
+      processingGuarantee: 'at_least_once',
       'restore.consumer.client.id': 'restore',
       ...options,
       consumer: { sessionTimeoutMs: SESSION_MS, heartbeatIntervalMs: 500, ...options.consumer }
     })
+    // Scenarios read `state` and `error`.
+    streams.closed.catch(() => {})
+    return streams
   }
 
   /** Resolves when the instance runs and has a task, unless its topology has only global stores. */

@@ -107,9 +107,11 @@ scenario('a longer store retention does not expose a changelog whose configurati
   assert.match(months.warnings[0], /retention\.ms\D+31536000000001\b/)
 })
 
-scenario('lost windows are reported with their store and partition', async (months) => {
+const ACCEPTING = { acceptStateLoss: ['app-hourly-changelog:deleted-records'] }
+
+scenario('an accepted loss of windows is reported with its store and partition', async (months) => {
   const logging = { 'retention.ms': String(DAY) }
-  assert.deepEqual(await acrossRestart(months, { stopped: WEEKEND, logging }), [])
+  assert.deepEqual(await acrossRestart(months, { stopped: WEEKEND, logging, options: ACCEPTING }), [])
   assert.equal(months.warnings.length, 1)
   assert.match(months.warnings[0], /^The store hourly may have lost open windows in partition 0: .* offsets 0 to 1 of/)
 })
@@ -150,17 +152,20 @@ scenario('a store on disk outlives its changelog, and fills it again', async (mo
   assert.deepEqual(months.warnings, [])
 })
 
-scenario('a store on disk that has missed deleted records keeps what it has, and warns', async (months) => {
+scenario('a store on disk that has missed deleted records needs consent, and keeps what it has', async (months) => {
   const program = hourly({ 'retention.ms': String(DAY) })
   for (const [key, options] of Object.entries({ here: months.onDisk, elsewhere: {} })) {
     await using _ = await months.start(program, options)
     await months.send(key, 'sale')
   }
   await months.pause(WEEKEND)
-  await months.start(program, months.onDisk)
+  for (const _ of [1, 2]) await assert.rejects(months.start(program, months.onDisk), { reason: 'STATE_RECORDS_DELETED' })
+  months.warnings.length = 0
+
+  await months.start(program, { ...months.onDisk, ...ACCEPTING })
   await months.send('till', 'sale')
   assert.deepEqual(await months.cluster.values('out'), ['here 1'])
-  assert.match(months.warnings.join(), /^The store hourly may have lost open windows .* offsets 1 to 1 of/)
+  assert.match(months.warnings.join(), /^The store hourly may have lost open windows .* offsets 1 to \d of/)
 })
 
 scenario('a new retention rebuilds a store on disk only from a complete changelog', async (months) => {
@@ -304,16 +309,14 @@ scenario('an exactly-once application continues quietly after an idle month', as
   assert.deepEqual(months.warnings, [])
 })
 
-scenario('state whose committed offsets have expired is reported', async (months) => {
+scenario('state whose committed offsets have expired is refused', async (months) => {
   const first = await months.start(hourly())
   await months.send('till', 'sale')
   await first.close()
   // As on Apache Kafka.
   await months.cluster.admin.deleteConsumerGroups(['app'])
   await months.pause(30 * DAY)
-  await months.start(hourly())
-  assert.equal(months.warnings.length, 1)
-  assert.match(months.warnings[0], /^Task 0_0 has state in hourly, but no committed offsets/)
+  await assert.rejects(months.start(hourly()), { reason: 'STATE_WITHOUT_OFFSETS' })
 })
 
 test('optional entries never make the offset metadata too long', () => {

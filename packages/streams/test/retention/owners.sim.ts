@@ -1,11 +1,11 @@
 // Windowed changelogs in a cluster that someone else runs: policies, missing permissions, limits and changed settings.
 import assert from 'node:assert/strict'
 import { TimeWindows } from '../../src/index.ts'
-import { exactlyOnce, type Program, text } from '../simulated.ts'
+import { atLeastOnce, exactlyOnce, type Program, text } from '../simulated.ts'
 import { DAY, HOUR, hourly, limitsRetention, type Months, scenario } from './support.ts'
 
 const JAVA = { 'cleanup.policy': 'compact,delete', 'retention.ms': String(DAY + HOUR) }
-const GUARANTEES = Object.entries({ at_least_once: {}, exactly_once_v2: exactlyOnce })
+const GUARANTEES = Object.entries({ at_least_once: atLeastOnce, exactly_once_v2: exactlyOnce })
 
 /** Ends the open window with a new instance, which has only the changelog. */
 async function assertWindowSurvives(months: Months, options = {}): Promise<void> {

@@ -1,10 +1,13 @@
 // Repartition topics in a cluster that limits retention and timestamps.
 import assert from 'node:assert/strict'
-import { exactlyOnce, type Program, text } from '../simulated.ts'
+import type { KafkaStreams } from '../../src/index.ts'
+import { atLeastOnce, exactlyOnce, type Program, text } from '../simulated.ts'
 import { DAY, limitsRetention, type Months, scenario } from './support.ts'
 
 const NAME = 'app-moved-repartition'
 const LIMITED = { topicConfigs: { 'retention.ms': String(2 * DAY) } }
+
+const ACCEPTING = { ...LIMITED, acceptStateLoss: [`${NAME}:deleted-records`] }
 
 const program: Program = (builder) =>
   builder
@@ -18,9 +21,21 @@ async function sendUnprocessed(months: Months): Promise<void> {
   await producer.send(NAME, { key: 'till', value: 'unprocessed', timestamp: months.now })
 }
 
-function assertLossReported({ warnings }: Months): void {
-  assert.equal(warnings.length, 1)
-  assert.match(warnings[0], /deleted offsets 1 to 1 of app-moved-repartition-0.*retention\.ms/)
+/** The application has stopped, stops again after a restart, and continues once the loss is accepted. */
+async function assertLossStops(months: Months, streams: KafkaStreams | undefined): Promise<void> {
+  const restart = () => months.start(program, LIMITED).catch(() => undefined)
+  await months.send('till', 'later')
+  for (const each of [() => streams, restart]) {
+    const instance = await each()
+    await months.cluster.until(() => instance === undefined || instance.state === 'ERROR')
+    assert.match(months.warnings.splice(0).join(), /deleted offsets 1 to 1 of app-moved-repartition-0.*retention\.ms.*acceptStateLoss/)
+  }
+  assert.deepEqual(await months.cluster.values('out'), ['sale'])
+
+  await months.start(program, ACCEPTING)
+  await months.cluster.sleep(2000)
+  assert.deepEqual(await months.cluster.values('out'), ['sale', 'later'])
+  assert.match(months.warnings.join(), /^Results can be incomplete/)
 }
 
 scenario('the refusal of an internal topic tells an administrator what to create', async (months) => {
@@ -29,21 +44,18 @@ scenario('the refusal of an internal topic tells an administrator what to create
   await assert.rejects(months.start(program), { code: 'POLICY_VIOLATION', message })
 })
 
-scenario('records that expire from a repartition topic during a stop are reported', async (months) => {
+scenario('records that expire from a repartition topic during a stop need consent', async (months) => {
   const first = await months.start(program, LIMITED)
   await months.send('till', 'sale')
   await first.close()
   await sendUnprocessed(months)
   await months.pause(3 * DAY)
 
-  await months.start(program, LIMITED)
-  await months.send('till', 'later')
-  assert.deepEqual(await months.cluster.values('out'), ['sale', 'later'])
-  assertLossReported(months)
+  await assertLossStops(months, await months.start(program, LIMITED).catch(() => undefined))
 })
 
-scenario('records that expire from a repartition topic ahead of a running task are reported', async (months) => {
-  await months.start(program, LIMITED)
+scenario('records that expire from a repartition topic ahead of a running task need consent', async (months) => {
+  const streams = await months.start(program, LIMITED)
   await months.send('till', 'sale')
   {
     using _ = months.cluster.inject('Fetch', { error: 'NOT_LEADER_OR_FOLLOWER' })
@@ -52,13 +64,10 @@ scenario('records that expire from a repartition topic ahead of a running task a
     await months.pause(3 * DAY)
   }
 
-  await months.send('till', 'later')
-  await months.cluster.sleep(2000)
-  assert.deepEqual(await months.cluster.values('out'), ['sale', 'later'])
-  assertLossReported(months)
+  await assertLossStops(months, streams)
 })
 
-for (const [guarantee, options] of Object.entries({ at_least_once: {}, exactly_once_v2: exactlyOnce })) {
+for (const [guarantee, options] of Object.entries({ at_least_once: atLeastOnce, exactly_once_v2: exactlyOnce })) {
   scenario(`the expiry of processed records is quiet: ${guarantee}`, async (months) => {
     const first = await months.start(program, { ...LIMITED, ...options })
     await months.send('till', 'sale')

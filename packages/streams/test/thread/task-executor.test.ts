@@ -43,7 +43,7 @@ function create(idleMs = 0) {
   const slots = tasks.map((task) => ({ task, partitions, metrics }))
   /** By `topic isolation` and `topic upstream`. */
   const agesMs: Record<string, number> = {}
-  const collector = { isFull: false, drain: calls.method('drain') }
+  const collector = { isFull: false, wantsCommit: false, drain: calls.method('drain') }
   const [clock, timers] = [{ monotonicMs: nowMs }, calls.world.timers]
   const slices = new TimeSlices(partial({ clock, timers, turnBudget: new SlicedTurnBudget(clock, timers) }))
   const executor = new TaskExecutor(

@@ -262,10 +262,15 @@ for (const target of ['earliest', 'latest'] as const)
     assert.deepEqual((await deploy(program)).sort(), target === 'latest' ? [] : lines('Rome'))
   })
 
-scenario('a new toTable warns once, and only if its input was consumed', async (cluster, deploy) => {
+scenario('a new toTable needs consent once, and only if its input was consumed', async (cluster, deploy) => {
   await deploy((builder) => builder.stream('users').to('out'))
   const program: Program = (builder) => [users(builder), builder.stream('in', text).toTable({ ...text, store: 'in' })]
-  assert.match(await collectWarnings(cluster, program), /^[^\n]*The new store users starts without the rows[^\n]*$/)
+  const { details } = await cluster.instance('b', program).start().catch((error) => error)
+  const [{ id, store }, ...others] = details.problems
+  assert.deepEqual([store, others], ['users', []])
+  await using accepting = cluster.instance('b', program, { acceptStateLoss: [id] })
+  await accepting.start()
+  await accepting.close()
   assert.equal(await collectWarnings(cluster, program), '')
 })
 

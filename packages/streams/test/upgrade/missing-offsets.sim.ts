@@ -1,10 +1,10 @@
-// An application's committed offsets last as long as its state. Where they do not, it warns or refuses to start.
+// An application's committed offsets last as long as its state. Where they do not, it refuses to start.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { JoinGroupRequest } from '@odradek/protocol'
 import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import { KafkaStreams, StreamsBuilder, type StreamsOptions } from '../../src/index.ts'
-import { text } from '../simulated.ts'
+import { atLeastOnce, text } from '../simulated.ts'
 
 const DAY_MS = 86_400_000
 const settings = {
@@ -151,17 +151,16 @@ scenario(
   }
 )
 
-for (const options of [EXACT, {}])
-  scenario(`requireCommittedOffsets refuses before any record is read: ${JSON.stringify(options)}`, async (shop) => {
-    const careful = { ...options, requireCommittedOffsets: true }
+for (const options of [{}, atLeastOnce])
+  scenario(`state without offsets is refused before any record is read: ${JSON.stringify(options)}`, async (shop) => {
     await shop.sell()
-    await shop.run(careful)
+    await shop.run(options)
     const { admin } = shop.cluster
     const [{ offsets }] = (await admin.listConsumerGroupOffsets(['shop'])).values()
     await admin.deleteConsumerGroups(['shop'])
     await shop.pass(8)
 
-    await assert.rejects(shop.start(careful), { reason: 'STATE_WITHOUT_OFFSETS' })
+    await assert.rejects(shop.start(options), { reason: 'STATE_WITHOUT_OFFSETS' })
     assert.deepEqual(shop.seen, ['sale'])
 
     await admin.alterConsumerGroupOffsets(
@@ -169,15 +168,14 @@ for (const options of [EXACT, {}])
       [...offsets.values()].flatMap((each) => (each === null ? [] : { ...each, metadata: '' }))
     )
     await shop.sell()
-    await shop.run(careful)
+    await shop.run(options)
     assert.equal(shop.total, 2)
   })
 
 scenario('the refusal lists the repartition topics, whose offsets must be set too', async (shop) => {
-  const careful = { ...EXACT, requireCommittedOffsets: true }
   const { admin } = shop.cluster
   await shop.sell()
-  await shop.run(careful)
+  await shop.run(EXACT)
   await admin.deleteConsumerGroups(['shop'])
   await shop.pass(8)
 
@@ -192,13 +190,13 @@ scenario('the refusal lists the repartition topics, whose offsets must be set to
     await admin.alterConsumerGroupOffsets('shop', offsets)
   }
   const message = /each input topic, including shop-all-repartition,/
-  await assert.rejects(shop.start(careful), { message })
+  await assert.rejects(shop.start(EXACT), { message })
   await setToStop(['sales'])
-  await assert.rejects(shop.start(careful), { message })
+  await assert.rejects(shop.start(EXACT), { message })
 
   await setToStop(['shop-all-repartition'])
   await shop.sell()
-  await shop.run(careful)
+  await shop.run(EXACT)
   assert.equal(shop.total, 2)
 })
 
@@ -207,7 +205,7 @@ scenario('an idle member of a streams group commits its offsets again every hour
   const streams = await shop.start({ groupProtocol: 'streams' })
   await shop.cluster.sleep(3000)
   await shop.pass(2 / 24 / 60)
-  const commits = shop.cluster.inject('OffsetCommit', {})
+  const commits = shop.cluster.inject('TxnOffsetCommit', {})
   await shop.pass(0.5 / 24)
   assert.equal(commits.count, 0)
   await shop.pass(0.5 / 24)

@@ -28,16 +28,16 @@ function describeStream(from: string | RegExp): StateDescription {
   return describeState(builder.build())
 }
 
-const ROWS: Record<string, readonly [previous: StateDescription, next: StateDescription, warning: RegExp]> = {
-  'an inner join that becomes a left join warns': [
+const ROWS: Record<string, readonly [previous: StateDescription, next: StateDescription, message: RegExp]> = {
+  'an inner join that becomes a left join is refused': [
     describe([inner]),
     describe([left]),
     /users and cities .* inner to left/
   ],
-  'an outer join that becomes a left join warns': [describe([outer]), describe([left]), /outer to left/],
-  'a changed foreign-key join warns': [describe([foreignInner]), describe([foreignLeft]), /inner to left/],
-  'a table of another topic warns': [describe([]), describe([], 'people'), /users keeps its rows from users/],
-  'a toTable of another topic warns': [describeStream('users'), describeStream('people'), /keeps its rows from users/],
+  'an outer join that becomes a left join is refused': [describe([outer]), describe([left]), /outer to left/],
+  'a changed foreign-key join is refused': [describe([foreignInner]), describe([foreignLeft]), /inner to left/],
+  'a table of another topic is refused': [describe([]), describe([], 'people'), /users has rows from users/],
+  'a toTable of another topic is refused': [describeStream('users'), describeStream('people'), /has rows from users/],
   'a topic that becomes a pattern is quiet': [describeStream('users'), describeStream(/users.*/), /^$/],
   'reordered joins are quiet': [describe([inner, left]), describe([left, inner]), /^$/],
   'an added join is quiet': [describe([inner]), describe([left, inner]), /^$/],
@@ -49,11 +49,16 @@ const ROWS: Record<string, readonly [previous: StateDescription, next: StateDesc
   ]
 }
 
-for (const [title, [previous, next, warning]] of Object.entries(ROWS)) {
+for (const [title, [previous, next, message]] of Object.entries(ROWS)) {
   test(title, () => {
     const partitions = new Map(previous.stores.map(({ changelog }) => [changelog, 1]))
-    const result = compare({ previous, next, accepted: [] }, { partitions, planned: new Map(), retention: new Map() })
-    assert.deepEqual(result.problems, [])
-    assert.match(result.warnings.join(), warning)
+    const facts = { partitions, planned: new Map(), retention: new Map() }
+    const { problems } = compare({ previous, next, accepted: [] }, facts)
+    assert.match(problems.map((each) => each.message).join(), message)
+
+    const accepted = compare({ previous, next, accepted: problems.flatMap(({ id }) => id ?? []) }, facts)
+    assert.deepEqual([accepted.problems, accepted.adjustments], [[], []])
+    const activity = { isRunning: false, empty: new Set(partitions.keys()), consumed: new Set<string>() }
+    assert.deepEqual(compare({ previous, next, accepted: [] }, { ...facts, activity }).problems, [])
   })
 }

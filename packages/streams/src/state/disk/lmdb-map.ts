@@ -13,7 +13,7 @@ export interface Database {
   /** Writes at once in a synchronous transaction. In a batch the writer thread reads the value later. */
   put(key: Buffer, value: Uint8Array): unknown
   remove(key: Buffer): unknown
-  getRange(range: { readonly start?: Buffer; readonly reverse?: boolean }): Iterable<{ key: Buffer; value: Buffer }>
+  getRange(range: { readonly start?: Buffer; readonly end?: Buffer; readonly reverse?: boolean }): Iterable<{ key: Buffer; value: Buffer }>
   getKeys(range: { readonly start?: Buffer; readonly offset: number; readonly limit: number }): Iterable<Buffer>
   getStats(): object
   clearSync(): void
@@ -62,7 +62,8 @@ export class LmdbMap implements DiskMap {
     const start = reverse ? highest : lowest
     const found: Entry[] = []
     let lastHead = ''
-    for (const stored of this.#db.getRange({ start: start ? fromLatin1(start) : undefined, reverse })) {
+    // For a bound that is absent instead of undefined, lmdb uses a default key, which excludes the lowest binary keys.
+    for (const stored of this.#db.getRange({ start: start ? fromLatin1(start) : undefined, end: undefined, reverse })) {
       const entry = toEntry(stored)
       const [key] = entry
       const head = key.slice(0, HEAD_BYTES)
