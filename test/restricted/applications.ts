@@ -313,5 +313,9 @@ export const CLIENT_PROGRAMS = [producer, consumer('classic'), consumer('consume
 export const QUEUE_PROGRAMS = [queueCreator, queueProducer, queueWorker, queueOperator, resultsWriter, resultsReader]
 export const STREAMS_PROGRAMS = [
   streams('stats', {}),
-  streams('trends', { groupProtocol: 'streams', processingGuarantee: 'at_least_once' }, { 'WRITE TRANSACTIONAL_ID trends-': 'it uses no transactions' })
+  streams(
+    'trends',
+    { groupProtocol: 'streams', processingGuarantee: 'at_least_once' },
+    { 'WRITE TRANSACTIONAL_ID trends-': 'it uses no transactions' }
+  )
 ]

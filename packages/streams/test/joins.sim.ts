@@ -121,7 +121,11 @@ async function replayWindows(sim: Simulation): Promise<void> {
   const startMs = sim.node('client').world.clock.now() - 3_600_000
   const expected = new Set<string>()
   const run = async (): Promise<void> => {
-    const options = { commitIntervalMs: random.pick([8000, 30_000]), numStandbyReplicas: random.below(2) }
+    const options = {
+      processingGuarantee: 'at_least_once' as const,
+      commitIntervalMs: random.pick([8000, 30_000]),
+      numStandbyReplicas: random.below(2)
+    }
     const kill = await startInstances(cluster, payments, options)
     for (let at = 1; at <= 30; at++) {
       const [key, timestamp, isPaid] = [`k${at}`, startMs + at * 50_000, at === 30 || random.below(4) > 0]

@@ -349,7 +349,10 @@ export const streamsMutants: readonly Mutant[] = [
     breaks: 'a crash counts no record twice',
     file: 'packages/streams/src/runtime/settings.ts',
     edits: [["hasStores ? 'exactly_once_v2'", "false ? 'exactly_once_v2'"]],
-    killedBy: { file: 'packages/streams/test/runtime/default-guarantee.sim.ts', title: 'a crash counts no record twice' }
+    killedBy: {
+      file: 'packages/streams/test/runtime/default-guarantee.sim.ts',
+      title: 'a crash counts no record twice'
+    }
   },
   {
     name: 'applications: a task continues without deleted records',

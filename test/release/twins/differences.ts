@@ -70,7 +70,8 @@ export const DIFFERENCES: readonly Entry[] = [
     }
   },
   {
-    reason: 'A Streams application with a store commits in transactions every second, and its output waits for the commit.',
+    reason:
+      'A Streams application with a store commits in transactions every second, and its output waits for the commit.',
     names: /^(ms |bytes|requests)/,
     applies: (scenario) =>
       scenario.program.kind === 'streams' &&

@@ -1,9 +1,8 @@
 // Admin calls for the cluster as a whole: its brokers, the metadata quorum, and feature levels.
 
-import { nameCoordinatorPermission } from '../denials.ts'
 import type { Uuid } from '@odradek/base'
 import { METADATA_TOPIC, toPlainObject, VERSION } from '@odradek/base'
-import { TxnOffsetCommitRequest,
+import {
   AddRaftVoterRequest,
   AddRaftVoterResponse,
   ApiVersionsRequest,
@@ -18,6 +17,7 @@ import { TxnOffsetCommitRequest,
   MetadataResponse,
   RemoveRaftVoterRequest,
   RemoveRaftVoterResponse,
+  TxnOffsetCommitRequest,
   UnregisterBrokerRequest,
   UnregisterBrokerResponse,
   UnregisterControllerRequest,
@@ -26,6 +26,7 @@ import { TxnOffsetCommitRequest,
   UpdateFeaturesResponse
 } from '@odradek/protocol'
 import { rejectUnknownNames } from '@odradek/world'
+import { nameCoordinatorPermission } from '../denials.ts'
 import { errorForCode, KafkaError } from '../errors.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
 import type { Node } from '../network/metadata.ts'
@@ -365,8 +366,16 @@ export function probeTransactions(
       throw nameCoordinatorPermission(found, transactionalId)
     }
 
-    const { apiKeys } = await cluster.attempt({ anyNode: true }, ApiVersionsRequest, ApiVersionsResponse, clientSoftware, { signal })
-    const canFence = apiKeys.some(({ apiKey, maxVersion }) => apiKey === TxnOffsetCommitRequest.apiKey && maxVersion >= 3)
+    const { apiKeys } = await cluster.attempt(
+      { anyNode: true },
+      ApiVersionsRequest,
+      ApiVersionsResponse,
+      clientSoftware,
+      { signal }
+    )
+    const canFence = apiKeys.some(
+      ({ apiKey, maxVersion }) => apiKey === TxnOffsetCommitRequest.apiKey && maxVersion >= 3
+    )
     return canFence ? 'available' : 'unsupported'
   })
 }

@@ -165,7 +165,9 @@ export class StreamsBuilder {
     if (this.#topology === undefined) {
       const requested = options.topologyOptimization ?? options['topology.optimization'] ?? 'none'
       if (options.repartitionAfterProcessors === false)
-        throw topologyInvalid('repartitionAfterProcessors cannot be false, because records would be partitioned by an outdated key: remove it')
+        throw topologyInvalid(
+          'repartitionAfterProcessors cannot be false, because records would be partitioned by an outdated key: remove it'
+        )
       optimise(this.#graph, readOptimisations(requested))
       this.#graph.write()
       this.#topology = new Topology(this.#graph.topology)

@@ -112,7 +112,8 @@ export class LocalState {
     const parts = this.#parts(name)
     if (parts.some(({ isRestoring }) => isRestoring)) return false
     const threads = [...this.#threads]
-    if (threads.length === 0 || this.#instance.isClosing() || threads.some(({ awaitsTasks }) => awaitsTasks)) return false
+    if (threads.length === 0 || this.#instance.isClosing() || threads.some(({ awaitsTasks }) => awaitsTasks))
+      return false
 
     const running = new Set(parts.filter(({ isActive }) => isActive).map(({ partition }) => partition))
     const nowMs = this.#instance.world.clock.monotonicMs()

@@ -17,7 +17,14 @@ import type { FailedRecord } from '../processor/record.ts'
 import type { AppConfigs, ProcessorWrapper, TimestampExtractor } from '../processor/types.ts'
 import type { DslStores } from '../state/state-store.ts'
 import { BuiltInDslStoreSuppliers, chooseStore, type DslStoreSuppliers } from '../state/stores.ts'
-import { defaultGuarantee, invalid, mergeAppConfigs, type SettingName, type StreamsSettings, streamsSettings } from './settings.ts'
+import {
+  defaultGuarantee,
+  invalid,
+  mergeAppConfigs,
+  type SettingName,
+  type StreamsSettings,
+  streamsSettings
+} from './settings.ts'
 
 type CamelCase<S extends string> = S extends `${infer Head}.${infer Tail}` ? `${Head}${Capitalize<CamelCase<Tail>>}` : S
 type Settings = { readonly [K in Exclude<SettingName, keyof KafkaOptions> as K | CamelCase<K>]?: StreamsSettings[K] }
@@ -324,7 +331,9 @@ function requireConsistent({ settings, clientTags, acceptStateLoss = [] }: ReadO
     throw invalid(`application.id is ${id}: it must be the name of a folder in state.dir`)
   if (server !== '' && !/^.+:\d+$/.test(server)) throw invalid(`application.server is ${server}: it must be host:port`)
   if (!settings['require.committed.offsets'])
-    throw invalid('require.committed.offsets cannot be false, because input would be applied to the state twice: remove it')
+    throw invalid(
+      'require.committed.offsets cannot be false, because input would be applied to the state twice: remove it'
+    )
   const missing = settings['rack.aware.assignment.tags'].find((tag) => !Object.hasOwn(clientTags, tag))
   if (missing !== undefined) throw invalid(`rack.aware.assignment.tags contains ${missing}: set client.tag.${missing}`)
 }

@@ -36,14 +36,15 @@ export async function requireTransactions(
     }
     await new Promise<void>((resolve) => void world.timers.schedule(RETRY_MS, resolve))
   }
-  if (state === 'unsupported') throw unavailable(ErrorCode.UNSUPPORTED_VERSION, 'Upgrade the brokers to Kafka 2.5 or later')
+  if (state === 'unsupported')
+    throw unavailable(ErrorCode.UNSUPPORTED_VERSION, 'Upgrade the brokers to Kafka 2.5 or later')
 }
 
 /** Rethrows the error, with the remedies if it denies the transactional id. */
 export function explainDenial(error: unknown): never {
   if (!(error instanceof KafkaError) || error.code !== 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED') throw error
   throw unavailable(
-    error.errorCode,
+    ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
     `${error.message.replace(/\.$/, '')}. Grant Write on all transactional ids that start with the application id and a hyphen, as the role streams-application does`
   )
 }

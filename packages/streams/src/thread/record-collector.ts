@@ -121,7 +121,8 @@ export class RecordCollector {
         const deadLetter = decideOnFailure(options, failure, { record, node: undefined, refusedBy: topic })
         if (deadLetter !== undefined) this.send(deadLetter)
       }
-    this.#makeProducer = () => forCopies(kafka.producer({ ...producer, transactionalId, transactionTimeoutMs: this.#pace.timeoutMs }))
+    this.#makeProducer = () =>
+      forCopies(kafka.producer({ ...producer, transactionalId, transactionTimeoutMs: this.#pace.timeoutMs }))
     this.#producer = this.#makeProducer()
   }
 

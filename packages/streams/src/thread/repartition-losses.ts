@@ -37,10 +37,7 @@ export class RepartitionLosses {
 }
 
 /** Undefined unless records after the position were deleted. */
-async function describeLoss(
-  consumer: Consumer,
-  { offset, ...topicPartition }: Position
-): Promise<string | undefined> {
+async function describeLoss(consumer: Consumer, { offset, ...topicPartition }: Position): Promise<string | undefined> {
   const key = partitionKey(topicPartition.topic, topicPartition.partition)
   const logStart = (await consumer.beginningOffsets([topicPartition])).get(key) ?? offset
 

@@ -98,8 +98,14 @@ export function requireAcceptedLosses(
     .map(({ topic, message }) => ({ id: `${topic}:deleted-records`, message }))
     .filter(({ id }) => !options.acceptStateLoss?.includes(id))
   if (problems.length > 0) {
-    const texts = problems.map(({ id, message }) => `${message}. To continue without those records, add '${id}' to acceptStateLoss for one deployment.`)
-    throw new OdradekError('STATE_STORE_FAILED', texts.join('\n'), { reason: 'STATE_RECORDS_DELETED', details: { problems } })
+    const texts = problems.map(
+      ({ id, message }) =>
+        `${message}. To continue without those records, add '${id}' to acceptStateLoss for one deployment.`
+    )
+    throw new OdradekError('STATE_STORE_FAILED', texts.join('\n'), {
+      reason: 'STATE_RECORDS_DELETED',
+      details: { problems }
+    })
   }
   for (const { message } of losses) world.logger.log('WARN', 'odradek.streams', message)
 }

@@ -56,7 +56,14 @@ test('repartition topics stay behind a processor, with or without the option', (
       }
       return [...new Set(String(builder.build(options).describe()).match(/\w+(?=-repartition)/g))].sort()
     })
-    assert.deepEqual(topics, [['first', 'second'], ['first', 'second']], method)
+    assert.deepEqual(
+      topics,
+      [
+        ['first', 'second'],
+        ['first', 'second']
+      ],
+      method
+    )
   }
 })
 
@@ -67,7 +74,12 @@ test('repartitionAfterProcessors cannot be turned off', () => {
 test('a merge of a processor with its own input is repartitioned behind the processor', () => {
   const { builder, stream } = byCustomer()
   const all = stream.filter(() => true)
-  all.filter(() => true).merge(all.process<string, Sale>(() => ({ process() {} }))).groupByKey({ name: 'both' }).count()
+  all.groupByKey({ name: 'shared' }).count()
+  all
+    .filter(() => true)
+    .merge(all.process<string, Sale>(() => ({ process() {} })))
+    .groupByKey({ name: 'both' })
+    .count()
   assert.match(String(builder.build(ALL).describe()), /both-merge-repartition/)
 })
 

@@ -152,6 +152,14 @@ export class App {
     await this.cluster.until(() => this.processed.length >= count)
   }
 
+  /** An application refuses state without committed offsets. */
+  async commitStartOffsets(): Promise<void> {
+    const { admin } = this.cluster
+    const [{ partitions }] = (await admin.describeTopics(['in'])).values()
+    const offsets = partitions.map((_, partition) => ({ topic: 'in', partition, offset: 0 }))
+    await admin.alterConsumerGroupOffsets('app', offsets)
+  }
+
   untilCommitted(offset: number, topic = 'in', partition = 0): Promise<void> {
     return this.cluster.until(async () => (await this.cluster.committed(topic, partition)) === offset)
   }

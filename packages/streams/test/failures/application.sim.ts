@@ -5,7 +5,7 @@ import { KafkaError } from '@odradek/client'
 import { ApiKey, apiKeys, ErrorCode } from '@odradek/protocol'
 import { simulate } from '@odradek/testkit'
 import type { KafkaStreams } from '../../src/runtime/kafka-streams.ts'
-import { exactlyOnce, type Program, SimulatedCluster, text } from '../simulated.ts'
+import { atLeastOnce, exactlyOnce, type Program, SimulatedCluster, text } from '../simulated.ts'
 
 function scenario(name: string, run: (cluster: SimulatedCluster) => Promise<void>): void {
   test(name, async () => {
@@ -70,7 +70,7 @@ scenario('each record is counted once, whichever request is refused', async (clu
 })
 
 for (const [api, code, options, expected] of [
-  ['OFFSET_COMMIT', 'GROUP_AUTHORIZATION_FAILED', {}, /GROUP_AUTHORIZATION_FAILED/],
+  ['OFFSET_COMMIT', 'GROUP_AUTHORIZATION_FAILED', atLeastOnce, /GROUP_AUTHORIZATION_FAILED/],
   ['INIT_PRODUCER_ID', 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED', exactlyOnce, /TRANSACTIONAL_ID_AUTH/],
   ['END_TXN', 'PRODUCER_FENCED', exactlyOnce, /within task.timeout.ms \(1000\).*may have outlasted/],
   ['STREAMS_GROUP_HEARTBEAT', 'STREAMS_INVALID_TOPOLOGY', { groupProtocol: 'streams' }, /keeps the topology/]

@@ -82,6 +82,7 @@ for (const { guarantee, options, commit } of GUARANTEES) {
   }
 
   scenario(`the work of a lost task is not committed, and done again, ${guarantee}`, async (app, cluster) => {
+    await app.commitStartOffsets()
     const streams = await app.start(seldom)
     await app.process('a')
     cluster.inject('StreamsGroupHeartbeat', { error: 'UNKNOWN_MEMBER_ID', times: 1 })

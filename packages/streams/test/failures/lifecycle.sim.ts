@@ -58,6 +58,7 @@ scenario(
   'a task that is restored during a close does not make the application RUNNING again',
   async (app, cluster) => {
     await app.send('a', CHANGELOG)
+    await app.commitStartOffsets()
     const slowRestore = cluster.inject('Fetch', { clientId: 'restore', delayMs: 1000 })
     cluster.inject('StreamsGroupHeartbeat', { delayMs: 600 })
     const streams = app.create()

@@ -111,6 +111,7 @@ scenario(
 scenario(
   'each store keeps its own checkpoint over restarts, and only one beyond its changelog is emptied',
   async (app, cluster) => {
+    await app.commitStartOffsets()
     const storeSupplier = () => app.storeSupplier({ taskId: 'u' })
     const run = async (options?: StreamsOptions) => {
       const streams = await app.start(
@@ -138,6 +139,7 @@ scenario(
 scenario(
   'a store is unavailable while one of its partitions is restored, and gets its headers from committed records',
   async (app, cluster) => {
+    await app.commitStartOffsets()
     const producer = cluster.kafka.producer({ transactionalId: 'earlier' })
     const record = { partition: 1, key: 'k', timestamp: TIMESTAMP, headers: { h: 'v' } }
     await producer.transaction((transaction) => transaction.send('app-h-changelog', { ...record, value: 'a' }))
@@ -163,6 +165,7 @@ scenario(
 scenario(
   'four tasks are restored at a time, and lost ones neither start nor write their stores',
   async (app, cluster) => {
+    await app.commitStartOffsets()
     for (let partition = 0; partition < 6; partition++) await app.send('a', CHANGELOG, partition)
     const stall = stallRestoration(app)
     const { calls, options } = listen()
@@ -198,6 +201,7 @@ scenario(
 scenario(
   'records and stores wait for a schema registry that is away',
   async (app, cluster) => {
+    await app.commitStartOffsets()
     let isAway = true
     const loaded = new Set<string>()
     const whenBack = async () => assert.ok(!isAway, new KafkaError(ErrorCode.REQUEST_TIMED_OUT))

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { JoinWindows, Suppressed, TimeWindows } from '../../src/index.ts'
 import { OPTIONAL_PREFIX } from '../../src/processor/observed-time.ts'
 import { decodeOffsetMetadata, encodeOffsetMetadata } from '../../src/thread/offset-metadata.ts'
-import { exactlyOnce, type Program, SESSION_MS, text } from '../simulated.ts'
+import { atLeastOnce, exactlyOnce, type Program, SESSION_MS, text } from '../simulated.ts'
 import { DAY, HOUR, hourly, MINUTE, type Months, scenario } from './support.ts'
 
 const WEEKEND = 64 * HOUR
@@ -113,7 +113,7 @@ scenario('an accepted loss of windows is reported with its store and partition',
   const logging = { 'retention.ms': String(DAY) }
   assert.deepEqual(await acrossRestart(months, { stopped: WEEKEND, logging, options: ACCEPTING }), [])
   assert.equal(months.warnings.length, 1)
-  assert.match(months.warnings[0], /^The store hourly may have lost open windows in partition 0: .* offsets 0 to 1 of/)
+  assert.match(months.warnings[0], /^The store hourly may have lost open windows in partition 0: .* offsets 0 to 3 of/)
 })
 
 scenario('the deletion of expired windows by the brokers is not reported', async (months) => {
@@ -159,7 +159,8 @@ scenario('a store on disk that has missed deleted records needs consent, and kee
     await months.send(key, 'sale')
   }
   await months.pause(WEEKEND)
-  for (const _ of [1, 2]) await assert.rejects(months.start(program, months.onDisk), { reason: 'STATE_RECORDS_DELETED' })
+  for (const _ of [1, 2])
+    await assert.rejects(months.start(program, months.onDisk), { reason: 'STATE_RECORDS_DELETED' })
   months.warnings.length = 0
 
   await months.start(program, { ...months.onDisk, ...ACCEPTING })
@@ -238,10 +239,10 @@ scenario('a changelog with an unlimited retention from an administrator gets no 
 scenario('stream time that is not committed deletes nothing', async (months) => {
   const start = months.now - 30 * DAY
   {
-    await using _ = await months.start(pairs('join'))
+    await using _ = await months.start(pairs('join'), atLeastOnce)
     await months.send('a', 'left1', start)
   }
-  const crashing = await months.start(pairs('join'), { commitIntervalMs: HOUR })
+  const crashing = await months.start(pairs('join'), { ...atLeastOnce, commitIntervalMs: HOUR })
   await months.send('a', 'right1', start)
   await months.send('a', 'left2', start + 3 * DAY)
   await months.cluster.sleep(3000)
@@ -249,7 +250,7 @@ scenario('stream time that is not committed deletes nothing', async (months) => 
   assert.equal(await months.tombstoneCount('pairs-this-join-store'), 0)
 
   await months.cluster.sleep(2 * SESSION_MS)
-  await months.start(pairs('join'))
+  await months.start(pairs('join'), atLeastOnce)
   await months.cluster.until(async () => (await months.tombstoneCount('pairs-this-join-store')) === 1)
   assert.deepEqual(await months.cluster.values('out'), ['left1+right1', 'left1+right1'])
 })

@@ -28,7 +28,10 @@ async function assertLossStops(months: Months, streams: KafkaStreams | undefined
   for (const each of [() => streams, restart]) {
     const instance = await each()
     await months.cluster.until(() => instance === undefined || instance.state === 'ERROR')
-    assert.match(months.warnings.splice(0).join(), /deleted offsets 1 to 1 of app-moved-repartition-0.*retention\.ms.*acceptStateLoss/)
+    assert.match(
+      months.warnings.splice(0).join(),
+      /deleted offsets 1 to 1 of app-moved-repartition-0.*retention\.ms.*acceptStateLoss/
+    )
   }
   assert.deepEqual(await months.cluster.values('out'), ['sale'])
 

@@ -11,7 +11,10 @@ const topics = { in: 1, out: 1 }
 function create(cluster: SimulatedCluster, options: StreamsOptions = {}, name = 'a'): KafkaStreams {
   const builder = new StreamsBuilder()
   const input = builder.stream('in', text)
-  input.toTable({ ...text, store: 'latest' }).toStream().to('out', text)
+  input
+    .toTable({ ...text, store: 'latest' })
+    .toStream()
+    .to('out', text)
   input.groupBy(() => 'all', { ...text, name: 'all' }).count({ store: 'count' })
   const { world } = cluster.machine(name)
   const consumer = { sessionTimeoutMs: 6000, heartbeatIntervalMs: 1000 }
@@ -21,7 +24,10 @@ function create(cluster: SimulatedCluster, options: StreamsOptions = {}, name = 
 
 async function send(cluster: SimulatedCluster, count: number, value = 'v'): Promise<void> {
   await using producer = cluster.kafka.producer()
-  await producer.sendBatch('in', Array.from({ length: count }, (_, at) => ({ key: `k${at}`, value })))
+  await producer.sendBatch(
+    'in',
+    Array.from({ length: count }, (_, at) => ({ key: `k${at}`, value }))
+  )
 }
 
 const readCount = (streams: KafkaStreams): unknown =>

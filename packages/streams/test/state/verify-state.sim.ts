@@ -8,7 +8,7 @@ import { CheckpointDetails } from '../../src/state/checkpoint.ts'
 import { keyValueStore } from '../../src/state/create-store.ts'
 import { StateFolder } from '../../src/state/disk/state-folder.ts'
 import { type Checkpoints, MemoryStorage } from '../../src/state/task-storage.ts'
-import { type Program, SimulatedCluster, text } from '../simulated.ts'
+import { atLeastOnce, type Program, SimulatedCluster, text } from '../simulated.ts'
 
 const CHANGELOG = 'app-s-changelog'
 const RETENTION_MS = 60_000
@@ -53,7 +53,7 @@ for (const [kind, program] of Object.entries(programs)) {
         await complete(cluster.sleep(awayMs))
         let restored = 0
         const stateRestoreListener = { onRestoreEnd: (_: unknown, __: string, count: number) => (restored += count) }
-        const streams = cluster.instance('a', program, { stateDir: '/state', stateRestoreListener })
+        const streams = cluster.instance('a', program, { ...atLeastOnce, stateDir: '/state', stateRestoreListener })
         await complete(streams.start().then(() => cluster.sleep(runMs)))
         const keys = Array.from(streams.keyValueStore('s').all(), ([key]) => key).join('')
         await complete(streams.close())
@@ -134,7 +134,7 @@ test('a store with a reused changelog does not adopt the local state that 0.5 le
   await simulate(CALM, async (sim) => {
     const cluster = await SimulatedCluster.start(sim, { in: 1, [CHANGELOG]: 1 })
     await sim.complete(cluster.send(CHANGELOG, [['a', 'v']]))
-    const streams = cluster.instance('a', program, { stateDir: '/state' })
+    const streams = cluster.instance('a', program, { ...atLeastOnce, stateDir: '/state' })
     await sim.complete(streams.start())
     assert.deepEqual([...streams.keyValueStore('other').all()], [['a', 'v']])
     await sim.complete(streams.close())

@@ -87,7 +87,10 @@ export function testApplications(
         'many',
         Array.from({ length: 500 }, (_, at) => ({ key: `k${at % 2}`, value: 'v' }))
       )
-      await using streams = open(builder.build(), 'cached', { commitIntervalMs: 60_000 })
+      await using streams = open(builder.build(), 'cached', {
+        commitIntervalMs: 60_000,
+        processingGuarantee: 'at_least_once'
+      })
       await streams.start()
       const store = streams.keyValueStore<string, number>('many')
       while (store.get('k0') !== 250 || store.get('k1') !== 250) await new Promise((resolve) => setTimeout(resolve, 20))

@@ -12,7 +12,10 @@ const EXACTLY_ONCE = { processingGuarantee: 'exactly_once_v2' } as const
 /** Its consumer joins the group only with `join`. */
 async function start(cluster: SimulatedCluster, given: StreamsOptions = {}) {
   const { kafka, world, options } = createHost(cluster, given)
-  const collector = new RecordCollector({ kafka, world, options, cachedBytes: () => 0 }, given.processingGuarantee && 't')
+  const collector = new RecordCollector(
+    { kafka, world, options, cachedBytes: () => 0 },
+    given.processingGuarantee && 't'
+  )
   await collector.start()
   const consumer = kafka.consumer({ groupId: 'app', enableAutoCommit: false })
 

@@ -265,7 +265,10 @@ for (const target of ['earliest', 'latest'] as const)
 scenario('a new toTable needs consent once, and only if its input was consumed', async (cluster, deploy) => {
   await deploy((builder) => builder.stream('users').to('out'))
   const program: Program = (builder) => [users(builder), builder.stream('in', text).toTable({ ...text, store: 'in' })]
-  const { details } = await cluster.instance('b', program).start().catch((error) => error)
+  const { details } = await cluster
+    .instance('b', program)
+    .start()
+    .catch((error) => error)
   const [{ id, store }, ...others] = details.problems
   assert.deepEqual([store, others], ['users', []])
   await using accepting = cluster.instance('b', program, { acceptStateLoss: [id] })

@@ -58,10 +58,10 @@ const ROWS: Record<string, Row> = {
     skipped: ['users'],
     refused: ['input-consumed']
   },
-  'a new toTable of a consumed topic starts incomplete': {
+  'a new toTable of a consumed topic is refused': {
     before: ['users'],
     after: ['users', 'converted'],
-    incomplete: ['converted']
+    refused: ['stream-consumed']
   },
   'a toTable that gets a changelog is not reported if its loss is accepted': {
     before: ['users'],

@@ -13,7 +13,11 @@ export interface Database {
   /** Writes at once in a synchronous transaction. In a batch the writer thread reads the value later. */
   put(key: Buffer, value: Uint8Array): unknown
   remove(key: Buffer): unknown
-  getRange(range: { readonly start?: Buffer; readonly end?: Buffer; readonly reverse?: boolean }): Iterable<{ key: Buffer; value: Buffer }>
+  getRange(range: {
+    readonly start?: Buffer
+    readonly end?: Buffer
+    readonly reverse?: boolean
+  }): Iterable<{ key: Buffer; value: Buffer }>
   getKeys(range: { readonly start?: Buffer; readonly offset: number; readonly limit: number }): Iterable<Buffer>
   getStats(): object
   clearSync(): void
