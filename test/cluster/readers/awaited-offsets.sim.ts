@@ -44,6 +44,7 @@ async function loadStore(cluster: SimulatedCluster, program: (builder: StreamsBu
   program(builder)
   const streams = new KafkaStreams(builder.build(), {
     applicationId: 'app',
+    processingGuarantee: 'at_least_once',
     brokers: cluster.brokers,
     world: cluster.machine('app').world,
     'restore.consumer.client.id': 'reader',

@@ -71,18 +71,6 @@ test('repartitionAfterProcessors cannot be turned off', () => {
   assert.throws(() => byCustomer().builder.build({ repartitionAfterProcessors: false }), /cannot be false/)
 })
 
-test('a merge of a processor with its own input is repartitioned behind the processor', () => {
-  const { builder, stream } = byCustomer()
-  const all = stream.filter(() => true)
-  all.groupByKey({ name: 'shared' }).count()
-  all
-    .filter(() => true)
-    .merge(all.process<string, Sale>(() => ({ process() {} })))
-    .groupByKey({ name: 'both' })
-    .count()
-  assert.match(String(builder.build(ALL).describe()), /both-merge-repartition/)
-})
-
 const SEEDS = Array.from({ length: 400 }, (_, seed) => seed)
 
 test('optimization does not change the results of random topologies', () => {

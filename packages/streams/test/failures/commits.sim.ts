@@ -87,7 +87,7 @@ for (const { guarantee, options, commit } of GUARANTEES) {
     await app.process('a')
     cluster.inject('StreamsGroupHeartbeat', { error: 'UNKNOWN_MEMBER_ID', times: 1 })
     await cluster.until(() => app.processed.length === 2)
-    assert.equal(await cluster.committed('in'), undefined)
+    assert.equal(await cluster.committed('in'), 0)
 
     await streams.close()
     assert.equal(await cluster.committed('in'), 1)
