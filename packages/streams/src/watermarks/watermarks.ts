@@ -21,7 +21,7 @@ interface WatermarksParts {
 }
 
 /** The intervals of snapshots: while a task is about to pause, normally, and while nothing changes. */
-const SNAPSHOT_MS = { urgent: 50, normal: 200, quiet: 1000 }
+const SNAPSHOT_MS = { urgent: 50, normal: 150, quiet: 1000 }
 const QUIET_AFTER_MS = 3000
 /** Watermarks advance only with commits. */
 const COMMIT_MS = { urgent: 100, normal: 1000 }

@@ -151,6 +151,19 @@ for (const [idleMs, ageMs, expected] of [
     assert.equal(turns(), expected)
   })
 
+test('after a rebalance, a record waits for a new fetch of an empty partition', async () => {
+  const { tasks, agesMs, executor, process, turns } = create()
+  tasks[0].records = 1
+  tasks[0].queues.isComplete = false
+  agesMs['y own'] = FRESH_MS / 2
+  executor.onRebalanced()
+  await process()
+  assert.equal(turns(), '')
+  agesMs['y own'] = 0
+  await process()
+  assert.equal(turns(), 'a')
+})
+
 test('a sleep that is woken leaves no timer, and still gives timers a turn', async () => {
   const { calls, slices } = create()
   const slept = slices.sleep(1000)

@@ -1,0 +1,207 @@
+// Event time behind a repartition: what it waits for, and what it costs.
+import assert from 'node:assert/strict'
+import { mock, test } from 'node:test'
+import { simulate } from '@odradek/testkit'
+import type { KStream } from '../../src/dsl/k-stream.ts'
+import { TimeWindows } from '../../src/dsl/windows.ts'
+import type { ProcessorContext } from '../../src/processor/types.ts'
+import { LEAD_MAX } from '../../src/watermarks/lead.ts'
+import { exactlyOnce, type Program, SimulatedCluster, text } from '../simulated.ts'
+
+function scenario(name: string, run: (cluster: SimulatedCluster) => Promise<void>): void {
+  test(name, async () => {
+    await simulate({ seed: 1 }, async (sim) => {
+      const cluster = await SimulatedCluster.start(sim, { in: 2 }, 1, { 'log.retention.ms': '-1' })
+      await sim.complete(run(cluster))
+    })
+  })
+}
+
+function countWindows(stream: KStream<string, string>, onFinal: (end: number, count: number) => void): void {
+  stream
+    .groupByKey()
+    .windowedBy(new TimeWindows(1000))
+    .emitStrategy('onWindowClose')
+    .count()
+    .toStream()
+    .foreach(({ window }, count) => onFinal(window.end, Number(count)))
+}
+
+async function write({ kafka }: SimulatedCluster, topic: string, partition: number, timestamps: readonly number[]) {
+  await using producer = kafka.producer()
+  await producer.sendBatch(
+    topic,
+    timestamps.map((timestamp) => ({ partition, key: 'k', value: 'v', timestamp }))
+  )
+}
+
+async function openTransaction({ kafka }: SimulatedCluster, partition: number) {
+  const producer = kafka.producer({ transactionalId: 'other' })
+  await producer.initTransactions()
+  producer.beginTransaction()
+  await producer.send('in', { partition, key: 'k', value: 'v', timestamp: 500 })
+  return producer
+}
+
+for (const repartitions of [1, 2])
+  scenario(
+    `${repartitions} repartitions delay final results by at most 200 ms each on average, and idling is free`,
+    async (cluster) => {
+      const { clock } = cluster.sim.node('a').world
+      // Without watermarks, a window closes when the first later record arrives.
+      const passedAtMs = new Map<number, number>()
+      const delaysMs: number[] = []
+      const program: Program = (builder) => {
+        let stream = builder.stream('in', text)
+        for (let left = repartitions; left > 0; left--) stream = stream.repartition()
+        const watched = stream.peek((_, second) => void passedAtMs.getOrInsert(Number(second), clock.now()))
+        countWindows(watched, (end) => delaysMs.push(clock.now() - (passedAtMs.get(end) as number)))
+      }
+      await cluster.instance('a', program, { ...exactlyOnce, commitIntervalMs: 100 }).start()
+      const producer = cluster.kafka.producer()
+      for (let at = 0; at < 300; at++, await cluster.sleep(23)) {
+        const timestamp = clock.now()
+        await producer.send('in', {
+          partition: at % 2,
+          key: 'k',
+          value: String(timestamp - (timestamp % 1000)),
+          timestamp
+        })
+      }
+      await cluster.sleep(3000)
+      const meanMs = delaysMs.reduce((sum, ms) => sum + ms) / delaysMs.length
+      assert.ok(delaysMs.length >= 6 && meanMs <= 200 * repartitions, String(delaysMs))
+
+      const requests = mock.method(Object.getPrototypeOf(cluster.admin), 'listConsumerGroupOffsets')
+      await cluster.sleep(10_000)
+      assert.equal(requests.mock.callCount(), 0)
+      await write(cluster, 'in', 0, [clock.now()])
+      await cluster.until(() => requests.mock.callCount() > 0)
+      requests.mock.restore()
+    }
+  )
+
+scenario(
+  'a backlog keeps a bounded number of windows open, and does not wait for a long commit interval',
+  async (cluster) => {
+    const length = 2.5 * LEAD_MAX
+    await write(
+      cluster,
+      'in',
+      0,
+      Array.from({ length }, (_, at) => 1000 + 100 * at)
+    )
+    const blocking = await openTransaction(cluster, 1)
+    let [read, counted, openMax] = [0, 0, 0]
+    const program: Program = (builder) => {
+      const stream = builder
+        .stream('in', text)
+        .repartition()
+        .peek(() => {
+          openMax = Math.max(openMax, ++read - counted)
+        })
+      countWindows(stream, (_, count) => {
+        counted += count
+      })
+    }
+    const streams = cluster.instance('a', program, { processingGuarantee: 'at_least_once', commitIntervalMs: 600_000 })
+    await streams.start()
+    await cluster.sleep(10_000)
+
+    assert.equal(counted, 0)
+    assert.match(streams.health().waiting?.find(({ kind }) => kind === 'watermark')?.message ?? '', /in-1$/)
+    const lag = [...streams.metrics()].find(({ name }) => name === 'watermark-lag-ms')
+    assert.deepEqual([lag?.tags.topic, lag?.tags.partition], ['in', '1'])
+
+    await blocking.abortTransaction()
+    await cluster.sleep(10_000)
+    assert.equal(read, length)
+    assert.ok(openMax < 1.2 * LEAD_MAX, String(openMax))
+  }
+)
+
+scenario('a stream-time punctuation waits for the slowest partition', async (cluster) => {
+  await write(cluster, 'in', 0, [1000, 5000])
+  const blocking = await openTransaction(cluster, 1)
+  const events: string[] = []
+  const program: Program = (builder) =>
+    builder
+      .stream('in', text)
+      .repartition()
+      .process(() => ({
+        init: (context: ProcessorContext) =>
+          void context.schedule(
+            1000,
+            'STREAM_TIME',
+            (time) => void events.push(`${time}=${context.currentStreamTimeMs()}`)
+          ),
+        process: ({ timestamp }) => void events.push(String(timestamp))
+      }))
+  await cluster.instance('a', program).start()
+  await cluster.sleep(3000)
+  await blocking.commitTransaction()
+  await cluster.until(() => events.length >= 4)
+  assert.deepEqual(events, ['1000', '5000', '500', '5000=5000'])
+})
+
+for (const added of ['partition', 'topic'])
+  scenario(`windows wait for an added ${added} of a pattern`, async (cluster) => {
+    const counts: number[] = []
+    const program: Program = (builder) =>
+      countWindows(builder.stream(/^in.*/, text).repartition({ partitions: 1 }), (_, count) => counts.push(count))
+    await cluster.instance('a', program).start()
+    await write(cluster, 'in', 0, [1000])
+    await cluster.sleep(4000)
+    if (added === 'topic') await cluster.admin.createTopics([{ name: 'in2', numPartitions: 3 }])
+    else await cluster.admin.createPartitions({ in: 3 })
+    await cluster
+      .connect(cluster.sim.node('b').world)
+      .producer()
+      .send(added === 'topic' ? 'in2' : 'in', { partition: 2, key: 'k', value: 'v', timestamp: 1500 })
+    await write(cluster, 'in', 0, [3000])
+    await cluster.sleep(10_000)
+    assert.deepEqual(counts, [2])
+  })
+
+scenario('active and standby stores expire by the watermark', async (cluster) => {
+  const program: Program = (builder) =>
+    builder
+      .stream('in', text)
+      .repartition({ partitions: 1 })
+      .groupByKey()
+      .windowedBy(new TimeWindows(1000))
+      .count({ store: 'counts' })
+  const instances = ['a', 'b'].map((node) => cluster.instance(node, program, { ...exactlyOnce, numStandbyReplicas: 1 }))
+  await Promise.all(instances.map((each) => each.start()))
+  for (const timestamp of [1000, 500_000, 500_001]) {
+    await write(cluster, 'in', 0, [timestamp])
+    await cluster.sleep(5000)
+  }
+  for (const streams of instances) {
+    const store = streams.windowStore('counts', { staleStores: true })
+    assert.deepEqual(
+      [...store.all()].map(([{ window }]) => window.start),
+      [500_000]
+    )
+  }
+})
+
+scenario('windows close behind the cycle of a foreign-key join', async (cluster) => {
+  await cluster.admin.createTopics([{ name: 'rows', numPartitions: 2 }])
+  const counts: number[] = []
+  const program: Program = (builder) => {
+    const joined = builder.table('in', text).join(
+      builder.table('rows', text),
+      () => 'k',
+      (left: string) => left
+    )
+    countWindows(joined.toStream({ tombstones: 'drop' }).repartition(), (_, count) => counts.push(count))
+  }
+  await cluster.instance('a', program).start()
+  await cluster.kafka.producer().send('rows', { key: 'k', value: 'v', timestamp: 0 })
+  for (const timestamp of [1000, 5000]) {
+    await cluster.kafka.producer().send('in', { key: 'k', value: String(timestamp), timestamp })
+    await cluster.sleep(8000)
+  }
+  assert.deepEqual(counts, [1])
+})
