@@ -51,6 +51,7 @@ async function start(
     world,
     consumer,
     commitIntervalMs: 200,
+    processingGuarantee: 'at_least_once',
     ...options
   })
   await streams.start()
