@@ -33,6 +33,8 @@ interface Plugin {
   readonly name: string
   readonly aliases?: readonly string[]
   readonly version: string
+  /** True for Odradek's own connectors, whose default formats depend on whether they are new (`isNewConnector`). */
+  readonly isBuiltIn?: boolean
   readonly settings?: Readonly<Record<string, SettingDefinition>>
   /** Validates the settings as a whole. Throws if they conflict. */
   check?(settings: Settings, origin?: SettingsOrigin): void

@@ -147,3 +147,12 @@ export function patternSetting(settings: Settings, name: string): Pattern {
 export function wholePattern(settings: Settings, name: string): RegExp {
   return patternSetting(settings, name).whole
 }
+
+/** The worker adds this entry to the settings of a new connector's tasks. */
+export const FORMATS_SETTING = 'odradek.formats'
+export const NEW_CONNECTOR = { [FORMATS_SETTING]: '0.12' } as const
+
+/** Whether a task belongs to a connector that first ran on 0.12 or later, and so has no earlier formats to keep. */
+export function isNewConnector(settings: Settings): boolean {
+  return settings[FORMATS_SETTING] === NEW_CONNECTOR[FORMATS_SETTING]
+}

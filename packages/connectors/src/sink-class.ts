@@ -5,6 +5,7 @@ import { closest } from '@odradek/base'
 import {
   ConfigError,
   equalTasks,
+  FORMATS_SETTING,
   type SettingDefinition,
   type Settings,
   type SettingsOrigin,
@@ -110,7 +111,7 @@ export function readPairs(settings: Settings, name: string): [string, string][] 
 
 function isKnown({ served, withoutEffect, unsupported, servedFamilies }: SinkClass, name: string): boolean {
   if (Object.hasOwn(served, name) || Object.hasOwn(unsupported, name) || withoutEffect.includes(name)) return true
-  return WORKER_SETTINGS.test(name) || servedFamilies?.test(name) === true
+  return name === FORMATS_SETTING || WORKER_SETTINGS.test(name) || servedFamilies?.test(name) === true
 }
 
 /** Returns the unsupported settings that are tolerated. */

@@ -8,6 +8,7 @@ import type { AdminOptions } from '@odradek/client'
 import { SettingsChecks } from '../herder/checks.ts'
 import type { TargetState } from '../herder/connector-state.ts'
 import { exactlyOnceSupport } from '../herder/exactly-once-checks.ts'
+import { ConnectorFormats } from '../herder/formats.ts'
 import {
   type ClusterOperations,
   type ConnectorInfo,
@@ -71,6 +72,7 @@ export class DistributedHerder implements Herder {
   readonly #configs: ConfigStore
   readonly #statuses: StatusStore
   readonly #offsets: OffsetTopics
+  readonly #formats: ConnectorFormats
   readonly #group: WorkerGroup
   readonly #work: LocalWork
   readonly #keys: SessionKeys
@@ -124,6 +126,7 @@ export class DistributedHerder implements Herder {
     })
     this.#statuses = new StatusStore({ ...base, workerId, stopping: this.#stopping.signal })
     this.#offsets = new OffsetTopics(base)
+    this.#formats = new ConnectorFormats(options, this.#offsets.shared)
 
     this.#group = new WorkerGroup({
       world,
@@ -161,6 +164,7 @@ export class DistributedHerder implements Herder {
     this.#taskConfigs = new TaskConfigs({
       ...shared,
       checks: this.checks,
+      formats: this.#formats,
       work: this.#work,
       signal,
       isLeaderDriven: url === undefined
@@ -470,7 +474,7 @@ export class DistributedHerder implements Herder {
     return this.#runAsLeader('Only the leader can set connector configs.', async () => {
       const { name } = settings
       if (this.#configs.view.connectors.has(name)) throw new RestError(409, `Connector ${name} already exists`)
-      this.checks.validated(settings)
+      await this.#formats.record(this.checks.validated(settings), this.checks.resolved(settings))
       const targets = target === 'RUNNING' ? [] : [configRecords.target(name, target)]
       await this.#configs.write([...targets, configRecords.connector(name, settings)])
       return { ...this.connectorInfo(name), config: settings }
@@ -490,15 +494,18 @@ export class DistributedHerder implements Herder {
 
   async #configure(settings: Settings): Promise<{ info: ConnectorInfo; isNew: boolean }> {
     const { name } = settings
-    this.checks.validated(settings)
+    const connector = this.checks.validated(settings)
     const isNew = !this.#configs.view.connectors.has(name)
+    if (isNew) await this.#formats.record(connector, this.checks.resolved(settings))
     await this.#configs.write([configRecords.connector(name, settings)])
     return { info: { ...this.connectorInfo(name), config: settings }, isNew }
   }
 
   delete(name: string): Promise<void> {
     return this.#runAsLeader('Only the leader can delete connector configs.', async () => {
-      this.connectorInfo(name)
+      const { config } = this.connectorInfo(name)
+      const connector = this.options.plugins.find(config['connector.class'] ?? '')
+      await this.#formats.record(connector, config, { hasRun: true })
       await this.#configs.write([configRecords.connector(name, null), configRecords.target(name, null)])
     })
   }

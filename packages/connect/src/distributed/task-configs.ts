@@ -4,6 +4,7 @@
 import { exactBackoffMs } from '@odradek/world'
 import type { Connector } from '../connector.ts'
 import type { SettingsChecks } from '../herder/checks.ts'
+import type { ConnectorFormats } from '../herder/formats.ts'
 import { ForwardRequestError, type WorkerOptions } from '../herder/herder.ts'
 import { RestError } from '../plugins.ts'
 import { sendToWorker } from '../rest/forward.ts'
@@ -29,6 +30,7 @@ export interface ClusterAccess {
 
 export interface TaskConfigsOptions extends ClusterAccess {
   readonly checks: SettingsChecks
+  readonly formats: ConnectorFormats
   readonly work: LocalWork
   readonly signal: AbortSignal
   /**
@@ -106,7 +108,7 @@ export class TaskConfigs {
       try {
         const connector = options.plugins.get(settings['connector.class'] ?? '')
         connector.check?.(checks.resolved(settings), { isStored: true })
-        const tasks = await taskConfigs(connector, settings, (given) => checks.resolved(given))
+        const tasks = await this.#createTasks(connector, settings)
         await this.#refresh()
         if (configs.view.connectors.get(name) !== settings || !isDue(settings)) continue
 
@@ -119,6 +121,11 @@ export class TaskConfigs {
         if (!signal.aborted) await this.#backOff(name, settings, attempt, error)
       }
     }
+  }
+
+  async #createTasks(connector: Connector, settings: Settings): Promise<Settings[]> {
+    const { formats, checks } = this.#options
+    return await taskConfigs(connector, await formats.addTo(connector, settings), (given) => checks.resolved(given))
   }
 
   async #refresh(options?: { awaitsTransactions: boolean }): Promise<void> {
@@ -135,12 +142,12 @@ export class TaskConfigs {
   }
 
   async #generate(name: string, settings: Settings): Promise<void> {
-    const { work, checks, configs, signal } = this.#options
+    const { work, configs, signal } = this.#options
     for (let attempt = 0; !signal.aborted; attempt++) {
       const connector = this.#createConnector(name, settings)
       if (connector === undefined || configs.view.targetState(name) !== 'RUNNING') return
       try {
-        const tasks = await taskConfigs(connector, settings, (given) => checks.resolved(given))
+        const tasks = await this.#createTasks(connector, settings)
         if (this.#createConnector(name, settings) === undefined) return
         if (this.#isNew(name, settings, tasks)) await this.#publish(name, settings, tasks)
         return

@@ -7,9 +7,12 @@ import type { Settings } from '../settings.ts'
 import { createTask } from '../worker/create-task.ts'
 import { type RunningTask, stopTaskGracefully, type TaskHost } from '../worker/task.ts'
 import { taskConfigs } from '../worker/task-configs.ts'
+import type { ConnectorFormats } from './formats.ts'
 
 export type TargetState = 'RUNNING' | 'PAUSED' | 'STOPPED'
 export type State = 'UNASSIGNED' | 'RUNNING' | 'PAUSED' | 'FAILED' | 'RESTARTING' | 'STOPPED'
+
+type Host = TaskHost & { readonly formats: ConnectorFormats }
 
 interface Task {
   readonly settings: Settings
@@ -32,9 +35,9 @@ export class ConnectorState {
   target: TargetState
   error: Error | undefined
   #tasks: Task[] = []
-  readonly #host: TaskHost
+  readonly #host: Host
 
-  constructor(host: TaskHost, connector: Connector, settings: Settings, target: TargetState) {
+  constructor(host: Host, connector: Connector, settings: Settings, target: TargetState) {
     this.#host = host
     this.name = settings.name
     this.connector = connector
@@ -92,7 +95,11 @@ export class ConnectorState {
   }
 
   async #generateTaskConfigs(): Promise<Settings[]> {
-    const configs = taskConfigs(this.connector, this.settings, (given) => this.#host.resolve(given))
+    const { formats } = this.#host
+    await formats.record(this.connector, this.#host.resolve(this.settings))
+    const settings = await formats.addTo(this.connector, this.settings)
+
+    const configs = taskConfigs(this.connector, settings, (given) => this.#host.resolve(given))
     if (!(await endsWithin(this.#host.world, configs, TASK_CONFIGS_MS_MAX)))
       throw new Error(`the connector did not generate its task configs within ${TASK_CONFIGS_MS_MAX} ms`)
     return await configs

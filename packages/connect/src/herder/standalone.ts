@@ -11,6 +11,7 @@ import type { Settings } from '../settings.ts'
 import { stackTrace } from '../worker/failures.ts'
 import { SettingsChecks } from './checks.ts'
 import { ConnectorState, type TargetState } from './connector-state.ts'
+import { ConnectorFormats } from './formats.ts'
 import type { ConnectorInfo, ConnectorStatus, Herder, RestartOptions, StateInfo, WorkerOptions } from './herder.ts'
 import { Loggers } from './loggers.ts'
 import { checkNewFile } from './new-files.ts'
@@ -23,6 +24,7 @@ export class StandaloneHerder implements Herder {
   readonly options: HerderOptions
   readonly checks: SettingsChecks
   readonly loggers: Loggers
+  readonly #formats: ConnectorFormats
   readonly #connectors = new Map<string, ConnectorState>()
   /** The names of connectors whose creation is still queued. */
   readonly #creating = new Set<string>()
@@ -36,6 +38,7 @@ export class StandaloneHerder implements Herder {
   constructor(options: HerderOptions) {
     this.options = options
     this.checks = new SettingsChecks(options)
+    this.#formats = new ConnectorFormats(options, options.offsets)
     this.loggers = new Loggers(options.world, options.levels)
   }
 
@@ -137,6 +140,7 @@ export class StandaloneHerder implements Herder {
     const host = {
       ...this.options,
       ...this.checks.redactingContext(settings),
+      formats: this.#formats,
       resolve: (given: Settings) => this.checks.resolved(given),
       onTopic: ({ connector: of }: { connector: string }, topic: string) => this.#addTopic(of, topic)
     }
@@ -210,6 +214,7 @@ export class StandaloneHerder implements Herder {
     await this.#changes.run(async () => {
       const { target, connector, settings } = this.get(name)
       if (target !== 'STOPPED') throw notStopped(name)
+      await this.#formats.record(connector, this.checks.resolved(settings))
       const changes =
         offsets ?? (await this.connectorOffsets(name)).map(({ partition }) => ({ partition, offset: null }))
       if (connector.type === 'sink') return alterSinkOffsets(this.options, this.checks.resolved(settings), changes)

@@ -1,8 +1,9 @@
 // The offsets of a sink are those of its consumer group.
 
+import type { Admin } from '@odradek/client'
 import { RestError } from '../plugins.ts'
 import type { Settings } from '../settings.ts'
-import { createAdmin, type TaskHost } from '../worker/task.ts'
+import { createAdmin, createAdminLike, type TaskHost } from '../worker/task.ts'
 import type { ConnectorOffset } from './offset-store.ts'
 
 type Host = Pick<TaskHost, 'kafka' | 'worker'>
@@ -15,9 +16,17 @@ const isWholeNumber = (value: unknown): boolean =>
   !Array.isArray(value) && /^\+?\d+$/.test(String(value)) && Number.isSafeInteger(Number(value))
 
 export async function listSinkOffsets(host: Host, settings: Settings): Promise<ConnectorOffset[]> {
-  const admin = createAdmin(host, settings)
+  return await listAndClose(createAdmin(host, settings), sinkGroupId(host, settings))
+}
+
+/** Needs only the credentials and permissions of the sink's consumer. */
+export async function hasSinkOffsets(host: Host, settings: Settings): Promise<boolean> {
+  const offsets = await listAndClose(createAdminLike(host, settings, 'consumer'), sinkGroupId(host, settings))
+  return offsets.length > 0
+}
+
+async function listAndClose(admin: Admin, group: string): Promise<ConnectorOffset[]> {
   try {
-    const group = sinkGroupId(host, settings)
     const found = await admin.listConsumerGroupOffsets([group])
     const committed = [...(found.get(group)?.offsets.values() ?? [])].filter((position) => position !== null)
     return committed.map(({ topic, partition, offset }) => ({

@@ -4,12 +4,14 @@
 import type { SinkNotes } from '../connector.ts'
 import type { TaskOffsets } from '../offsets/offset-store.ts'
 
+export const sinkNotesOwner = (connector: string): string => `odradek.sink:${connector}`
+
 /**
  * Offset store failures only cause a warning, because a worker that runs only sinks may never have needed a working
  * store.
  */
 export function createSinkNotes(offsets: TaskOffsets, connector: string, warn: (message: string) => void): SinkNotes {
-  const owner = `odradek.sink:${connector}`
+  const owner = sinkNotesOwner(connector)
   let hasWarned = false
   const warnOnce = ({ message }: Error): void => {
     if (!hasWarned)

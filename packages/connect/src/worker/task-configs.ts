@@ -4,7 +4,7 @@ import { ConnectError } from '../connect-error.ts'
 import type { Connector } from '../connector.ts'
 import { commonSetting } from '../definitions.ts'
 import { createSecretMasker } from '../herder/secrets.ts'
-import type { Settings } from '../settings.ts'
+import { FORMATS_SETTING, type Settings } from '../settings.ts'
 
 /** Each task has separate clients, so a mistyped `tasks.max` could exhaust the memory of all workers. */
 const TASKS_MAX = 1000
@@ -36,7 +36,7 @@ export async function taskConfigs(
   const conceal = createSecretMasker(settings, resolve)
   const shown = (name: string, value: string): string =>
     whole[name] === value ? settings[name] : conceal(String(value))
-  const shared = Object.entries(settings).filter(([name]) => name === 'topics' || name === 'topics.regex')
+  const shared = Object.entries(settings).filter(([name]) => ['topics', 'topics.regex', FORMATS_SETTING].includes(name))
   return tasks.map((task) => ({
     ...Object.fromEntries(
       Object.entries(task).flatMap(([name, value]) =>

@@ -141,7 +141,11 @@ export function createAdmin({ kafka, worker }: Pick<TaskHost, 'kafka' | 'worker'
  * Creates an admin client with the credentials of the task's producer or consumer, because the worker may have none for
  * admin clients.
  */
-export function createAdminLike(host: TaskHost, connector: Settings, kind: 'producer' | 'consumer'): Admin {
+export function createAdminLike(
+  host: Pick<TaskHost, 'kafka' | 'worker'>,
+  connector: Settings,
+  kind: 'producer' | 'consumer'
+): Admin {
   const login = Object.entries(clientSettings(host.worker, connector, kind))
   return host.kafka.admin(Object.fromEntries(login.filter(([name]) => CLIENTS.admin.has(name))))
 }

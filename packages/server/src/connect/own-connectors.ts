@@ -7,9 +7,7 @@ import { icebergSink } from '@odradek/iceberg'
 import type { World } from '@odradek/world'
 
 export function ownConnectors(world: World, version: string, streams?: StandardStreams): Connector[] {
-  return [
-    fileSink(world, version, streams),
-    fileSource(world, version, streams),
+  const connectors = [
     ...httpSinks(world, version),
     ...elasticsearchSinks(world, version),
     ...s3Sinks(world, version),
@@ -17,5 +15,11 @@ export function ownConnectors(world: World, version: string, streams?: StandardS
     postgresSource(world, version),
     postgresPollingSource(world, version),
     postgresSink(world, version)
+  ]
+  return [
+    // The file connectors are Apache Kafka's, and keep its formats.
+    fileSink(world, version, streams),
+    fileSource(world, version, streams),
+    ...connectors.map((connector) => ({ ...connector, isBuiltIn: true }))
   ]
 }
