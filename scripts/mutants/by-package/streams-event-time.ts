@@ -47,6 +47,12 @@ export const streamsEventTimeMutants: readonly Mutant[] = [
     ...byLimit('a record exactly one gap after a session continues it')
   },
   {
+    name: 'event time: a restoration drops the versions before the watermark',
+    file: 'packages/streams/src/state/versioned-store.ts',
+    edits: [['this.#begin && !this.#restoresUnordered', 'this.#begin']],
+    ...byLimit('a versioned table behind a repartition is restored with all its rows')
+  },
+  {
     name: 'event time: the last unmatched records wait for another record',
     file: 'packages/streams/src/processor/stream-join.ts',
     edits: [['if (this.#time.streamTime === scannedTime) return', 'return']],

@@ -48,6 +48,11 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
    * may have expired versions when it opens.
    */
   #passTime: number | undefined = 0
+  /**
+   * A restoration starts with the committed watermark, but the changelog was written under earlier ones and is out of
+   * order by any amount. Until the next `put`, no version is too old, and a key's last tombstone stays to hide those.
+   */
+  #restoresUnordered = false
 
   constructor(name: string, serdes: StoreSerdes<K, V>, historyMs: number) {
     super(name, serdes)
@@ -73,6 +78,7 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
     const bytes = this.keyBytes(key)
     const stored = value === null ? null : this.valueBytes(value)
     const text = toLatin1(bytes)
+    this.#restoresUnordered = false
     if (!this.#write(text, stored, timestamp)) return 'expired'
     this.log(bytes, stored, timestamp)
     return this.#find(text, Number.MAX_SAFE_INTEGER)?.timestamp === timestamp ? 'latest' : 'older'
@@ -121,6 +127,7 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
 
   restore({ key, value, timestamp }: ChangelogRecord): void {
     this.#time.onRestored(timestamp)
+    this.#restoresUnordered = Number.isFinite(this.context.watermark?.())
     this.#write(toLatin1(key), value, timestamp)
   }
 
@@ -143,7 +150,8 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
       if (entries.push(entry) > STEP_ENTRIES) break
     }
     for (const [at, [entry, bytes]] of entries.slice(0, STEP_ENTRIES).entries()) {
-      const end = bytes[0] === 0 ? longIn(entry, entry.length - 8) + 1 : this.#validTo(entry, entries[at + 1]?.[0])
+      const expiresAlone = bytes[0] === 0 && !this.#restoresUnordered
+      const end = expiresAlone ? longIn(entry, entry.length - 8) + 1 : this.#validTo(entry, entries[at + 1]?.[0])
       if (end !== undefined && end <= pass.begin) this.#map.delete(entry)
       else {
         pass.kept++
@@ -178,7 +186,7 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
   /** Returns false if the version is too old to be stored. */
   #write(key: string, value: Buffer | null, timestamp: number): boolean {
     this.#time.observe(timestamp)
-    if (timestamp < this.#begin) return false
+    if (timestamp < this.#begin && !this.#restoresUnordered) return false
     this.#map.set(key + longText(timestamp), value === null ? DELETED : Buffer.concat([PRESENT, value]))
     this.#expiringCount++
     if (this.#pass === undefined) this.#planPass()

@@ -214,11 +214,11 @@ export class TopologyBuilder {
     this.#reconnect()
   }
 
-  /** Sets of topics, without prefixes; sets with a common topic are merged. */
-  copartitionedTopics(): ReadonlySet<string>[] {
+  /** Sets of topics, without prefixes; sets with a common topic are merged. Patterns match the `existing` topics. */
+  copartitionedTopics(existing: readonly string[] = []): ReadonlySet<string>[] {
     const groups: Set<string>[] = []
     for (const sources of this.#copartitioned) {
-      const topics = new Set([...sources].flatMap((name) => this.#sourceTopics(name)))
+      const topics = new Set([...sources].flatMap((name) => this.#sourceTopics(name, existing)))
       for (const other of groups.filter((group) => [...topics].some((topic) => group.has(topic)))) {
         for (const topic of other) topics.add(topic)
         groups.splice(groups.indexOf(other), 1)
@@ -240,9 +240,9 @@ export class TopologyBuilder {
     }))
   }
 
-  #sourceTopics(source: string): readonly string[] {
+  #sourceTopics(source: string, existing: readonly string[] = []): readonly string[] {
     const node = this.nodes.get(source)
-    return node?.kind === 'source' ? node.topics : []
+    return node?.kind === 'source' ? [...node.topics, ...existing.filter((topic) => matches(node.pattern, topic))] : []
   }
 
   #add(node: TopologyNode): void {

@@ -129,3 +129,54 @@ test('a consumer learns the end of an idle partition that is assigned again', ()
       assert.ok(consumer.caughtUpAgoMs(partition) < 2000, `round ${round}`)
     }
   }))
+
+test('a versioned table behind a repartition is restored with all its rows', async () => {
+  await simulate(CALM, async (sim) => {
+    const cluster = await SimulatedCluster.start(sim, { rows: 2, keys: 1, out: 1 })
+    const program: Program = (builder) => {
+      const table = builder
+        .stream('rows', text)
+        .repartition({ partitions: 1 })
+        .toTable({ ...text, historyMs: 1000 })
+      builder.stream('keys', text).leftJoin(table, concat).to('out', text)
+    }
+    // Each partition has an old and a new row, so the changelog is out of order whichever is read first.
+    const nowMs = sim.node('client').world.clock.now()
+    const keys = [...'abcd']
+    const rows = keys.map((key, at) => ({ key, value: 'row', partition: at % 2, timestamp: nowMs - (4 - at) * 5000 }))
+    const results = cluster.follow('out')
+
+    await sim.complete(cluster.kafka.producer().sendBatch('rows', rows))
+    const first = cluster.instance('a', program)
+    await sim.complete(
+      first
+        .start()
+        .then(() => cluster.sleep(5000))
+        .then(() => first.close())
+    )
+    await sim.complete(cluster.instance('b', program).start())
+    await sim.complete(
+      cluster.send(
+        'keys',
+        keys.map((key) => [key, 'key'])
+      )
+    )
+    await sim.advance(5000)
+    assert.deepEqual(
+      results,
+      keys.map((key) => `${key}=key+row`)
+    )
+  })
+})
+
+test('a join refuses a topic of a pattern that has another number of partitions', async () => {
+  await simulate(CALM, async (sim) => {
+    const cluster = await SimulatedCluster.start(sim, { 'orders-eu': 2, payments: 1, out: 1 })
+    const program: Program = (builder) =>
+      builder
+        .stream(/orders-.*/, text)
+        .join(builder.stream('payments', text), concat, new JoinWindows(1000))
+        .to('out', text)
+    await sim.complete(assert.rejects(cluster.instance('a', program).start(), { code: 'TOPOLOGY_INVALID' }))
+  })
+})

@@ -150,7 +150,6 @@ class Application {
     const machine = this.#stage.createMachine(slot)
     const streams = new KafkaStreams(buildTopology(this.#scenario, name, machine.sleep), {
       applicationId: name,
-      processingGuarantee: 'exactly_once_v2',
       ...options,
       ...machine.options,
       consumer: { ...options.consumer, ...machine.options.consumer }
