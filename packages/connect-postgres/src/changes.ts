@@ -361,10 +361,7 @@ export class Changes {
     if (state?.describesColumns && state.version !== findState(this.position, relation)?.version)
       this.#reshaped.add(relation.id)
     this.position = position
-    const envelopes = await Envelopes.create(this.#session, { ...relation, key }, known, {
-      aliases,
-      maskedTypes: position.registry?.maskedTypes
-    })
+    const envelopes = await Envelopes.create(this.#session, { ...relation, key }, known, aliases)
     const hasSignals = this.#session.settings.isSignalTable(relation)
     const isInOldRow = (i: number): boolean =>
       relation.key.length === 0 || relation.key.includes(relation.columns[i].name)
@@ -509,7 +506,8 @@ export class Changes {
     if (reselected === undefined) return undefined
 
     const { columns, values } = reselected
-    if (values === undefined) return { after: row, isSuperseded: isNewKey && !this.#session.settings.skipped.has('d') }
+    const { isReselecting, skipped } = this.#session.settings
+    if (values === undefined) return { after: row, isSuperseded: (isNewKey || isReselecting) && !skipped.has('d') }
 
     const after = row.map((value, i) => (missing.includes(i) ? values[columns.indexOf(i)] : value))
     for (const i of missing) this.reselectedBytes += after[i]?.length ?? 0

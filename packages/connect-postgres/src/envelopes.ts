@@ -16,13 +16,15 @@ import {
 } from '@odradek/connect'
 import { type CatalogTable, type CatalogType, describeTypes } from './catalog.ts'
 import { type ColumnField, columnField } from './columns/column-fields.ts'
+import { NULL_MASK } from './columns/column-masks.ts'
 import { recordKey } from './columns/record-key.ts'
 import type { Relation, Tuple } from './pgoutput.ts'
 import { field, type Origin, SOURCE_SCHEMAS, sourceValue, TRANSACTION } from './record-source.ts'
 import type { Session, Source } from './session.ts'
 import { SUPERSEDED_HEADER } from './sink/sink-placeholder.ts'
-import type { Registry, TableState } from './tables/state.ts'
+import type { TableState } from './tables/state.ts'
 import { claimTopic } from './topics.ts'
+import { refuseMisqualified } from './unmatched.ts'
 
 export interface Change {
   readonly op: 'r' | 'c' | 'u' | 'd' | 't'
@@ -30,7 +32,7 @@ export interface Change {
   readonly after?: Tuple | undefined
   /** For the halves of an update of the key: the row of the other half. */
   readonly otherRow?: Tuple | undefined
-  /** An inserted row has a placeholder because it no longer exists under this key. A later change deletes it. */
+  /** The row has a placeholder because it no longer exists under this key. A later change deletes it. */
   readonly isSuperseded?: boolean
 }
 
@@ -38,10 +40,6 @@ const SUPERSEDED: ConnectHeader = { name: SUPERSEDED_HEADER, schema: { type: 'ST
 
 /** For each column, the other qualified names whose exclusions and masks apply to it. */
 type Aliases = readonly (readonly string[])[]
-
-interface Restrictions extends Pick<Registry, 'maskedTypes'> {
-  readonly aliases: Aliases
-}
 
 export class Envelopes {
   readonly relation: Relation
@@ -53,6 +51,8 @@ export class Envelopes {
   readonly #topic: string
   readonly #keySchema: Schema
   readonly #valueSchema: Schema
+  /** A masked column that the key would reveal, although `message.key.columns` does not ask for it. */
+  readonly #revealed: number | undefined
   #headers: readonly ConnectHeader[]
   #state: TableState | undefined
 
@@ -60,18 +60,19 @@ export class Envelopes {
     session: Session,
     relation: Relation,
     table: CatalogTable | undefined,
-    { aliases, maskedTypes }: Restrictions
+    aliases: Aliases
   ): Promise<Envelopes> {
-    const formerIds = new Set(Object.values(maskedTypes ?? {}).flatMap((ids) => ids ?? []))
-    const former = Array.from(formerIds, (typeId) => ({ name: '', typeId, modifier: -1 }))
-    const types = await describeTypes(session, [...relation.columns, ...former])
-    return new Envelopes(session, relation, { table, aliases, maskedTypes, types })
+    const types = await describeTypes(session, relation.columns)
+    const envelopes = new Envelopes(session, relation, { table, aliases, types })
+    const unmasked = envelopes.valueColumns.filter((i) => !envelopes.#isMasked(i))
+    await refuseMisqualified(session, relation, unmasked)
+    return envelopes
   }
 
   constructor(
     source: Source,
     relation: Relation,
-    catalog: { table: CatalogTable | undefined; types: readonly CatalogType[] } & Restrictions
+    catalog: { table: CatalogTable | undefined; types: readonly CatalogType[]; aliases: Aliases }
   ) {
     const { schema, name, columns } = relation
     const { settings } = source
@@ -85,6 +86,10 @@ export class Envelopes {
     }
     this.#topic = claimTopic(source, relation)
     this.keyColumns = recordKey(relation, catalog.table, settings)
+    this.#revealed = this.keyColumns.find(
+      (i) =>
+        this.#isMasked(i) && !settings.customKeys.some(({ matches }) => matches(`${schema}.${name}.${columns[i].name}`))
+    )
     this.valueColumns = [...columns.keys()].filter(
       (i) =>
         i in this.#fields && [`${schema}.${name}.${columns[i].name}`, ...catalog.aliases[i]].every(settings.hasColumn)
@@ -142,7 +147,7 @@ export class Envelopes {
       if (column === undefined) return []
 
       const { name, schema, mask } = this.#fields[i]
-      const value = this.#value(i, column.initial ?? null, this.#source.settings.isStrict)
+      const value = mask === NULL_MASK ? null : this.#value(i, column.initial ?? null, this.#source.settings.isStrict)
       return {
         number: column.number,
         name,
@@ -199,6 +204,8 @@ export class Envelopes {
 
   #key(row: Tuple | undefined): ConnectObject | null {
     if (row === undefined || this.keyColumns.length === 0) return null
+    // The constructor does not throw this, because the log also describes partitions that get no records.
+    if (this.#revealed !== undefined) throw this.#maskedKeyError(this.#revealed)
     // A made-up zero in a key would delete another row downstream.
     const missing = this.keyColumns.find(
       (i) => row[i] === undefined || (row[i] === null && !this.#fields[i].keySchema.optional)
@@ -209,11 +216,25 @@ export class Envelopes {
     return null
   }
 
+  #isMasked(column: number): boolean {
+    return this.#fields[column]?.mask?.parameters.masked !== undefined
+  }
+
+  #maskedKeyError(column: number): Error {
+    const { schema, name, columns } = this.relation
+    const toPattern = (text: string): string => text.replace(/[^\p{L}\p{N}_]/gu, '.')
+    const key = `${toPattern(schema)}.${toPattern(name)}:${this.keyColumns.map((i) => toPattern(columns[i].name))}`
+    return new Error(
+      `the ${this.#columnName(column)} is masked, but the record key would publish it. Choose other key columns with message.key.columns, or keep this key unmasked with message.key.columns=${key}`
+    )
+  }
+
   #row(row: Tuple | undefined, isWhole: boolean): ConnectObject | null {
     if (row === undefined) return null
     return objectFromEntries(
       this.valueColumns.map((i) => {
         const { name, schema, absent, mask } = this.#fields[i]
+        if (mask === NULL_MASK) return [name, null]
         if (isWhole && row[i] === null && absent !== null)
           this.#source.warn(
             `${this.#columnName(i)} is NOT NULL now, so an older null is written as its default or as zero`

@@ -246,8 +246,8 @@ export const sourceSettings = defineSettings(
     },
     'unavailable.value.placeholder': PLACEHOLDER,
     'unavailable.value.reselect': {
-      ...setting.boolean(false),
-      doc: 'Whether to query the table for unchanged TOAST values instead of sending the placeholder.'
+      ...setting.boolean(true),
+      doc: "Whether to query the table for unchanged TOAST values instead of sending the placeholder. Debezium's format defaults to false."
     },
     'max.batch.size': {
       ...setting.int(2048, { min: 1, max: INT_MAX }),
@@ -280,6 +280,7 @@ export const DEBEZIUM_DEFAULTS = {
   'publish.via.partition.root': 'false',
   'interval.handling.mode': 'numeric',
   'extended.headers.enabled': 'true',
+  'unavailable.value.reselect': 'false',
   'event.converting.failure.handling.mode': 'warn'
 }
 
@@ -344,5 +345,6 @@ export const SOURCE_VOCABULARY: Vocabulary = {
 
 export const SOURCE_DEFINITIONS = workerDefinitions(sourceSettings.descriptions, SOURCE_VOCABULARY, [
   ...Object.keys(DEBEZIUM_FORMAT_ONLY),
+  'unavailable.value.reselect',
   'skipped.operations'
 ])

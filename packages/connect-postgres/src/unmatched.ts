@@ -1,7 +1,8 @@
 // Reports patterns that match nothing: a mistyped one silently captures too little, or hides nothing.
 
 import { type PublishedTable, TABLE_NAME, TABLES, type TableName } from './catalog.ts'
-import type { NamePattern } from './name-patterns.ts'
+import { type NamePattern, namePatterns } from './name-patterns.ts'
+import type { Relation } from './pgoutput.ts'
 import type { Position } from './position.ts'
 import type { Session } from './session.ts'
 import { restrictedNames } from './tables/restrictions.ts'
@@ -51,5 +52,40 @@ export async function reportUnmatched(
     if (settings.publicationMode === 'filtered' && !table.isPartitioned && !table.isPartition) continue
     const hint = table.isPartitioned ? '; its partitions have their own names without publish_via_partition_root' : ''
     warn(`the publication ${publication} has no changes of the table ${fullName(table)}${hint}`)
+  }
+}
+
+/**
+ * Throws if an exclusion or mask matches no column, but would match one of these if it were qualified correctly. Any
+ * other pattern without a match may be meant for a future column.
+ */
+export async function refuseMisqualified(
+  { database, settings }: Session,
+  { schema, name: table, columns }: Relation,
+  published: readonly number[]
+): Promise<void> {
+  const qualifiers = [
+    '',
+    `${table}.`,
+    ...['', `${settings.address.database}.`, `${settings.prefix}.`].map((start) => `${start}${schema}.${table}.`)
+  ]
+  const restrictions = [...settings.patterns.excludedColumns, ...settings.masks.flatMap((mask) => mask.patterns)]
+  for (const { setting, text, matches } of restrictions) {
+    const unquoted = text.includes('"') ? namePatterns(setting, text.replaceAll('"', '')) : [{ matches }]
+    const meant = published
+      .map((i) => columns[i].name)
+      .find((column) => qualifiers.some((start) => unquoted.some((pattern) => pattern.matches(start + column))))
+    if (meant === undefined || matches(`${schema}.${table}.${meant}`)) continue
+
+    const names = await database.query(
+      `SELECT concat_ws('.', n.nspname, c.relname, a.attname) FROM ${TABLES} JOIN pg_attribute a ON a.attrelid = c.oid
+       WHERE c.relkind IN ('r', 'p') AND a.attnum > 0 AND NOT a.attisdropped`
+    )
+    if (names.some(([name]) => matches(String(name)))) continue
+
+    // The name of a hash setting contains its salt.
+    throw new Error(
+      `the pattern ${text} of ${setting.replace(/(?<=\.salt\.).*/, 'SALT')} hides nothing, because it must match SCHEMA.TABLE.COLUMN without quotes. Write ${schema}.${table}.${meant}, or remove the pattern to publish that column`
+    )
   }
 }

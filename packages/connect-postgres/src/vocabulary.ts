@@ -37,7 +37,7 @@ export interface Vocabulary {
 
 /** The worker reads these. */
 const COMMON =
-  /^(?:name|topics|transforms|predicates|(?:connector|tasks?|topics|transforms|predicates|errors|config|producer|consumer|admin|topic\.creation|exactly\.once|transaction|offsets)\..*|(?:key|value|header)\.converter.*)$/
+  /^(?:name|topics|transforms|predicates|odradek\.formats|(?:connector|tasks?|topics|transforms|predicates|errors|config|producer|consumer|admin|topic\.creation|exactly\.once|transaction|offsets)\..*|(?:key|value|header)\.converter.*)$/
 
 export class GivenSettings<Values> {
   /** Names without an effect: those that the Java connectors do not know either, and tolerated ones. */

@@ -17,7 +17,7 @@ import { describe, FakePrimary, SETTINGS, TYPES } from './fake-primary.ts'
 
 const PLACEHOLDER = '__debezium_unavailable_value'
 const DEBEZIUM = { 'record.format': 'debezium' }
-const RESELECTS = { 'unavailable.value.reselect': 'true' }
+const PLACEHOLDERS = { 'unavailable.value.reselect': 'false' }
 const UP_TO_5 = { tables: '', partial: { tableId: 1, order: '', last: ['5'] } }
 const SNAPSHOT = { lsn: 300n, isCopied: async (_: unknown, __: unknown, [id]: Tuple) => Number(id) <= 5 }
 const TRUNCATE: Message = { kind: 'truncate', lsn: 150n, tableIds: [9, 1] }
@@ -194,11 +194,12 @@ test('a change keeps the primary key of its time when the catalog has another', 
 
 test('a large value that the log omits comes from the old row, or from the table where a placeholder would not do', async () => {
   for (const [settings, message, expected, bytes] of [
-    [{}, TOASTED, [`u a1 ${PLACEHOLDER}`], 0],
-    [{ 'column.mask.with.3.chars': '.*note' }, TOASTED, [`u a1 ${PLACEHOLDER}`], 0],
-    [RESELECTS, TOASTED, ['u a1 stored1'], 7],
-    [RESELECTS, update(['1', 'old'], ['1', undefined]), ['u a1 old'], 0],
-    [{}, update(['1', null], ['2', undefined]), ['d a1', 'c a2 stored2'], 7]
+    [PLACEHOLDERS, TOASTED, [`u a1 ${PLACEHOLDER}`], 0],
+    [DEBEZIUM, TOASTED, [`u a1 ${PLACEHOLDER}`], 0],
+    [{ ...PLACEHOLDERS, 'column.mask.with.3.chars': '.*note' }, TOASTED, [`u a1 ${PLACEHOLDER}`], 0],
+    [{}, TOASTED, ['u a1 stored1'], 7],
+    [{}, update(['1', 'old'], ['1', undefined]), ['u a1 old'], 0],
+    [PLACEHOLDERS, update(['1', null], ['2', undefined]), ['d a1', 'c a2 stored2'], 7]
   ] as const) {
     const { events, changes, server } = await open(settings)
     assert.deepEqual(await events(message), expected)
@@ -221,19 +222,19 @@ test('a large value is not read from a table that has changed since, and a failu
     ({ server }) => Object.assign(server.tables.a.columns[1], { modifier: 9 })
   ]
   for (const change of changes) {
-    const run = await open(RESELECTS)
+    const run = await open()
     change(run)
     assert.ok((await run.events(TOASTED))[0].endsWith(PLACEHOLDER), String(change))
   }
   for (const code of ['42P01', '42703', '22012']) {
-    const { server, events } = await open(RESELECTS)
+    const { server, events } = await open()
     server.once(/^SELECT "note"/, () => refusal(code))
     await assert.rejects(events(TOASTED), (error) => error instanceof RetriableError === (code !== '22012'))
   }
 })
 
 test('the catalog and the table are read only when the transaction is visible, which has a limit', async () => {
-  const { server, send, relation } = await open(RESELECTS)
+  const { server, send, relation } = await open()
   const waitedMs = async (hiddenMs: number, ...messages: Message[]) => {
     const { monotonicMs } = server.world.clock
     const startMs = monotonicMs()
@@ -307,7 +308,7 @@ test('the copied part of one table says nothing about the rows of another', asyn
 })
 
 test('each of two omitted values gets its own column, unless a part of the key has left the table', async () => {
-  const { server, logged, send, relation } = await open(RESELECTS)
+  const { server, logged, send, relation } = await open()
   for (const { columns } of [logged, server.tables.a])
     columns.push(...['part', 'more'].map((name, i) => ({ ...columns[1], name, number: 3 + i })))
   server.intercept = (text, key) => text.startsWith('SELECT "note"') && [[`note ${key}`, `more ${key}`]]

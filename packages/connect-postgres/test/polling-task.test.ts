@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import type { ConnectObject, Settings } from '@odradek/connect'
 import type { Text } from '../src/database.ts'
 import { postgresPollingSource } from '../src/polling/connector.ts'
+import type { OpenTransaction } from '../src/polling/open-transactions.ts'
 import { AIVEN_CLASS } from '../src/polling/settings.ts'
 import { type FakeClient, FakeServer, NO_RESPONSE, type Response, refusal, runSource } from './fake-driver.ts'
 // The task must not be loaded in virtual time.
@@ -24,10 +25,11 @@ const second = (count: number): string => `1970-01-01 00:00:0${count}.000000+00`
 
 class FakeTables extends FakeServer {
   readonly offsets = new Map<string, ConnectObject>()
-  /** The parameters of each poll. */
+  /** The parameters of each search for the last row. */
   readonly bounds: (readonly Text[])[] = []
   tables: Record<string, number[]> = { a: [1, 2, 3] }
   now = second(5)
+  transactions: OpenTransaction[] = []
   override fields = [
     { name: 'id', type: 'int8', isNotNull: true, isSerial: true, dataTypeModifier: -1 },
     { name: 'at', type: 'timestamptz', isNotNull: true, isSerial: false, dataTypeModifier: -1 }
@@ -46,10 +48,17 @@ class FakeTables extends FakeServer {
     if (text.includes('relkind'))
       return Object.keys(this.tables).map((name) => ({ database: 'd', schema: 's', name, kind: 'r' }))
     if (text.startsWith('FETCH')) return this.#cursor.splice(0, 2)
-    if (!text.startsWith('DECLARE')) return []
-    this.bounds.push(values)
-    const last = text.includes('::int8') ? Number(values.at(-1)) : 0
-    this.#cursor = this.tables[table].filter((id) => id > last).map((id) => [String(id), second(1)])
+    if (text.includes('pg_locks')) return this.transactions
+    if (!/^DECLARE|LIMIT 1$/.test(text)) return []
+    const [after = 0, upTo = Number.POSITIVE_INFINITY] = values
+      .filter((value) => /^-?\d+$/.test(`${value}`))
+      .map(Number)
+    const rows = this.tables[table].filter((id) => id > after && id <= upTo).map((id) => [String(id), second(1)])
+    if (!text.startsWith('DECLARE')) {
+      this.bounds.push(values)
+      return rows.slice(-1)
+    }
+    this.#cursor = rows
     return []
   }
 
@@ -95,7 +104,7 @@ test('a table that fails waits while the others continue, and only failures in a
   const failures = [true, false, true, true]
   const timesMs: number[] = []
   server.intercept = (text) =>
-    /^DECLARE.*"a"/.test(text) &&
+    /"a".*LIMIT 1$/s.test(text) &&
     timesMs.push(server.world.clock.monotonicMs()) > 0 &&
     failures.shift() &&
     refusal('42501')
@@ -161,10 +170,10 @@ test('a source that starts now keeps that time, for a restart before its first r
 test('the bounds of the first poll come from the offset, and otherwise from the settings', async (t) => {
   const initial = { ...BOTH, 'timestamp.initial.ms': '2000', 'incrementing.initial': '7' }
   const cases: [Settings, ConnectObject, Text[]][] = [
-    [{ ...initial, 'timestamp.delay.interval.ms': '1000' }, {}, [second(2), second(4), '7']],
-    [initial, { timestamp: 3000, incrementing: 8 }, [second(3), second(5), '8']],
-    [initial, { incrementing: 8 }, [second(0), second(5), '8']],
-    [{ ...initial, 'connector.class': AIVEN_CLASS }, { incrementing: 8 }, [second(2), second(5), '8']],
+    [{ ...initial, 'timestamp.delay.interval.ms': '1000' }, {}, [second(2), '7', second(4)]],
+    [initial, { timestamp: 3000, incrementing: 8 }, [second(3), '8', second(5)]],
+    [initial, { incrementing: 8 }, [second(0), '8', second(5)]],
+    [{ ...initial, 'connector.class': AIVEN_CLASS }, { incrementing: 8 }, [second(2), '8', second(5)]],
     [{}, { timestamp: 3000, incrementing: 8 }, ['8']]
   ]
   for (const [settings, offset, bounds] of cases) {
@@ -250,6 +259,10 @@ test('of two time columns the first with a value counts, and the id orders the r
     ['1', second(1), null],
     ['2', second(1), second(2)]
   ])
+  server.respond = (text, values, client) =>
+    text.endsWith('LIMIT 1')
+      ? [['2', second(1), second(2)]]
+      : FakeTables.prototype.respond.call(server, text, values, client)
   server.tables.a = []
   const task = await server.start({ ...BOTH, 'timestamp.column.name': 'changed,at' })
   assert.deepEqual(
@@ -257,4 +270,31 @@ test('of two time columns the first with a value counts, and the id orders the r
     [1000, 2000]
   )
   assert.match(server.matching(/^DECLARE/)[0], /ORDER BY COALESCE\("changed","at"\),"id"/)
+})
+
+test('rows wait for the transactions that were open when they were seen, and for no later one', async (t) => {
+  const running = (id: string): OpenTransaction => ({ kind: 'running', id, name: `process ${id}` })
+  const prepared = (id: string): OpenTransaction => ({ kind: 'prepared', id, name: `gid ${id}` })
+  const primary = (id: string, end: string): OpenTransaction => ({ kind: 'primary', id, end, name: `xid ${id}` })
+  for (const [first, later, last] of [
+    [[running('1')], [running('1'), running('2')], [running('2')]],
+    [[running('1')], [prepared('7')], [prepared('8'), running('7')]],
+    [[primary('8', '10')], [primary('9', '20')], [primary('10', '30')]]
+  ]) {
+    const server = Object.assign(new FakeTables(t), { tables: { a: [1, 3] }, transactions: first })
+    const task = await server.start({ 'poll.interval.ms': '3600000' })
+    server.transactions = later
+    await task.pass(59_000)
+    assert.deepEqual([task.rows(), task.warnings], [[], []])
+
+    await task.pass(5000)
+    assert.equal(task.warnings.length, 1)
+    assert.match(task.warnings[0], new RegExp(`s.a are delayed until ${later[0].name} ends`))
+
+    // The row 4 belongs to a transaction that is still open.
+    Object.assign(server, { tables: { a: [1, 2, 3, 5] }, transactions: last })
+    await task.pass(1000)
+    assert.deepEqual(task.rows(), ['a1', 'a2', 'a3'])
+    await task.stop()
+  }
 })

@@ -33,7 +33,8 @@ test('an offset advances only with the last row of its time, across batches and 
   const starts: Text[] = []
   const serve = (...batches: (number[] | Error)[]): Connection => ({
     describe: async () => [{ name: 'at', tableID: 0, columnID: 0, dataTypeID: 0, dataTypeModifier: -1 }],
-    objects: async <T>() => [{ type: 'timestamp', isNotNull: true } as T],
+    objects: async <T>(text: string) =>
+      text.includes('pg_locks') ? [] : [{ type: 'timestamp', isNotNull: true } as T],
     query: async (text, values = []) => {
       if (text.startsWith('DECLARE')) starts.push(values[0])
       if (!text.startsWith('FETCH')) return [['2024-01-01 00:00:00+00']]
@@ -47,6 +48,7 @@ test('an offset advances only with the last row of its time, across batches and 
     settings,
     partition: {},
     start: { timeUs: 0n },
+    clock: { monotonicMs: () => 0 },
     warn: assert.fail
   })
   const records: SourceRecord[] = []
@@ -182,7 +184,7 @@ test('a poll ends before each time that a later row can still get', () => {
   const end = (now: string, { type = 'timestamp', modifier = -1 }): Text => {
     const settings = read({ ...TIMES, 'db.timezone': 'Europe/Prague' })
     const column = { name: 'at', type, modifier, isNotNull: true, isSerial: false }
-    return new Order(queryInput(settings), [column], settings).query({ timeUs: 0n }, micros(now)).values[1]
+    return new Order(queryInput(settings), [column], settings).lastRowQuery({ timeUs: 0n }, micros(now)).values[1]
   }
   // The clocks go back at 01:00 UTC, from 03:00 to 02:00.
   assert.equal(end('2024-10-27T00:30Z', {}), '2024-10-27 01:30:00.000000+00')

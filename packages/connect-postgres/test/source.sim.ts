@@ -534,7 +534,7 @@ test('a slot that may not be dropped is reported', async (t) => {
 
 test('large values that are read from the table end a batch early', async (t) => {
   const server = new FakePrimary(t).create('a')
-  const task = await server.start({ 'unavailable.value.reselect': 'true', 'max.batch.size': '9' })
+  const task = await server.start({ 'max.batch.size': '9' })
   server.once(/^SELECT "note"/, () => [['x'.repeat(4 << 20)]])
   server.commit(['a', 1, UNCHANGED], ['a', 2, 'x'], ['a', 3, 'x'])
   await task.pass()

@@ -3,6 +3,16 @@ import type { Mutant } from '../mutant.ts'
 
 export const connectPostgresMutants: readonly Mutant[] = [
   {
+    name: 'the polling source reads past an open transaction',
+    breaks: 'polling misses no committed row',
+    file: 'packages/connect-postgres/src/polling/poller.ts',
+    edits: [['if (awaited.length === 0) return end', 'return end']],
+    killedBy: {
+      file: 'packages/connect-postgres/test/polling-task.test.ts',
+      title: 'rows wait for the transactions that were open when they were seen, and for no later one'
+    }
+  },
+  {
     name: 'handovers: a snapshot replaces the events of an outbox',
     breaks: 'a paused table loses no event',
     file: 'packages/connect-postgres/src/changes.ts',

@@ -83,12 +83,15 @@ postgresTest(
     await database.sql(
       `${ITEMS}; CREATE TABLE secrets (id int PRIMARY KEY); CREATE PUBLICATION dbz_publication FOR TABLE items`
     )
-    const lists = { 'table.include.list': 'public.items,public.secrets,orders', 'column.mask.with.1.chars': 'items.id' }
+    const lists = {
+      'table.include.list': 'public.items,public.secrets,orders',
+      'column.mask.with.1.chars': 'items.pin'
+    }
     await using reader = new Reader({ ...database.debezium, ...lists, 'snapshot.mod': 'never' })
     await reader.expect('r 1 - 1')
     assert.match(
       reader.warnings.join(),
-      /snapshot.mod is unknown.*orders of table.include.list.*items.id of column.mask.*no changes of the table public.secrets/
+      /snapshot.mod is unknown.*orders of table.include.list.*items.pin of column.mask.*no changes of the table public.secrets/
     )
     await reader.stop()
     await afterSnapshot(database.source)

@@ -2,13 +2,14 @@ import assert from 'node:assert/strict'
 import {
   type ConnectObject,
   formatOffset,
+  NEW_CONNECTOR,
   parseOffset,
   type SourceConnector,
   type SourceRecord
 } from '@odradek/connect'
 import { ownConnectors } from '@odradek/server/connect/own-connectors'
 import { createNodeWorld } from '@odradek/world/node'
-import { postgresTest } from './server.ts'
+import { postgresTest, standbyTest, TestDatabase } from './server.ts'
 
 const CLASS = 'io.confluent.connect.jdbc.JdbcSourceConnector'
 const source = ownConnectors(createNodeWorld(), '1').find(({ aliases }) => aliases?.includes(CLASS)) as SourceConnector
@@ -77,7 +78,7 @@ postgresTest(
       await run({ ...base, ...given }, offsets, async (record) => {
         if (ids.push(rowId(record)) === 13)
           await database.sql(
-            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'odradek-connect'"
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'odradek-connect%'"
           )
         return new Set(ids).size === model.length
       })
@@ -129,5 +130,89 @@ postgresTest(
     )
     await database.sql('ALTER TABLE late ALTER at DROP NOT NULL')
     await fails({ mode: 'timestamp', 'schema.pattern': 'pub%' }, /public.late with null in at would never be read/)
+  }
+)
+
+const ORDERS = 'CREATE TABLE orders (id serial, at timestamptz NOT NULL DEFAULT now())'
+const INSERT = 'INSERT INTO orders DEFAULT VALUES'
+
+/** Polls while a transaction is open, and commits it once the source has seen a later row. Returns the first 2 ids. */
+async function pollOverlap(
+  { primary, polled }: Record<'primary' | 'polled', TestDatabase>,
+  { given, begin, finish }: { given: Record<string, string>; begin: string; finish: string }
+): Promise<unknown[]> {
+  await using slow = new TestDatabase(primary.server, primary.name)
+  await using fast = new TestDatabase(primary.server, primary.name)
+  await primary.sql('TRUNCATE orders RESTART IDENTITY')
+  // The fast transaction has the lower transaction id, so the slow one is beyond the end of a snapshot.
+  await fast.sql('BEGIN; SELECT txid_current()')
+  await slow.sql(`BEGIN; ${begin}`)
+  await fast.sql('INSERT INTO orders VALUES (2, clock_timestamp()); COMMIT')
+
+  const settings = { ...polled.sink, 'connector.class': 'PostgresPollingSource', 'poll.interval.ms': '10', ...given }
+  const ids: unknown[] = []
+  const commit = async (): Promise<void> => {
+    const isPolling =
+      "SELECT count(*) > 0 FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND query ~ 'pg_prepared_xacts'"
+    await polled.shows(isPolling, ['t'])
+    await slow.sql(`${finish}; COMMIT`)
+  }
+  const isDone = ({ value }: SourceRecord): boolean => ids.push((value as ConnectObject).id) === 2
+  await Promise.all([run(settings, new Map(), isDone), commit()])
+  return ids
+}
+
+postgresTest(
+  'a row that commits after a later row is delivered, in each mode',
+  async (database) => {
+    await database.sql(ORDERS)
+    const times = { 'timestamp.column.name': 'at', 'transaction.isolation.mode': 'REPEATABLE_READ' }
+    for (const [given, begin, finish] of [
+      [{ mode: 'incrementing' }, INSERT, ''],
+      [{ mode: 'incrementing' }, "SELECT nextval('orders_id_seq')", 'INSERT INTO orders VALUES (1)'],
+      [{ mode: 'timestamp', ...times }, 'SELECT', INSERT],
+      [{ mode: 'timestamp+incrementing', ...times }, 'SELECT', INSERT]
+    ] as const) {
+      assert.deepEqual(await pollOverlap({ primary: database, polled: database }, { given, begin, finish }), [1, 2])
+    }
+
+    await using reader = new TestDatabase(database.server, database.name)
+    await reader.sql('BEGIN; SELECT * FROM orders')
+    await run({ ...database.sink, mode: 'incrementing' }, new Map(), () => true)
+  },
+  [{ isRestricted: true }]
+)
+
+standbyTest("a standby's rows wait for the open transactions of its primary", async ({ primary, standby }) => {
+  await primary.sql(ORDERS)
+  const overlap = { given: { mode: 'incrementing' }, begin: INSERT, finish: '' }
+  assert.deepEqual(await pollOverlap({ primary, polled: standby }, overlap), [1, 2])
+})
+
+postgresTest(
+  "only a new connector of Odradek's class sends Gregorian dates, arrays and unknown types",
+  async (database) => {
+    await database.sql(`CREATE TYPE mood AS ENUM ('ok');
+    CREATE TABLE days (day date, ids int[], moods mood[], prices numeric(4,2)[], boxes box[], place point);
+    INSERT INTO days VALUES ('0001-01-01', '{1,NULL}', '{ok}', '{1.5}', '{(1,1),(0,0);(2,2),(0,0)}', '(1,2)')`)
+    const readRow = async (given: Record<string, string>): Promise<unknown> => {
+      const records: SourceRecord[] = []
+      await run({ ...database.sink, mode: 'bulk', ...given }, new Map(), (record) => records.push(record) > 0)
+      return JSON.parse(JSON.stringify(records[0].value))
+    }
+    const own = { 'connector.class': 'PostgresPollingSource' }
+    assert.deepEqual(await readRow({ ...own, ...NEW_CONNECTOR }), {
+      day: '0001-01-01T00:00:00.000Z',
+      ids: [1, null],
+      moods: ['ok'],
+      prices: ['1.50'],
+      boxes: ['(1,1),(0,0)', '(2,2),(0,0)'],
+      place: '(1,2)'
+    })
+    for (const given of [own, { 'connector.class': CLASS, ...NEW_CONNECTOR }])
+      assert.deepEqual(await readRow(given), { day: '0000-12-30T00:00:00.000Z' })
+
+    await database.sql("UPDATE days SET ids = '{{1},{2}}'")
+    await assert.rejects(readRow({ ...own, ...NEW_CONNECTOR }), /ids of public.days.*several dimensions. Cast/)
   }
 )

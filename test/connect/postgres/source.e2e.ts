@@ -147,14 +147,14 @@ postgresTest(
     ALTER TABLE big ALTER body SET STORAGE EXTERNAL, ALTER list SET STORAGE EXTERNAL;
     INSERT INTO big VALUES (1, 0, repeat('x', 9000), array_fill(7, ARRAY[3000]))`)
     const [body, list] = ['x'.repeat(9000), Array(3000).fill(7)]
-    await using reader = new Reader(database.source)
+    await using reader = new Reader({ ...database.source, 'unavailable.value.reselect': 'false' })
     const next = async (count = 1) => eventOf((await reader.take(count))[count - 1]).after
     await next()
     await database.sql('UPDATE big SET n = 1')
     assert.deepEqual(await next(), { id: 1, n: 1, body: '__debezium_unavailable_value', list })
     await database.sql('UPDATE big SET id = 2')
     assert.deepEqual(await next(3), { id: 2, n: 1, body, list })
-    await using other = new Reader({ ...database.source, 'unavailable.value.reselect': 'true' }, await reader.stop())
+    await using other = new Reader(database.source, await reader.stop())
     await database.sql('UPDATE big SET n = 2')
     await other.expect(`u 2 - 2|2|${body}|${list}`)
     await database.sql('ALTER TABLE big REPLICA IDENTITY FULL; UPDATE big SET n = 3; DELETE FROM big')
@@ -507,6 +507,20 @@ postgresTest('a row with a new key keeps its large value if the column is widene
   }
   assert.doesNotMatch(reader.warnings.join(), /large value/)
 })
+
+postgresTest(
+  'an update that lacks its large value because the row is gone is marked as superseded',
+  async (database) => {
+    await database.sql(`CREATE TABLE t (id int PRIMARY KEY, n int, body text); ALTER TABLE t ALTER body SET STORAGE EXTERNAL;
+    INSERT INTO t VALUES (1, 0, repeat('x', 9000))`)
+    await using reader = new Reader(database.source)
+    await reader.take(1)
+
+    await database.sql('UPDATE t SET n = 1; DELETE FROM t')
+    const [updated] = await reader.expect('u 1 - 1|1|__debezium_unavailable_value')
+    assert.ok(updated.headers?.some(({ name }) => name === 'odradek.superseded'))
+  }
+)
 
 postgresTest(
   'an insert that lacks its large value after a second key change is marked as superseded',

@@ -93,7 +93,7 @@ postgresTest('by default no table is copied again, since a sink may only append'
 postgresTest('an update after a rewrite has its large value, which no copy has under that key', async (database) => {
   await database.sql(`CREATE TABLE t (id int PRIMARY KEY, n int, body text);
     INSERT INTO t SELECT 1, 0, string_agg(md5(i::text), '') FROM generate_series(1, 300) i`)
-  await using reader = new Reader({ ...database.source, ...COPIES })
+  await using reader = new Reader({ ...database.source, ...COPIES, 'unavailable.value.reselect': 'false' })
   const bodyAfter = async (statement: string) => {
     await database.sql(statement)
     return String(eventOf((await reader.take(1))[0]).after?.body)
@@ -242,10 +242,9 @@ postgresTest('snapshot mode truncates only where rows would otherwise remain', a
 })
 
 postgresTest('a masked string stays hidden when it is retyped', async (database) => {
-  const after = await follow(database, { ...COPIES, 'column.mask.with.3.chars': 'public.t.(pin|n)' })
+  const after = await follow(database, { ...COPIES, 'column.mask.with.3.chars': 'public.t.pin' })
   await after("CREATE TABLE t (id int PRIMARY KEY, pin text, n int); INSERT INTO t VALUES (1, '4711', 5)")
-  const { records, warnings } = await after(`ALTER TABLE t ALTER pin TYPE int USING pin::int, ALTER n TYPE bigint;
+  const { records } = await after(`ALTER TABLE t ALTER pin TYPE int USING pin::int, ALTER n TYPE bigint;
     ALTER TABLE t RENAME pin TO code; INSERT INTO t VALUES (2, 4712, 6)`)
   assert.deepEqual(records, ['c 2 - 2||6', 'r 1 - 1||5', 'r 2 - 2||6'])
-  assert.match(warnings, /public.t.code is no longer a string/)
 })

@@ -6,9 +6,8 @@ import type { CatalogTable, CatalogType } from '../catalog.ts'
 import type { Column, Relation } from '../pgoutput.ts'
 import type { Source } from '../session.ts'
 import type { SourceSettings } from '../source-settings.ts'
-import type { Registry } from '../tables/state.ts'
 import { emptyValue, parseDefault } from './column-defaults.ts'
-import type { FittedMask } from './column-masks.ts'
+import { type FittedMask, NULL_MASK } from './column-masks.ts'
 import { debeziumArrayMapping, debeziumMapping } from './debezium-types.ts'
 import { arrayMapping, builtInMapping, ENUM, type Mapping, TEXT } from './source-types.ts'
 
@@ -23,10 +22,7 @@ export interface ColumnField {
   readonly mask: FittedMask | undefined
 }
 
-/** Replaces a mask that no longer fits its column's type. */
-const NULL_MASK: FittedMask = { parameters: { masked: 'true' }, apply: () => null }
-
-interface Catalog extends Pick<Registry, 'maskedTypes'> {
+interface Catalog {
   readonly table: CatalogTable | undefined
   readonly types: readonly CatalogType[]
 }
@@ -36,7 +32,7 @@ export function columnField(
   { settings, warn }: Pick<Source, 'settings' | 'warn'>,
   relation: Relation,
   column: Column,
-  { table, types, maskedTypes }: Catalog,
+  { table, types }: Catalog,
   aliases: readonly string[]
 ): ColumnField | undefined {
   const fullName = `${relation.schema}.${relation.name}.${column.name}`
@@ -64,21 +60,11 @@ export function columnField(
     patterns.some(({ matches }) => [fullName, ...aliases].some(matches))
   )
   const hasLength = base !== undefined && ['varchar', 'bpchar'].includes(base.name) && base.modifier >= 0
-  const fitted = wanted?.fit(schema, hasLength ? base.modifier - 4 : Number.POSITIVE_INFINITY)
-  const wasMasked = (typeId: number): boolean => {
-    const former = toMapping({ typeId, modifier: -1 }, types, settings)
-    return former !== undefined && wanted?.fit(former.schema, 0)?.parameters.masked !== undefined
-  }
-  const isHidden = fitted === undefined && [fullName, ...aliases].some((name) => maskedTypes?.[name]?.some(wasMasked))
-  if (isHidden)
-    warn(
-      `the masked column ${fullName} is no longer a string, so it is published as null. To publish its values, remove its mask`
-    )
-  else if (wanted !== undefined && fitted === undefined)
+  const mask = wanted?.fit(schema, hasLength ? base.modifier - 4 : Number.POSITIVE_INFINITY)
+  if (wanted !== undefined && mask === undefined)
     warn(`${wanted.patterns[0].setting} has no effect on the column ${fullName}, which is not a string`)
 
-  const mask = isHidden ? NULL_MASK : fitted
-  const rowSchema = isHidden ? { ...schema, optional: true, default: undefined } : schema
+  const rowSchema = mask === NULL_MASK ? { ...schema, optional: true, default: undefined } : schema
   const parameters = { ...schema.parameters, ...mask?.parameters }
   return {
     name: settings.fieldName(column.name),

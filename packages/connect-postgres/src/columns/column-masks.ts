@@ -1,4 +1,4 @@
-// The settings column.mask.* and column.truncate.*, which hide or shorten the text of columns in values.
+// The settings column.mask.* and column.truncate.*, which hide or shorten columns in values.
 
 import { createHash, getHashes } from 'node:crypto'
 import { ConfigError, type ConnectValue, type Schema, type Settings } from '@odradek/connect'
@@ -6,7 +6,7 @@ import { type NamePattern, namePatterns } from '../name-patterns.ts'
 
 export interface ColumnMask {
   readonly patterns: readonly NamePattern[]
-  /** Undefined when the mask does not apply to the column. `length` is the declared one, or infinite. */
+  /** Undefined when a truncation does not apply to the column. `length` is the declared one, or infinite. */
   fit(schema: Schema, length: number): FittedMask | undefined
 }
 
@@ -16,6 +16,9 @@ export interface FittedMask {
 }
 
 const MASKED = { masked: 'true' }
+
+/** The mask of a column that is not a string, and so cannot hold asterisks or a hash. */
+export const NULL_MASK: FittedMask = { parameters: MASKED, apply: () => null }
 
 /** Masks come before truncations, since only the first match applies. */
 export function readColumnMasks(settings: Settings): ColumnMask[] {
@@ -29,7 +32,7 @@ function readMask(name: string): ColumnMask['fit'] {
   const [, kind, digits] = /^column\.(mask\.with|truncate\.to)\.(\d{1,6})\.chars$/.exec(name) ?? []
   const count = Number(digits)
   if (kind === 'mask.with')
-    return ({ type }) => (type === 'STRING' ? { parameters: MASKED, apply: () => '*'.repeat(count) } : undefined)
+    return ({ type }) => (type === 'STRING' ? { parameters: MASKED, apply: () => '*'.repeat(count) } : NULL_MASK)
   if (kind === 'truncate.to') {
     const apply = (value: ConnectValue) =>
       typeof value === 'string' || value instanceof Uint8Array ? value.slice(0, count) : value
@@ -50,7 +53,7 @@ function readMask(name: string): ColumnMask['fit'] {
   return ({ type }, length) =>
     type === 'STRING'
       ? { parameters: MASKED, apply: (value) => (value === null ? null : digest(String(value)).slice(0, length)) }
-      : undefined
+      : NULL_MASK
 }
 
 /** Version 1 of the hash encodes a string as Java's ObjectOutputStream does, with each surrogate encoded separately. */

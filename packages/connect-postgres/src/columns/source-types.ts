@@ -175,14 +175,17 @@ function connectTimeMapping(name: string): Mapping {
   return mapping(TIMESTAMP_SCHEMA, (text) => Number(floorDivide(parseTimestampUs(text), 1000n)))
 }
 
-export function arrayMapping(element: Mapping, delimiter: string): Mapping {
+export function arrayMapping(
+  element: Mapping,
+  delimiter: string,
+  advice = ': set array.handling.mode=string'
+): Mapping {
   return {
     schema: { type: 'ARRAY', values: { ...element.schema, optional: true } },
     parse: (text) => {
       const items: ConnectValue[] = []
       for (let at = text.indexOf('{') + 1; at < text.length - 1; at++) {
-        if (text[at] === '{')
-          throw new DataError('an ARRAY cannot hold several dimensions: set array.handling.mode=string')
+        if (text[at] === '{') throw new DataError(`an ARRAY cannot hold several dimensions${advice}`)
         const start = at
         if (text[at] === '"') {
           for (at++; at < text.length && text[at] !== '"'; at++) {

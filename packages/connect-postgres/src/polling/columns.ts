@@ -1,5 +1,6 @@
 // Maps result columns to the fields that the JDBC sources produce with PostgreSQL's JDBC driver. Columns of other types
-// are omitted. A value that does not fit its field causes a DataError, and is never rounded.
+// are omitted, except that Odradek's own format has arrays, and the text of the rest. A value that does not fit its
+// field causes a DataError, and is never rounded.
 
 import {
   type ConnectValue,
@@ -19,15 +20,17 @@ import {
   parseTimeUs,
   toIso
 } from '@odradek/connectors/shared'
-import { builtInMapping, type Mapping, TEXT } from '../columns/source-types.ts'
+import { arrayMapping, builtInMapping, type Mapping, TEXT } from '../columns/source-types.ts'
 import type { Database } from '../database.ts'
 import type { PollingSettings } from './settings.ts'
 import { toInstantUs, toLocalUs } from './zone.ts'
 
 export interface Column {
   readonly name: string
-  /** The name in pg_catalog, `enum`, or the qualified name of another type. */
+  /** The name in pg_catalog, `enum`, or the qualified name of another type. An array's ends with `[]`. */
   readonly type: string
+  /** Separates the elements of an array. */
+  readonly delimiter?: string
   readonly modifier: number
   readonly isNotNull: boolean
   readonly isSerial: boolean
@@ -47,13 +50,15 @@ export async function describeColumns(
   query: string
 ): Promise<Column[]> {
   const fields = await database.describe(query)
-  const described = await database.objects<Pick<Column, 'type' | 'isNotNull' | 'isSerial'>>(
+  const described = await database.objects<Pick<Column, 'type' | 'delimiter' | 'isNotNull' | 'isSerial'>>(
     `SELECT CASE WHEN t.typtype = 'e' THEN 'enum' WHEN t.typnamespace = 'pg_catalog'::regnamespace THEN t.typname::text
-         ELSE t.typnamespace::regnamespace || '.' || t.typname END AS type,
+         ELSE t.typnamespace::regnamespace || '.' || t.typname END || CASE WHEN t.oid = field.typid THEN '' ELSE '[]' END AS type,
+       t.typdelim AS delimiter,
        coalesce(a.attnotnull OR declared.typnotnull, false) AS "isNotNull",
        coalesce(a.attidentity <> '' OR pg_get_expr(d.adbin, d.adrelid) LIKE '%nextval(%', false) AS "isSerial"
      FROM unnest($1::oid[], $2::oid[], $3::int[]) WITH ORDINALITY field (typid, relid, num, n)
-     LEFT JOIN pg_type t ON t.oid = field.typid
+     LEFT JOIN pg_type element ON element.typarray = field.typid
+     LEFT JOIN pg_type t ON t.oid = coalesce(element.oid, field.typid)
      LEFT JOIN pg_attribute a ON (a.attrelid, a.attnum) = (field.relid, field.num)
      LEFT JOIN pg_type declared ON declared.oid = a.atttypid
      LEFT JOIN pg_attrdef d ON (d.adrelid, d.adnum) = (a.attrelid, a.attnum) ORDER BY n`,
@@ -63,9 +68,15 @@ export async function describeColumns(
 }
 
 export function columnMapping(
-  { type, modifier }: Pick<Column, 'type' | 'modifier'>,
+  { type, modifier, delimiter = ',' }: Pick<Column, 'type' | 'modifier' | 'delimiter'>,
   settings: PollingSettings
 ): Mapping | undefined {
+  if (!settings.hasAllTypes) return jdbcMapping(type, modifier, settings)
+  const mapping = jdbcMapping(type.replace(/\[]$/, ''), modifier, settings) ?? TEXT
+  return type.endsWith('[]') ? arrayMapping(mapping, delimiter, '') : mapping
+}
+
+function jdbcMapping(type: string, modifier: number, settings: PollingSettings): Mapping | undefined {
   if (AS_IN_DEBEZIUM.includes(type))
     return builtInMapping(type, modifier, { binary: 'bytes', decimal: 'precise', time: 'connect' })
   if (TEXTS.includes(type)) return TEXT

@@ -13,6 +13,11 @@ import { toInstantUs, toLocalUs, toOffsetUs } from './zone.ts'
 const ID_TYPES = ['int2', 'int4', 'int8', 'numeric']
 const TIME_TYPES = ['timestamp', 'timestamptz']
 
+export interface Query {
+  readonly text: string
+  readonly values: Text[]
+}
+
 export class Order {
   readonly #input: Input
   readonly #columns: readonly Column[]
@@ -42,28 +47,41 @@ export class Order {
     this.#zone = { toLocalMs: types.has('timestamp') ? settings.toLocalMs : undefined }
   }
 
-  /** Selects the rows after `start` and before the instant `endUs`. */
-  query(start: Position, endUs: bigint): { text: string; values: Text[] } {
-    const quoted = (index: number): string => quoteName(this.#columns[index].name)
-    const keys: string[] = []
+  /** Selects the last of the rows after `start` and before the instant `endUs`. */
+  lastRowQuery(start: Position, endUs: bigint): Query {
     const values: Text[] = []
+    const keys = this.#keys()
+    const conditions = [`(${keys}) > (${this.#bind(start, values)})`]
+    if (start.timeUs !== undefined)
+      conditions.push(`${keys[0]} < ${this.#bind({ timeUs: this.#completeBefore(endUs) }, values)}`)
+    return { text: `${this.#select(conditions)} ORDER BY ${keys.map((key) => `${key} DESC`)} LIMIT 1`, values }
+  }
+
+  /** Selects the rows after `start`, up to and including `end`. */
+  query({ start, end }: Record<'start' | 'end', Position>): Query {
+    const values: Text[] = []
+    const keys = this.#keys()
+    const conditions = [`(${keys}) > (${this.#bind(start, values)})`, `(${keys}) <= (${this.#bind(end, values)})`]
+    return { text: `${this.#select(conditions)} ORDER BY ${keys} ${this.#settings.suffix}`, values }
+  }
+
+  #select(conditions: readonly string[]): string {
+    return `SELECT * FROM (${this.#input.select}\n) polled WHERE ${conditions.join(' AND ')}`
+  }
+
+  #keys(): string[] {
+    const quoted = (index: number): string => quoteName(this.#columns[index].name)
+    const times = this.#times.length > 1 ? [`COALESCE(${this.#times.map(quoted)})`] : this.#times.map(quoted)
+    return this.#id === undefined ? times : [...times, quoted(this.#id)]
+  }
+
+  /** Appends the position to `values`, and returns its parameters. */
+  #bind({ timeUs, id }: Position, values: Text[]): string[] {
     const bounds: string[] = []
-    let end = ''
-    if (start.timeUs !== undefined) {
-      const time = this.#times.length === 1 ? quoted(this.#times[0]) : `COALESCE(${this.#times.map(quoted)})`
-      const { type } = this.#columns[this.#times[0]]
-      keys.push(time)
-      values.push(formatTimestampUs(start.timeUs), formatTimestampUs(this.#completeBefore(endUs)))
-      bounds.push(`$1::${type}`)
-      end = ` AND ${time} < $2::${type}`
-    }
-    if (this.#id !== undefined) {
-      keys.push(quoted(this.#id))
-      values.push(String(start.id))
-      bounds.push(`$${values.length}::int8`)
-    }
-    const rows = `SELECT * FROM (${this.#input.select}\n) polled`
-    return { text: `${rows} WHERE (${keys}) > (${bounds})${end} ORDER BY ${keys} ${this.#settings.suffix}`, values }
+    if (timeUs !== undefined)
+      bounds.push(`$${values.push(formatTimestampUs(timeUs))}::${this.#columns[this.#times[0]].type}`)
+    if (id !== undefined) bounds.push(`$${values.push(String(id))}::int8`)
+    return bounds
   }
 
   rowPosition(row: readonly Text[]): Position {

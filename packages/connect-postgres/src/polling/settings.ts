@@ -5,6 +5,7 @@ import {
   ConfigError,
   defineSettings,
   flag,
+  isNewConnector,
   list,
   localTime,
   type Settings,
@@ -81,7 +82,7 @@ const pollingSettings = defineSettings(
     },
     'timestamp.delay.interval.ms': {
       ...exactLong(0n),
-      doc: 'A row is read only once its timestamp is this old, so that earlier transactions have time to commit.'
+      doc: 'A row is read only once its timestamp is this old, to allow for timestamps from clocks that are behind the database.'
     },
     'timestamp.granularity': {
       ...setting.oneOf(
@@ -103,8 +104,8 @@ const pollingSettings = defineSettings(
       doc: 'The time zone in which timestamps without a zone are interpreted.'
     },
     'date.calendar.system': {
-      ...setting.oneOf(['LEGACY', 'PROLEPTIC_GREGORIAN'], 'LEGACY'),
-      doc: 'The calendar for dates. LEGACY uses the Julian calendar before 1582.'
+      ...setting.oneOf(['LEGACY', 'PROLEPTIC_GREGORIAN'], 'PROLEPTIC_GREGORIAN'),
+      doc: "The calendar for dates. LEGACY is Julian before 1582, and is the default for Confluent's and Aiven's classes and for connectors created before 0.12."
     },
     'validate.non.null': {
       ...setting.boolean(true),
@@ -181,6 +182,7 @@ const VOCABULARY: Vocabulary = {
 
 export const POLLING_DEFINITIONS = workerDefinitions(pollingSettings.descriptions, VOCABULARY, [
   'batch.max.rows',
+  'date.calendar.system',
   'numeric.mapping',
   'quote.sql.identifiers'
 ])
@@ -200,7 +202,10 @@ export type PollingSettings = ReturnType<typeof readPollingSettings>
 
 export function readPollingSettings(given: Settings) {
   const isAiven = given['connector.class']?.trim() === AIVEN_CLASS
+  // Otherwise records are those of the JDBC sources, as they were for every connector before 0.12.
+  const hasOwnFormat = isNewConnector(given) && /PostgresPollingSource$/.test(given['connector.class']?.trim() ?? '')
   const defaults = {
+    ...(!hasOwnFormat && { 'date.calendar.system': 'LEGACY' }),
     ...(isAiven && { 'batch.max.rows': '100' }),
     'numeric.mapping': flag(given, 'numeric.precision.mapping', false) ? 'precision_only' : 'none',
     'quote.sql.identifiers': flag(given, 'sql.quote.identifiers', true) ? 'always' : 'never'
@@ -216,6 +221,7 @@ export function readPollingSettings(given: Settings) {
   const suffix = fromJdbc(read.get('query.suffix'))
   return {
     isAiven,
+    hasAllTypes: hasOwnFormat,
     unknown: read.unknown,
     address: parseAddress(urls, { user: read.get('connection.user'), password: read.get('connection.password') }),
     searchPath: urls[0].searchParams.get('currentSchema'),

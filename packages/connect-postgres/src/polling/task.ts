@@ -5,6 +5,7 @@ import { RetriableError, type SourceContext, type SourceRecord, sleep } from '@o
 import type { World } from '@odradek/world'
 import { type Database, loadDriver, SqlError } from '../database.ts'
 import { connect, SOURCE_SETTINGS } from '../session.ts'
+import { POLLING_APPLICATION } from './open-transactions.ts'
 import { databaseTimeUs, Poller } from './poller.ts'
 import { formatPosition, type Position, parsePosition } from './position.ts'
 import { type PollingSettings, readPollingSettings } from './settings.ts'
@@ -12,6 +13,8 @@ import { chooseTables, findTables, type Input, queryInput } from './tables.ts'
 
 const WARNINGS_MAX = 10_000
 const RETRY_MS_MIN = 100
+/** How soon rows that wait for open transactions are tried again. */
+const RECHECK_MS = 1000
 const SLEEP_MS_MAX = 2 ** 31 - 1
 const SYNTAX_ERROR = '42601'
 const UNDEFINED_TABLE = '42P01'
@@ -126,10 +129,12 @@ export class PollingTask {
     // Otherwise a restart before the first row would start at a later time, and skip the rows in between.
     if (stored === undefined && hasTimes && settings.startsNow)
       yield [{ isOffsetOnly: true, value: null, partition, offset: formatPosition(start) }]
-    const poller = new Poller({ input, settings, partition, start, warn: this.#warn })
+    const poller = new Poller({ input, settings, partition, start, clock: this.#world.clock, warn: this.#warn })
     this.#polls.set(input.select, {
       name: `the poll of ${input.name}`,
-      intervalMs: settings.pollMs,
+      get intervalMs() {
+        return poller.isWaiting ? Math.min(settings.pollMs, RECHECK_MS) : settings.pollMs
+      },
       run: (database) => poller.poll(database),
       dueMs: this.#world.clock.monotonicMs(),
       failures: 0
@@ -145,7 +150,8 @@ export class PollingTask {
       try {
         this.#database = await connect({ world: this.#world, driver: await loadDriver(), address, signal })
         // A query sees the rows and the text of intervals that its role sees elsewhere.
-        const { row_security, IntervalStyle, ...settings } = SOURCE_SETTINGS
+        const { row_security, IntervalStyle, ...shared } = SOURCE_SETTINGS
+        const settings = { ...shared, application_name: POLLING_APPLICATION }
         this.#database.settings = searchPath === null ? settings : { ...settings, search_path: searchPath }
       } catch (error) {
         await this.#disconnect()

@@ -27,10 +27,7 @@ export async function openTable(session: Session, published: PublishedTable): Pr
 
 export async function createEnvelopes(session: Session, position: Position, table: OpenTable): Promise<Envelopes> {
   const aliases = table.columns.map(({ number }) => restrictedNames(position, table.id, number))
-  const envelopes = await Envelopes.create(session, table, table, {
-    aliases,
-    maskedTypes: position.registry?.maskedTypes
-  })
+  const envelopes = await Envelopes.create(session, table, table, aliases)
   envelopes.setState(findState(position, table))
   return envelopes
 }

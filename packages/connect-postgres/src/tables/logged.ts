@@ -50,7 +50,7 @@ export function applyDescription(source: Source, start: Position, description: D
   const numbers = identities.map(({ number }) => number)
 
   let position = withRestrictions(settings, start, present === undefined ? [] : [present])
-  const columns = relation.columns.map(({ name, typeId }, i) => ({ name, typeId, number: numbers[i] }))
+  const columns = relation.columns.map(({ name }, i) => ({ name, number: numbers[i] }))
   position = withRestrictions(settings, position, [{ ...relation, columns }])
   const aliases = identities.map(({ suspects }) =>
     suspects.flatMap((number) => restrictedNames(position, relation.id, number))

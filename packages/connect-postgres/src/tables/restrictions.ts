@@ -9,7 +9,7 @@ interface NumberedTable {
   readonly id: number
   readonly schema: string
   readonly name: string
-  readonly columns: readonly { readonly name: string; readonly typeId: number; readonly number?: number | undefined }[]
+  readonly columns: readonly { readonly name: string; readonly number?: number | undefined }[]
 }
 
 const isMasked = ({ masks }: SourceSettings, name: string): boolean =>
@@ -21,14 +21,13 @@ export const isRestricted = (settings: SourceSettings, name: string): boolean =>
 export const restrictedNames = ({ registry }: Position, tableId: number, number?: number): readonly string[] =>
   registry?.restricted[`${tableId}.${number}`] ?? []
 
-/** Returns the same position if no name or masked type is new. */
+/** Returns the same position if no name is new. */
 export function withRestrictions(
   settings: SourceSettings,
   position: Position,
   tables: readonly NumberedTable[]
 ): Position {
   const { registry = EMPTY_REGISTRY } = position
-  let { maskedTypes } = registry
   const added: Record<string, string[]> = {}
   for (const table of tables) {
     for (const column of table.columns) {
@@ -36,13 +35,9 @@ export function withRestrictions(
       const known = restrictedNames(position, table.id, column.number)
       if (column.number !== undefined && !known.includes(name) && isRestricted(settings, name))
         added[`${table.id}.${column.number}`] = [...known, name]
-
-      const masked = [name, ...known].find((one) => isMasked(settings, one))
-      if (masked !== undefined && !maskedTypes?.[masked]?.includes(column.typeId))
-        maskedTypes = { ...maskedTypes, [masked]: [...(maskedTypes?.[masked] ?? []), column.typeId] }
     }
   }
-  if (Object.keys(added).length === 0 && maskedTypes === registry.maskedTypes) return position
+  if (Object.keys(added).length === 0) return position
 
-  return { ...position, registry: { ...registry, maskedTypes, restricted: { ...registry.restricted, ...added } } }
+  return { ...position, registry: { ...registry, restricted: { ...registry.restricted, ...added } } }
 }

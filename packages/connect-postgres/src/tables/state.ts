@@ -45,8 +45,6 @@ export interface Registry {
   readonly tables: Readonly<Record<string, TableState | undefined>>
   /** By TABLE_ID.COLUMN_NUMBER: the qualified names under which the column was excluded or masked. */
   readonly restricted: Readonly<Record<string, readonly string[] | undefined>>
-  /** By qualified column name: the ids of the types that it had while a mask matched it. */
-  readonly maskedTypes?: Readonly<Record<string, readonly number[] | undefined>>
 }
 
 export const EMPTY_REGISTRY: Registry = { tables: {}, restricted: {} }
