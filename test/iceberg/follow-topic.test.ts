@@ -36,7 +36,12 @@ class Topic {
   start(settings = {}, options: Partial<FollowOptions> = {}) {
     return followTopic(this.lake.world, {
       topic: 't',
-      settings: { ...BASE, 'iceberg.control.commit.interval-ms': '60000', ...settings },
+      settings: {
+        ...BASE,
+        'iceberg.control.commit.interval-ms': '60000',
+        'iceberg.tables.text-fallback-enabled': 'false',
+        ...settings
+      },
       consumer: this.#consumer(),
       signal: this.abort.signal,
       stopsAtEnd: true,

@@ -71,6 +71,10 @@ async function startLake(stack: AsyncDisposableStack) {
       'iceberg.catalog.uri': catalog.uri,
       'iceberg.tables.auto-create-enabled': 'true',
       'iceberg.tables.evolve-schema-enabled': 'true',
+      // The defaults of Apache's sink.
+      'iceberg.tables.time-types-enabled': 'false',
+      'iceberg.tables.text-fallback-enabled': 'false',
+      'iceberg.tables.replace-null-with-default': 'true',
       'iceberg.control.commit.interval-ms': '500',
       'iceberg.control.commit.timeout-ms': '2000'
     }

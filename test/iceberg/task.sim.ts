@@ -143,16 +143,68 @@ test('a failure between two tables duplicates no row, and an incompatible record
   assert.deepEqual([await lake.ids(), await lake.ids('db.u'), task.rejected], [[0, 1], ['-1', '0', '1', '2.5'], [2]])
 })
 
-test('a missing table of dynamic routing is looked for again after a commit, and a delete needs a route', async () => {
+test('a missing table of dynamic routing rejects its rows until it exists, and a delete needs a route', async () => {
   const task = await open({ ...DYNAMIC, ...UPSERTS, 'iceberg.tables.auto-create-enabled': 'false' })
   const routed = (id: number) => change('c', { id, to: 'db.t' })
   await task.commit(routed(0))
   await task.commit(routed(1), change('d', null, { id: 1 }))
-  assert.deepEqual([task.warnings.length, task.rejected, task.lake.tables.size], [1, [2], 0])
+  assert.deepEqual([task.warnings, task.rejected, task.lake.tables.size], [[], [0, 1, 2], 0])
   await (await task.lake.open({ name: 'other' })).commit({ id: 2 })
   await task.write({ key: { id: 2 }, value: null })
   await task.commit(routed(3), { id: 4 })
-  assert.deepEqual([await task.lake.ids(), task.rejected], [[2, 3], [2]])
+  assert.deepEqual(
+    [await task.lake.ids(), task.rejected],
+    [
+      [2, 3],
+      [0, 1, 2]
+    ]
+  )
+})
+
+test('a new table gains columns, keeps nulls, and has time types and string fallback', async () => {
+  const { lake, write, commit } = await open()
+  const fields = [
+    { name: 'at', schema: { type: 'INT64', name: 'io.debezium.time.MicroTimestamp', optional: true } },
+    { name: 'consent', schema: { type: 'BOOLEAN', optional: true, default: true } }
+  ] as const
+  await write({ valueSchema: { type: 'STRUCT', fields }, value: { at: 1, consent: null } })
+  await commit()
+  assert.deepEqual(
+    (await lake.rows()).map(({ consent }) => consent === true),
+    [false]
+  )
+
+  await (await lake.open({ name: 'other' })).commit({ zip: 1067 }, { zip: '01067' })
+  const types = lake.metadata.schemas.at(-1)?.fields.map(({ name, type }) => `${name} ${type}`)
+  assert.deepEqual(types, ['at timestamp', 'consent boolean', 'zip string'])
+})
+
+test('an older table keeps its types, and a field without a column stops the sink until the user has chosen', async () => {
+  const micros = { type: 'INT64', name: 'io.debezium.time.MicroTimestamp' } as const
+  const typed = { valueSchema: { type: 'STRUCT', fields: [{ name: 'at', schema: micros }] }, value: { at: 1 } } as const
+  for (const [choice, types] of [
+    ['true', ['long', 'long']],
+    ['false', ['long']]
+  ] as const) {
+    const { lake, commit } = await open()
+    await commit({ id: 0 })
+    Reflect.deleteProperty(lake.metadata.properties, 'odradek.features')
+
+    const undecided = await lake.open({ name: 'other' })
+    await undecided.commit({ id: 1, at: null })
+    for (const record of [typed, { value: { at: [] } }])
+      await assert.rejects(undecided.write(record), /field at has no column.*enabled=true.*enabled=false/)
+    assert.deepEqual(undecided.rejected, [])
+
+    const decided = await lake.open({ name: 'third', 'iceberg.tables.evolve-schema-enabled': choice })
+    await decided.write(typed)
+    await decided.commit()
+    assert.deepEqual(
+      lake.metadata.schemas.at(-1)?.fields.map(({ type }) => type),
+      types
+    )
+    assert.equal((await lake.rows()).length, 3)
+  }
 })
 
 test('a catalog that loses a new table or a new column is tried again, and no record is skipped', async () => {

@@ -117,7 +117,9 @@ const numberOfType =
   <Default extends number | undefined>(byDefault: Default, bounds?: Bounds) =>
     ({ ...wholeNumber(0, bounds), default: byDefault, type }) as WithDefault<number, Default>
 
-function boolean(byDefault: boolean): Setting<boolean> {
+function boolean(byDefault: boolean): Setting<boolean>
+function boolean(): Setting<boolean | undefined>
+function boolean(byDefault?: boolean): Setting<boolean | undefined> {
   return {
     default: byDefault,
     type: 'BOOLEAN',

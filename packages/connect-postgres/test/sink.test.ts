@@ -358,14 +358,14 @@ test('a key of several columns has its own parameters in inserts, updates and de
   }
 })
 
-test('a truncate is applied only from a topic of one partition, and is never ignored without a word', async (t) => {
+test('a truncate is applied only from a topic of one partition', async (t) => {
   const debezium = { 'connector.class': 'io.debezium.connector.jdbc.JdbcSinkConnector' }
   for (const [settings, partitions, deletes, outcome] of [
     [{ 'truncate.enabled': 'true' }, 1, 1, /^$/],
     [{ 'truncate.enabled': 'true' }, 2, 0, /^DataException.*several partitions/],
     [{ 'truncate.enabled': 'true', ...debezium }, 2, 1, /^the topic t has several partitions/],
     [{ 'truncate.enabled': 'true', 'table.name.format': 'all', topics: 't,u' }, 1, 0, /^DataException.*other topics/],
-    [{}, 1, 0, /without truncate.enabled=true/]
+    [{}, 1, 0, /^$/]
   ] as const) {
     const server = new FakeTarget(t)
     const { write, warnings } = await server.openSink(settings, partitions)
@@ -374,6 +374,40 @@ test('a truncate is applied only from a topic of one partition, and is never ign
       outcome
     )
     assert.equal(server.matching(/^DELETE/).length, deletes)
+  }
+})
+
+test('an upsert sink stops at a delete or truncate until the user has chosen, even if it tolerates errors', async (t) => {
+  const keyed = { ...UPSERTS, ...TOLERANT, 'delete.enabled': '' }
+  const events: [string, ConnectValue][] = [
+    ['delete', null],
+    ['delete', { op: 'd', source: {}, before: { id: 1 }, after: null }],
+    ['truncate', { op: 't', source: {}, after: null }]
+  ]
+  for (const [event, value] of events) {
+    const server = new FakeTarget(t)
+    const records = [
+      { key: 1, value },
+      { key: 2, value: { id: 2, note: 'n' } }
+    ]
+    const undecided = await server.openSink(keyed)
+    await assert.rejects(undecided.write(records), new RegExp(`${event}.enabled=true.*${event}.enabled=false`))
+    assert.deepEqual([server.written, undecided.rejected], [[], []])
+
+    const archive = await server.openSink({ ...keyed, [`${event}.enabled`]: 'false' })
+    await archive.write(records)
+    assert.deepEqual([server.written, server.matching(/^DELETE/), archive.warnings], [['2', 'n'], [], []])
+  }
+})
+
+test('a value that its column would change is rejected without auto.create or auto.evolve', async (t) => {
+  for (const [noteType, note] of [
+    [{ type: 'int4', category: 'N', declared: 'integer' }, '01067'],
+    [{ type: 'timestamp', category: 'D', declared: 'timestamp' }, '2024-01-01T10:00:00+09:00']
+  ] as const) {
+    const server = Object.assign(new FakeTarget(t), { noteType })
+    await assert.rejects((await server.openSink({})).write([{ value: { id: 1, note } }]), /DataException.*ALTER TABLE/)
+    assert.deepEqual(server.written, [])
   }
 })
 

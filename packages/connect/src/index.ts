@@ -80,7 +80,6 @@ export { type Checkpoint, type Loss, LossWatch, readTombstoneMs, recreatedTopicL
 export {
   acceptsLoss,
   FOLLOW_COLUMNS_SETTING,
-  followsColumns,
   formatConsent,
   formatResnapshot,
   keyedCopySettings,

@@ -45,6 +45,10 @@ const CATALOG_CLASSES: Settings = {
 const text = (doc: string) => ({ ...setting.string(), doc })
 const secret = (doc: string) => ({ ...text(doc), type: 'PASSWORD' as const })
 const flag = (doc: string) => ({ ...setting.boolean(false), doc })
+const tableFlag = (doc: string) => ({
+  ...setting.boolean(),
+  doc: `${doc} Default: \`true\` for a new table, which records its value.`
+})
 const count = (byDefault: number, min: number, doc: string) => ({ ...setting.wholeNumber(byDefault, { min }), doc })
 
 const definitions = definePluginSettings({
@@ -72,12 +76,13 @@ const definitions = definePluginSettings({
   'iceberg.tables.auto-create-enabled': flag(
     'Creates missing tables, with the properties `iceberg.tables.auto-create-props.NAME`.'
   ),
-  'iceberg.tables.evolve-schema-enabled': flag(
-    'Enables schema evolution: the sink adds, widens and renames columns. Otherwise, it ignores fields that have no column. ' +
+  'iceberg.tables.evolve-schema-enabled': tableFlag(
+    'Whether the sink adds, widens and renames columns. With `false`, it ignores fields that have no column. ' +
+      'If unset for a table that was created without it, the sink stops at such a field. ' +
       '`iceberg.tables.retype.FIELD=true` creates a new column for a field that no longer fits its column, and ' +
       '`iceberg.tables.rename.FIELD=NAME` declares that a field was renamed.'
   ),
-  'iceberg.tables.text-fallback-enabled': flag(
+  'iceberg.tables.text-fallback-enabled': tableFlag(
     'Makes a new column a string if no other type fits its first values, or if they are objects whose keys look like ids. ' +
       '`iceberg.tables.column.FIELD=TYPE` declares a type, or `json`, `map`, `struct`, `omit` or `auto`.'
   ),
@@ -88,11 +93,10 @@ const definitions = definePluginSettings({
   [REKEY_SETTING]: flag('Lets an upsert table adopt a new record key without a new snapshot.'),
   'iceberg.tables.schema-force-optional': flag('Makes all new columns optional.'),
   'iceberg.tables.schema-case-insensitive': flag('Matches fields to columns case-insensitively.'),
-  'iceberg.tables.replace-null-with-default': {
-    ...setting.boolean(true),
-    doc: "Replaces a null with the field's default value, except in upserts."
-  },
-  'iceberg.tables.time-types-enabled': flag(
+  'iceberg.tables.replace-null-with-default': flag(
+    "Replaces a null with the field's default value, except in upserts."
+  ),
+  'iceberg.tables.time-types-enabled': tableFlag(
     'Maps the time, decimal and UUID types of Avro and Debezium to the matching Iceberg types. Upserts always do this.'
   ),
   'iceberg.tables.upsert-mode-enabled': flag(

@@ -291,6 +291,7 @@ export class IcebergSink implements Sink {
 
     for (let step = 0; step < STEPS_MAX; step++) {
       const batch = this.#batches.has(name) ? this.#batches.get(name) : await this.#open(name, cause)
+      if (batch === undefined && change.action === 'write') throw new DataError(this.#describeMissing(name))
       await batch?.begin(source, record, change)
       const prerequisite = batch?.add(source, record, change)
       if (batch === undefined || prerequisite === undefined) return
@@ -396,11 +397,13 @@ export class IcebergSink implements Sink {
     }
     if (table !== undefined) return await this.#beginBatch(table)
 
-    const advice = `create it, or ${environment.advise(['iceberg.tables.auto-create-enabled', 'true'])}`
-    if (!environment.settings['iceberg.tables.dynamic-enabled']) throw new Error(`there is no table ${name}: ${advice}`)
-    this.#warnOnce(`the records for the missing table ${name} are skipped: ${advice}`)
+    if (!environment.settings['iceberg.tables.dynamic-enabled']) throw new Error(this.#describeMissing(name))
     this.#batches.set(name, undefined)
     return undefined
+  }
+
+  #describeMissing(name: string): string {
+    return `there is no table ${name}: create it, or ${this.environment.advise(['iceberg.tables.auto-create-enabled', 'true'])}`
   }
 
   async #beginBatch(visible: Table, { prefersStaging = !visible.isDraft } = {}): Promise<Batch> {

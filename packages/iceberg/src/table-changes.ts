@@ -2,6 +2,7 @@
 
 import { ConfigError, DataError, isObject } from '@odradek/connect'
 import { type RowChange, type TableRecord, toChange } from './changes.ts'
+import { formatFeatures } from './columns/features.ts'
 import { hasField } from './columns/members.ts'
 import type { Plan } from './columns/plan.ts'
 import { type Advise, COLUMN_SETTING } from './columns/rules.ts'
@@ -45,6 +46,7 @@ export function newTable({ settings }: SinkEnvironment, name: string, columns: T
     'write.parquet.compression-codec': 'zstd',
     'write.metadata.delete-after-commit.enabled': 'true',
     [CREATED_PROPERTY]: 'true',
+    ...formatFeatures(settings.columnOptions),
     ...(settings.upserts && { [POSITION_DELETES_PROPERTY]: 'true' }),
     ...givenProperties(settings),
     ...own

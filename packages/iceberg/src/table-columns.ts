@@ -5,6 +5,7 @@
 
 import { ConfigError, DataError, isObject, type Schema, type Settings, type SinkRecord } from '@odradek/connect'
 import { columnsByPath, fieldNames } from './columns/bindings.ts'
+import { resolveFeatures } from './columns/features.ts'
 import { Heuristics, type StoredHeuristics } from './columns/headerless/heuristics.ts'
 import { planGeneration } from './columns/numbered/generation.ts'
 import { alignColumns, planMigration } from './columns/numbered/migration.ts'
@@ -150,7 +151,8 @@ export class TableColumns {
     const givenKeyIds = settings.upserts ? this.#idColumns.flatMap((path) => ids?.get(path) ?? []) : []
     this.options = {
       ...settings.columnOptions,
-      evolves: metadata === undefined || settings.columnOptions.evolves,
+      ...resolveFeatures(settings.columnOptions, metadata?.properties),
+      ...(metadata === undefined && { evolves: true }),
       advise,
       ...this.#readRules(),
       nameMapping: metadata?.properties['schema.name-mapping.default'],

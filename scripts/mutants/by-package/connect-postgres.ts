@@ -3,6 +3,16 @@ import type { Mutant } from '../mutant.ts'
 
 export const connectPostgresMutants: readonly Mutant[] = [
   {
+    name: 'sink: an upsert sink ignores deletes by default',
+    breaks: 'a copy equals its source, or the task stops',
+    file: 'packages/connect-postgres/src/sink/sink-rows.ts',
+    edits: [['if (!stopsAt[event]) return', 'return']],
+    killedBy: {
+      file: 'packages/connect-postgres/test/sink.test.ts',
+      title: 'an upsert sink stops at a delete or truncate'
+    }
+  },
+  {
     name: 'the polling source reads past an open transaction',
     breaks: 'polling misses no committed row',
     file: 'packages/connect-postgres/src/polling/poller.ts',

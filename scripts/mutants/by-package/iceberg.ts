@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.ts'
 
 export const icebergMutants: readonly Mutant[] = [
   {
+    name: 'iceberg: a field without a column vanishes',
+    breaks: 'a copy equals its source, or the task stops',
+    file: 'packages/iceberg/src/columns/features.ts',
+    edits: [['given.evolves === undefined &&', 'false &&']],
+    killedBy: { file: 'test/iceberg/task.sim.ts', title: 'an older table keeps its types' }
+  },
+  {
     name: 'iceberg: a commit publishes its equality deletes',
     breaks: 'I3',
     file: 'packages/iceberg/src/batch.ts',

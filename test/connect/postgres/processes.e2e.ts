@@ -112,7 +112,7 @@ postgresTest(
     await using broker = await startKafka({ config: { 'num.partitions': 3 } })
     using shell = new Shell()
     const guide = await readGuide(database, broker)
-    saveFiles(guide.replaceAll('delete.enabled=true', ''), shell.folder)
+    saveFiles(guide.replaceAll('delete.enabled=true', 'delete.enabled=false'), shell.folder)
     await database.sql(
       'CREATE SCHEMA copy; CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1), (2)'
     )

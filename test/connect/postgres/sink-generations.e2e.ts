@@ -215,7 +215,7 @@ for (const follows of [true, false]) {
     const topic = await setUp(database, context)
     const first = generation(1, [ID, N, [3, 'a', 'STRING'], [4, 'gone', 'INT32']])
     await topic.change(first, '1|1|x|7 2|2|y|7')
-    await topic.start(follows ? FOLLOW : {})
+    await topic.start({ 'columns.follow.source': String(follows) })
     await topic.shows('1|1|x|7 2|2|y|7')
 
     // The key is renamed, two columns exchange their names, one is dropped, and one is added with a default.
@@ -251,6 +251,25 @@ for (const follows of [true, false]) {
     await topic.shows('1|one 2|one', 'SELECT serial, k FROM items ORDER BY 1')
     if (follows) await topic.shows('k serial', NAMES)
   })
+}
+
+for (const way of ['in place', 'in a swap']) {
+  postgresTest(
+    `a column that is dropped ${way} stops the sink until the user has chosen`,
+    async (database, context) => {
+      const topic = await setUp(database, context)
+      await topic.change(generation(1, [ID, N]), '1|7')
+      await topic.start()
+      await topic.shows('1|7')
+      if (way === 'in place') await topic.change(generation(1, [ID], 1), '2')
+      else await topic.snapshot(generation(2, [ID]), rows('1 2'))
+      await topic.failsWith(/follow.source=true.*follow.source=false/)
+      await topic.shows('1|7')
+
+      await topic.start(FOLLOW)
+      await topic.shows('1 2')
+    }
+  )
 }
 
 managedTest(

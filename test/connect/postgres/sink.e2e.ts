@@ -86,8 +86,8 @@ managedTest('only the bad rows of a batch are rejected, each with its reason', a
     parent int2 REFERENCES topic DEFERRABLE INITIALLY DEFERRED, twice int GENERATED ALWAYS AS (2 * id) STORED)`)
   const bad: [ConnectValue, RegExp][] = [
     [{ id: 100 }, /duplicate key/],
-    [{ id: 70000 }, /out of range/],
-    [{ id: 1.5 }, /invalid input/],
+    [{ id: 70000 }, /TYPE bigint/],
+    [{ id: 1.5 }, /TYPE numeric/],
     [{ id: 2, name: 'a\0' }, /column "name" .* NUL .*0x00/],
     [{ id: 3, name: 'long' }, /too long/],
     [{ id: 4, parent: 99 }, /foreign key/],

@@ -20,6 +20,7 @@ export function icebergTarget(history: History, { folder, env, dice, reader }: O
   const command = ['table', history.topic.name, '--to', folder, '--exit-at-end']
   if (history.isKeyed) command.push('--upsert')
   if (history.isMirrored) command.push('--follow-columns')
+  else command.push('--sink', 'columns.follow.source=false')
   let tableCount = 1
   let hasTable = false
   let warnings: string[] = []

@@ -134,10 +134,10 @@ export function findWiderType(given: Typed, column: Target, format: (item: Typed
 export function isDeclaredRounding(
   { schema, value }: Typed,
   column: Target,
-  { dialect }: Pick<SinkSettings, 'dialect'>
+  { dialect, choosesTypes }: Pick<SinkSettings, 'dialect' | 'choosesTypes'>
 ): boolean {
   // Without a schema the sink creates only unlimited numerics. With one, only Debezium's dialect sets a precision.
-  const isDeclared = schema === null || (column.modifier >= 0 && dialect !== 'debezium')
+  const isDeclared = schema === null || (column.modifier >= 0 && !(choosesTypes && dialect === 'debezium'))
   if (!isDeclared || column.isArray !== Array.isArray(value)) return false
 
   const itemSchema = column.isArray ? (schema?.values ?? null) : schema

@@ -88,6 +88,20 @@ export function toRow(record: SinkRecord, settings: SinkSettings): Row | undefin
   return { action, table: table(), isChange: event !== undefined, hasJulianDates, key, others, omitted }
 }
 
+/**
+ * Call it for a record that `toRow` ignores. Throws unless the user has chosen that. The error is not a DataError,
+ * because skipping the record would make the choice.
+ */
+export function checkIgnored({ topic, value }: SinkRecord, { stopsAt, keyMode }: SinkSettings): void {
+  const event = isChangeEvent(value) && value.op === 't' ? 'truncate' : 'delete'
+  if (!stopsAt[event]) return
+
+  const key = event === 'delete' && keyMode !== 'record_key' ? ' and pk.mode=record_key' : ''
+  throw new Error(
+    `the topic ${topic} has a ${event}. To remove the rows from the table too, set ${event}.enabled=true${key}. To keep them, as in an archive, set ${event}.enabled=false`
+  )
+}
+
 /** Change events are always Gregorian, whatever the setting. */
 function isJulian({ value, headers }: SinkRecord, settings: SinkSettings): boolean {
   if (settings.hasJulianDates) return !isChangeEvent(value)

@@ -5,8 +5,8 @@ import {
   ConfigError,
   caseless,
   defineSettings,
+  FOLLOW_COLUMNS_SETTING,
   flag,
-  followsColumns,
   keyedCopySettings,
   list,
   localTime,
@@ -98,19 +98,25 @@ const sinkSettings = defineSettings(
       ...setting.int(undefined, { min: 0, max: INT_MAX }),
       doc: 'The delay between retries. By default, exponential backoff.'
     },
-    'delete.enabled': { ...setting.boolean(false), doc: 'Whether tombstones and deletes remove rows.' },
+    'delete.enabled': {
+      ...setting.boolean(),
+      doc: 'Whether tombstones and deletes remove rows. If unset, an upsert sink stops at the first one.'
+    },
     'absent.fields': {
       ...setting.oneOf(['warn', 'keep', 'clear'], 'warn'),
       doc: 'What an upsert does to a column if the record has no field for it. With keep, the value is unchanged; warn also logs a warning; clear sets the column to null.'
     },
-    'truncate.enabled': { ...setting.boolean(false), doc: 'Whether truncate events empty the table.' },
+    'truncate.enabled': {
+      ...setting.boolean(),
+      doc: 'Whether truncate events empty the table. If unset, an upsert sink stops at the first one.'
+    },
     'auto.create': {
       ...setting.boolean(false),
       doc: 'Whether to create missing tables. Nested values get jsonb columns, and numbers without a schema get numeric columns.'
     },
     'auto.evolve': {
       ...setting.boolean(false),
-      doc: 'Whether to add missing columns. A new snapshot from PostgresSource can also change column types and the key. Outside such a snapshot, a value that its column cannot store exactly is rejected.'
+      doc: 'Whether to add missing columns. A new snapshot from PostgresSource can also change column types and the key.'
     },
     'quote.sql.identifiers': {
       ...setting.hidingDefault(setting.oneOf(['always', 'never'], 'always')),
@@ -185,7 +191,8 @@ export function readSinkSettings(given: Settings, { isStored = false }: Settings
   const mode = chosen === 'multi' ? 'insert' : chosen
   const keyMode = read.get('pk.mode')
   const keyFields = read.get('pk.fields')
-  const canDelete = read.get('delete.enabled')
+  const canDelete = read.get('delete.enabled') === true
+  const isKeyed = keyMode !== 'kafka' && (mode !== 'insert' || canDelete)
   const invalid = (problem: string): Error =>
     ConfigError.forSetting({ setting: read.givenName('pk.mode'), value: keyMode, problem })
   if (mode !== 'insert' && keyMode === 'none') throw invalid(`insert.mode=${mode} needs a key`)
@@ -219,12 +226,20 @@ export function readSinkSettings(given: Settings, { isStored = false }: Settings
       dialect === 'debezium' && !read.isGiven('quote.sql.identifiers') && !flag(given, 'quote.identifiers', false),
     canDelete,
     absentFields: read.get('absent.fields'),
-    canTruncate: read.get('truncate.enabled'),
-    followsColumns: followsColumns(given),
+    canTruncate: read.get('truncate.enabled') === true,
+    followsColumns: read.get(FOLLOW_COLUMNS_SETTING) === true,
+    /** Whether the table has one row for each key of the source. */
+    isKeyed,
+    /** A copy must apply these events and an archive must not, so the sink stops until the user has chosen. */
+    stopsAt: {
+      delete: isKeyed && !read.isGiven('delete.enabled'),
+      truncate: isKeyed && !read.isGiven('truncate.enabled'),
+      drop: canDelete && !read.isGiven(FOLLOW_COLUMNS_SETTING)
+    },
     sharesTopics: sharesTopics(given),
     canCreate: read.get('auto.create'),
     canEvolve: read.get('auto.evolve'),
-    /** The sink may have chosen the column types itself, so a column must not alter a value. */
+    /** Whether the sink may have chosen the column types itself. */
     choosesTypes: read.get('auto.create') || read.get('auto.evolve'),
     isFolding: read.get('quote.sql.identifiers') === 'never',
     batchSize: read.get('batch.size') || 1,

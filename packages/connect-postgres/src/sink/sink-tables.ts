@@ -165,12 +165,9 @@ export class SinkTables {
     return column.type === 'time' && hasDuration(text) ? undefined : text
   }
 
-  /**
-   * A value that its column would alter causes a warning if the user has chosen the type, and is rejected otherwise.
-   */
+  /** Rejects a value that its column would alter, unless the column's type declares that rounding. */
   #adaptedText(cell: Cell, row: Row, { table, column }: { table: string; column: TargetColumn }): Text {
-    const { choosesTypes } = this.#settings
-    const adapted = choosesTypes ? adapt(cell, column) : cell
+    const adapted = this.#settings.choosesTypes ? adapt(cell, column) : cell
     const isCounting = column.category === 'N' && !knowsTimes(row, this.#settings)
     const seen = isCounting ? { ...adapted, schema: withoutTimes(adapted.schema) } : adapted
     const wider = findWiderType(seen, column, (item) => this.#format(item, row, { ...column, isArray: false }) ?? '')
@@ -182,7 +179,7 @@ export class SinkTables {
     // Rounding a key would merge rows.
     const isIntended = !row.key.includes(cell) && isDeclaredRounding(seen, column, this.#settings)
     // PostgreSQL would reject a duration for a time column, without naming the column.
-    const isRejected = wider.startsWith('interval') || (choosesTypes && !isIntended)
+    const isRejected = wider.startsWith('interval') || !isIntended
     if (isRejected) throw new DataError(`${misfit}: ${remedy} and restart the task`)
     this.#warn(`${misfit}; to keep such values, ${remedy}`)
     return this.#format(adapted, row, column)

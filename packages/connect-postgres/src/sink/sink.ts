@@ -8,7 +8,6 @@ import {
   DataError,
   equalTasks,
   formatConsent,
-  isChangeEvent,
   list,
   RetriableError,
   readGeneration,
@@ -26,7 +25,7 @@ import { WatchedCopies } from './sink-copies.ts'
 import { SINK_CLASSES } from './sink-dialect.ts'
 import { reduceRows } from './sink-reduction.ts'
 import { RestoreWatch } from './sink-restores.ts'
-import { ignoredRecordTable, toRow } from './sink-rows.ts'
+import { checkIgnored, ignoredRecordTable, toRow } from './sink-rows.ts'
 import { readSinkSettings, SINK_DEFINITIONS, type SinkSettings } from './sink-settings.ts'
 import { execute, groupIntoRuns } from './sink-statements.ts'
 import { type FittedRow, inTransaction, SinkTables } from './sink-tables.ts'
@@ -59,8 +58,7 @@ export function postgresSink(world: World, version: string): SinkConnector {
     },
     tasks: equalTasks,
     keyedCopy(settings) {
-      const { mode, keyMode, canDelete, canTruncate } = readSinkSettings(settings, { isStored: true })
-      const isKeyed = keyMode !== 'kafka' && (mode !== 'insert' || canDelete)
+      const { isKeyed, canDelete, canTruncate } = readSinkSettings(settings, { isStored: true })
       const missingForSwap = canDelete && !canTruncate ? 'truncate.enabled=true' : undefined
       return isKeyed ? { appliesTombstones: canDelete, missingForSwap, emptying: 'empty its table' } : undefined
     },
@@ -293,7 +291,7 @@ class TableSink implements Sink {
     for (const record of records) {
       try {
         const row = toRow(record, this.#settings)
-        if (row === undefined) this.#warnOfIgnored(record)
+        if (row === undefined) checkIgnored(record, this.#settings)
         const change = { record, row, generation: router && readGeneration(record), shape: router && readShape(record) }
         const names = row?.table ?? (change.generation && ignoredRecordTable(record, this.#settings))
         if (names === undefined) continue
@@ -322,13 +320,6 @@ class TableSink implements Sink {
       }
     }
     return rows
-  }
-
-  #warnOfIgnored({ topic, value }: SinkRecord): void {
-    if (value === null && !this.#settings.canDelete)
-      this.#warn(`the topic ${topic} has tombstones, which delete no rows without delete.enabled=true`)
-    if (isChangeEvent(value) && value.op === 't')
-      this.#warn(`the topic ${topic} has a truncate, which empties no table without truncate.enabled=true`)
   }
 
   async #write(database: Database, records: readonly SinkRecord[]): Promise<void> {

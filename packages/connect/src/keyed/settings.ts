@@ -10,8 +10,8 @@ export const FOLLOW_COLUMNS_SETTING = 'columns.follow.source'
 
 export const keyedCopySettings = {
   [FOLLOW_COLUMNS_SETTING]: {
-    ...setting.boolean(false),
-    doc: 'Whether the sink drops and renames columns of the target table when the PostgreSQL source reports such a change.'
+    ...setting.boolean(),
+    doc: 'Whether the sink drops a column that the PostgreSQL source has dropped. If unset, a sink that applies deletes stops at the drop. The PostgreSQL sink also needs `true` to rename a column.'
   },
   [SHARE_SETTING]: {
     ...setting.boolean(false),
@@ -28,8 +28,6 @@ export const keyedCopySettings = {
 }
 
 export const sharesTopics = (settings: Settings): boolean => flag(settings, SHARE_SETTING, false)
-
-export const followsColumns = (settings: Settings): boolean => flag(settings, FOLLOW_COLUMNS_SETTING, false)
 
 /** The command that starts a new generation, for messages. */
 export const formatResnapshot = (topic: string): string => `odradek resnapshot ${topic}`

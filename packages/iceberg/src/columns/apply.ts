@@ -3,12 +3,11 @@
 
 import type { NestedField, Origin, StructType, Type } from '../data/types.ts'
 import { ColumnPaths } from './column-paths.ts'
-import { NEW, withNewIds } from './field-ids.ts'
+import { withNewIds } from './field-ids.ts'
 import { childPath } from './options.ts'
 
 /** Positions refer to the struct before any change, so renames are simultaneous. */
 export type Change =
-  | { readonly kind: 'add'; readonly name: string; readonly type: Type; readonly origin: Origin }
   | { readonly kind: 'drop'; readonly position: number }
   | { readonly kind: 'rename'; readonly position: number; readonly name: string; readonly origin: Origin }
   /** Changes only the column's binding to its field. */
@@ -47,12 +46,6 @@ export function apply(
   }
 
   for (const change of changes) {
-    if (change.kind === 'add') {
-      const { name, type, origin } = change
-      fields.push(withNewIds({ id: NEW, name: paths.take(columnPath, name), required: false, type, origin }))
-      continue
-    }
-
     const { position } = change
     const column = fields[position] as NestedField
     if (change.kind === 'drop') fields[position] = undefined

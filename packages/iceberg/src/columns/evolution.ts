@@ -17,7 +17,7 @@ import { type ColumnOptions, childPath, mayRetype } from './options.ts'
 import { itemPart, type MemberPart, memberParts, type Part, rootPart } from './parts.ts'
 import { adviseRetype } from './remediation.ts'
 import { createResolver, type FieldResolver } from './resolver.ts'
-import { type ColumnRule, leafType, satisfiesRule } from './rules.ts'
+import { adviseSettings, type ColumnRule, EVOLVE_SETTING, leafType, satisfiesRule } from './rules.ts'
 import { isTemporal, leafSchema, sourceName, sourceType } from './source-types.ts'
 
 const DEPTH_MAX = 50
@@ -103,6 +103,7 @@ export class Evolution {
       const position = positions[at] ?? added.get(name)
       if (position !== undefined) this.#updateColumn(draft, position, member)
       else if (this.#options.evolves) added.set(name, this.#addColumn(draft, member))
+      else if (this.#options.needsEvolutionChoice) this.#checkWithoutColumn(draft, member)
     }
 
     const declaresAll = part.schema?.fields !== undefined && !part.schema.isOpen
@@ -115,6 +116,17 @@ export class Evolution {
 
     const isUnchanged = columns.every((column, position) => column === type?.fields[position])
     return isUnchanged ? type : { type: 'struct', fields: columns }
+  }
+
+  /** A numbered field stops the sink even if it is null, because the existing rows may need its default. */
+  #checkWithoutColumn({ columns }: Draft, { field, path, samples }: MemberPart): void {
+    const { isNumbered, advise = adviseSettings } = this.#options
+    const overflows = field.declared === undefined && columns.some(isOverflow)
+    if (overflows || (samples.length === 0 && !isNumbered)) return
+
+    throw new ConfigError(
+      `The field ${path} has no column. To add columns for such fields, ${advise([EVOLVE_SETTING, 'true'])}. To leave them out, ${advise([EVOLVE_SETTING, 'false'])}`
+    )
   }
 
   /** Returns the position of the new column. */

@@ -20,7 +20,9 @@ export interface SourceRow extends SchemaAndValue {
 export interface ColumnOptions {
   /** Whether columns are added, widened and renamed. Otherwise fields without a column are ignored. */
   readonly evolves?: boolean
-  /** Whether a column name disappears when the source drops or renames the column. */
+  /** Whether neither the settings nor the table decide `evolves`. A field without a column then stops the sink. */
+  readonly needsEvolutionChoice?: boolean
+  /** Whether a column is dropped when the source drops it. If undefined, a drop stops the sink. */
   readonly dropsColumns?: boolean
   /** Whether the rows are numbered, so that no rename heuristic applies. */
   readonly isNumbered?: boolean

@@ -151,7 +151,7 @@ export class RowConverter {
         const value = Object.hasOwn(object, name) ? object[name] : null
         const position = matched[at]
         if (position !== undefined) setters[position](row, value, schema)
-        else if (value !== null && this.#options.evolves) this.#wantedChanges++
+        else if (value !== null && (this.#options.evolves || this.#options.needsEvolutionChoice)) this.#wantedChanges++
       }
     }
 
@@ -186,13 +186,13 @@ export class RowConverter {
 
   /** The fields without a column go into the overflow column, if the struct has it. */
   #setOthers(row: Value[], others: readonly Member[], { path, overflow }: { path: string; overflow: number }): void {
-    const { rules, fallsBackToText, evolves } = this.#options
+    const { rules, fallsBackToText, evolves, needsEvolutionChoice } = this.#options
     if (overflow >= 0)
       row[overflow] = `{${others.map((other) => `${JSON.stringify(other.name)}:${toJson(other)}`).join()}}`
 
     const needsColumn = ({ name, value }: Member): boolean =>
       rules?.has(childPath(path, name)) === true || (overflow < 0 && (fallsBackToText || !isBlank(value)))
-    if (evolves && others.some(needsColumn)) this.#wantedChanges++
+    if (needsEvolutionChoice ? overflow < 0 : evolves && others.some(needsColumn)) this.#wantedChanges++
   }
 
   #setter(places: readonly Place[], converters: readonly ConvertField[], position: number): SetField {

@@ -17,6 +17,7 @@ export type ColumnRules = ReadonlyMap<string, ColumnRule>
 
 /** Removes the rule that a table has stored. */
 export const NO_RULE = 'auto'
+export const EVOLVE_SETTING = 'iceberg.tables.evolve-schema-enabled'
 export const PRECISION_MAX = 38
 
 /** Each has a column of its name after `_`. */

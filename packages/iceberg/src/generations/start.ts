@@ -66,7 +66,7 @@ export async function resetSchema(environment: SinkEnvironment, staging: Table, 
   const { settings, context } = environment
   const { branch } = settings.forTable(staging.name)
   // All branches share one schema, so a generation on another branch must not replace the columns of main.
-  const evolves = settings.columnOptions.evolves === true && branch === 'main'
+  const evolves = branch === 'main' ? settings.columnOptions.evolves : false
   const planning = { ...environment, settings: { ...settings, columnOptions: { ...settings.columnOptions, evolves } } }
 
   let notes: readonly string[] = []

@@ -46,13 +46,7 @@ const NUMBERED: [title: string, fields: string, options: ColumnOptions, columns:
   ['a partition column is not dropped', 'a#1', { fixedIds: [2] }, 'a:1 b:2 own:3'],
   ['a column that a transform still fills is not dropped', 'a#1 b', {}, 'a:1 b:2 own:3'],
   ['renames are simultaneous', 'b#1 a#2', { dropsColumns: false }, 'b:1 a:2 own:3'],
-  ['a rename keeps the old name without the opt-in', 'c#1 b#2', { dropsColumns: false }, 'c:1 b:2 own:3 a:new'],
-  [
-    'a rename setting removes the old name',
-    'c#1 b#2',
-    { dropsColumns: false, formerNames: new Map([['c', 'a']]) },
-    'c:1 b:2 own:3'
-  ],
+  ['a rename leaves no column with the old name', 'c#1 b#2', { dropsColumns: undefined }, 'c:1 b:2 own:3'],
   ["a rename retires a user's column of that name", 'own#1 b#2', {}, 'own:1 b:2 own_v1:3'],
   ['an addition uses the column that a user has prepared', 'a#1 b#2 own#3', {}, 'a:1 b:2 own:3'],
   ['nothing changes without evolution', 'c#1', { evolves: false }, 'a:1 b:2 own:3']

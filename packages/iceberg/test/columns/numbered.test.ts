@@ -39,18 +39,20 @@ class Target {
   #generation = 1
   #rows: Map<number, Value>[] = []
 
-  constructor(given: Settings = {}, { dropsColumns = true, hasSchemas = true } = {}) {
+  constructor(given: Settings = {}, { dropsColumns = true, hasSchemas = true, isDecided = true } = {}) {
     const settings = readSettings({
       name: 'sink',
       'iceberg.tables': 'db.t',
       'iceberg.catalog.type': 'hadoop',
       'iceberg.catalog.warehouse': '/lake',
       'iceberg.tables.upsert-mode-enabled': 'true',
-      'iceberg.tables.evolve-schema-enabled': 'true',
+      ...(isDecided && {
+        'iceberg.tables.evolve-schema-enabled': 'true',
+        'columns.follow.source': String(dropsColumns)
+      }),
       ...given
     })
-    const columnOptions = { ...settings.columnOptions, dropsColumns }
-    this.#environment = { settings: { ...settings, columnOptions }, advise: adviseSettings }
+    this.#environment = { settings, advise: adviseSettings }
     this.#hasSchemas = hasSchemas
   }
 
@@ -161,15 +163,30 @@ for (const [title, next, olderRow] of MIGRATIONS) {
   })
 }
 
-test('without the opt-in every column name stays, even in a new generation', () => {
+test('an archive keeps a dropped column, even in a new generation', () => {
   const target = new Target({}, { dropsColumns: false })
   target.write(FIRST)
   target.write({ id: [1, 2], c: [2, 'x'] }, { version: 2 })
-  assert.deepEqual(target.rows[0], { id: 1, c: 'A', b: 'B', a: null })
+  assert.deepEqual(target.rows[0], { id: 1, c: 'A', b: 'B' })
   target.write({ id: [1, 3], c: [2, 'x'], b: [4, 7] }, { version: 3 })
-  assert.deepEqual(target.rows[0], { id: 1, c: 'A', b: null, a: null })
+  assert.deepEqual(target.rows[0], { id: 1, c: 'A', b: null })
   target.write({ id: [1, 1] }, { generation: 2 })
-  assert.deepEqual(target.rows, [{ id: 1, c: null, b: null, a: null }])
+  assert.deepEqual(target.rows, [{ id: 1, c: null, b: null }])
+})
+
+test('a drop stops the sink until the user has chosen, in place and in a new generation', () => {
+  for (const header of [{ version: 2 }, { generation: 2 }]) {
+    const target = new Target({ 'iceberg.tables.evolve-schema-enabled': 'true' }, { isDecided: false })
+    target.write(FIRST)
+    assert.throws(() => target.write({ id: [1, 2], a: [2, 'x'] }, header), /column b.*follow.source=true.*source=false/)
+    assert.deepEqual(target.rows, [{ id: 1, a: 'A', b: 'B' }])
+  }
+})
+
+test('an older table stores no shape with a new column before the user has chosen, so its default is not lost', () => {
+  const target = new Target({}, { isDecided: false })
+  target.write(FIRST)
+  assert.throws(() => target.write({ ...FIRST, c: [4, null, 'd'] }, { version: 2 }), /field c has no column/)
 })
 
 test('a table without evolution keeps its schema, and a renamed field keeps its column', () => {

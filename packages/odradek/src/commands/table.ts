@@ -47,7 +47,7 @@ export const spec: CommandSpec = {
     'partition-by': { value: 'TERMS', help: "the partitions of a new table: 'day(at),region'" },
     upsert: { help: "keep the last row of each key; apply tombstones and Debezium's changes" },
     key: { value: 'COLUMNS', help: "with --upsert: the columns of the key (default: the fields of the records' keys)" },
-    'follow-columns': { help: 'with --upsert: drop and rename columns when the PostgreSQL source does' },
+    'follow-columns': { help: 'with --upsert: drop a column when the PostgreSQL source does' },
     preview: { help: 'print the columns that the table would get from the next records, and write nothing' },
     column: {
       value: 'FIELD=TYPE',
@@ -98,7 +98,6 @@ function sinkSettings(args: Arguments, io: CommandIo): Record<string, string> {
     'iceberg.tables.schema-force-optional': 'true',
     'iceberg.tables.time-types-enabled': 'true',
     'iceberg.tables.text-fallback-enabled': 'true',
-    'iceberg.tables.replace-null-with-default': 'false',
     'iceberg.tables.default-partition-by': args.text('partition-by') ?? '',
     'iceberg.tables.default-id-columns': args.text('key') ?? '',
     'iceberg.tables.upsert-mode-enabled': String(args.has('upsert')),
@@ -121,7 +120,7 @@ function columnSettings(args: Arguments): Record<string, string> {
     ...named(COLUMN_SETTING, [...args.entries('column'), ...each('omit', 'omit')]),
     ...named(RETYPE_SETTING, each('retype', 'true')),
     ...named(RENAME_SETTING, args.entries('rename')),
-    [FOLLOW_COLUMNS_SETTING, String(args.has('follow-columns'))],
+    ...(args.has('follow-columns') ? [[FOLLOW_COLUMNS_SETTING, 'true']] : []),
     [REKEY_SETTING, String(args.has('rekey'))],
     ['iceberg.tables.record-columns', args.texts('add').join()]
   ])
@@ -140,7 +139,7 @@ function toOption([name, value]: readonly [string, string]): string {
   if (name.startsWith(COLUMN_SETTING)) return `--column ${shellWord(`${field(COLUMN_SETTING)}=${value}`)}`
   if (name.startsWith(RENAME_SETTING)) return `--rename ${shellWord(`${field(RENAME_SETTING)}=${value}`)}`
   if (name.startsWith(RETYPE_SETTING)) return `--retype ${shellWord(field(RETYPE_SETTING))}`
-  if (name === FOLLOW_COLUMNS_SETTING) return '--follow-columns'
+  if (name === FOLLOW_COLUMNS_SETTING && value === 'true') return '--follow-columns'
   if (name === REKEY_SETTING) return '--rekey'
   return name in SETTING_OPTIONS
     ? `${SETTING_OPTIONS[name]} ${shellWord(value)}`

@@ -23,6 +23,8 @@ export interface Alteration {
   readonly next: Layout
   readonly canAdd: boolean
   readonly followsColumns: boolean
+  /** Whether the user has yet to choose between dropping and keeping a column that the source has dropped. */
+  readonly stopsAtDrop?: boolean
 }
 
 type Rename = { readonly from: string; readonly to: string }
@@ -70,6 +72,12 @@ export async function dropAndRename(database: Database, alteration: Alteration, 
   const { table, current, next, canAdd, followsColumns } = alteration
   if (!followsColumns) {
     const layout = keepFormerColumns(alteration)
+    const gone = layout.retired.filter((name) => columns.has(name) && !current.retired.includes(name))
+    if (alteration.stopsAtDrop && gone.length > 0)
+      throw new Error(
+        `the source has dropped ${quoteNames(gone)}. To drop such columns from ${table} too, set columns.follow.source=true. To keep them, set columns.follow.source=false`
+      )
+
     const primary = uniqueIndexes(columns).find(({ isPrimary }) => isPrimary)
     const required = layout.retired.filter((name) => columns.get(name)?.isRequired && !primary?.columns.includes(name))
     if (canAdd) await allowNulls(database, table, required)

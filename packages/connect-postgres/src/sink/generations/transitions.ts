@@ -204,8 +204,11 @@ async function replaceRows(
   const { table, staging, state } = target
   const exists = (await describeTable(database, table)) !== undefined
   const current = exists && state.layout ? renumber({ current: state.layout, next }) : next
-  const { canEvolve: canAdd, followsColumns } = settings
-  return await swapIn(database, { table, staging, current, next, canAdd, followsColumns, onSkipped, warn })
+  return await swapIn(database, { table, staging, current, next, ...allowedChanges(settings), onSkipped, warn })
+}
+
+function allowedChanges({ canEvolve, followsColumns, stopsAt }: SinkSettings) {
+  return { canAdd: canEvolve, followsColumns, stopsAtDrop: stopsAt.drop }
 }
 
 function alterTarget(
@@ -214,13 +217,12 @@ function alterTarget(
   sample: Sample
 ): Promise<Layout> {
   const { next, columns } = sample
-  const { canEvolve: canAdd, followsColumns } = settings
   // A table without a layout is adopted: its columns are bound by name, once.
   const adopted = { ...next, version: next.version - 1, columns: next.columns.filter(({ name }) => columns?.has(name)) }
   const { layout = adopted } = state
   const current = layout.generation === next.generation ? layout : renumber({ current: layout, next })
   const define = (name: string): NewColumn => defineAdded(name, sample, settings)
-  return alterInPlace(database, { table, current, next, canAdd, followsColumns }, define)
+  return alterInPlace(database, { table, current, next, ...allowedChanges(settings) }, define)
 }
 
 /** Creates the staging table, or alters it. */

@@ -1,17 +1,19 @@
 // The diff for records with column numbers. Invariants:
 //
 // - A column's values follow its number, and never appear under the name of a different source column.
-// - Without `dropsColumns`, every column name remains valid in queries, except that of a renamed key or partition column.
+// - A column that the source has dropped is dropped or kept only by the user's choice, unless its name is reused.
 // - Key columns, partition columns and columns that a user has added are never dropped.
 //
 // Fields that have no column after these changes get one from evolution.ts, which chooses its type.
 
+import { ConfigError, FOLLOW_COLUMNS_SETTING } from '@odradek/connect'
 import { hasAnyId } from '../../data/schema.ts'
 import type { NestedField } from '../../data/types.ts'
 import type { Change } from '../apply.ts'
 import { fieldNames, NameIndex } from '../bindings.ts'
 import type { SourceField } from '../identify.ts'
 import type { ColumnOptions } from '../options.ts'
+import { adviseSettings, EVOLVE_SETTING } from '../rules.ts'
 
 export interface Binding {
   readonly column: NestedField
@@ -32,12 +34,12 @@ export function bindColumns(
 }
 
 export function diff(bindings: readonly Binding[], fields: readonly SourceField[], options: ColumnOptions): Change[] {
-  const { evolves, dropsColumns, fixedIds = [], formerNames } = options
+  const { evolves, dropsColumns, fixedIds = [] } = options
   const index = new NameIndex(options)
   const isBound = ({ number }: SourceField) => number !== undefined && bindings.some((each) => each.number === number)
 
   return bindings.flatMap(({ column, number }, position): Change[] => {
-    const { origin, type } = column
+    const { origin } = column
     const [name] = fieldNames(column)
     const canDrop = evolves === true && !hasAnyId(column, fixedIds)
     const field = number === undefined ? undefined : fields.find((each) => each.number === number)
@@ -47,16 +49,14 @@ export function diff(bindings: readonly Binding[], fields: readonly SourceField[
       const names = hasAnyId(column, options.keyIds ?? []) ? [...new Set([field.name, name])] : [field.name]
       if (!evolves) return [{ kind: 'rebind', position, origin: { ...origin, names } }]
 
-      const rename: Change = { kind: 'rename', position, name: field.name, origin: { ...origin, names } }
-      const isNameReused = fields.some((each) => each.name.toLowerCase() === column.name.toLowerCase())
-      const keepsName = canDrop && !dropsColumns && !isNameReused && formerNames?.get(field.name) !== name
-      return keepsName ? [rename, { kind: 'add', name: column.name, type, origin: { isDropped: true } }] : [rename]
+      return [{ kind: 'rename', position, name: field.name, origin: { ...origin, names } }]
     }
     if (origin?.isRetired) return []
 
     const successor = fields.find((each) => index.normalize(each.name) === index.normalize(name))
     const isDropped = number !== undefined || origin?.isDropped === true
     if (successor === undefined) {
+      if (number !== undefined && !hasAnyId(column, fixedIds)) requireDropChoice(column, options)
       if (isDropped && canDrop && dropsColumns) return [{ kind: 'drop', position }]
       return number === undefined ? [] : [{ kind: 'rebind', position, origin: { ...origin, isDropped: true } }]
     }
@@ -70,4 +70,16 @@ export function diff(bindings: readonly Binding[], fields: readonly SourceField[
     const retired = { position, origin: { isRetired: true } }
     return [evolves ? { kind: 'rename', name: `${column.name}_v1`, ...retired } : { kind: 'rebind', ...retired }]
   })
+}
+
+/** Dropping the column destroys its values, and keeping it retains values that the source has removed. */
+function requireDropChoice({ name }: NestedField, options: ColumnOptions): void {
+  const { evolves, needsEvolutionChoice, dropsColumns, advise = adviseSettings } = options
+  const isChosen = needsEvolutionChoice ? dropsColumns === false : !evolves || dropsColumns !== undefined
+  if (isChosen) return
+
+  const drop = advise([FOLLOW_COLUMNS_SETTING, 'true'], ...(evolves ? [] : [[EVOLVE_SETTING, 'true'] as const]))
+  throw new ConfigError(
+    `The source has dropped the column ${name}. To drop such columns from the table too, ${drop}. To keep them, ${advise([FOLLOW_COLUMNS_SETTING, 'false'])}`
+  )
 }
