@@ -156,6 +156,14 @@ export class Bucket {
     return names
   }
 
+  /** Whether any key starts with `prefix`. */
+  async hasObjects(prefix: string): Promise<boolean> {
+    for await (const xml of this.#listPages({ prefix, 'max-keys': '1' }, {})) {
+      if (xmlTexts(xml, 'Key').length > 0) return true
+    }
+    return false
+  }
+
   async *#listPages(filter: Record<string, string>, options: RequestOptions): AsyncGenerator<string> {
     const usedTokens = new Set<string>()
     let query: Record<string, string> = { 'list-type': '2', ...filter }

@@ -328,6 +328,11 @@ export interface SinkConnector extends Plugin {
    * bad record.
    */
   readonly keepsValues?: boolean
+  /**
+   * For a built-in sink: returns undefined unless it stores microseconds, unsigned numbers and JSON in typed columns.
+   * `hasKeysInValue` means that fields of a record's value may identify its row.
+   */
+  typedTable?(settings: Settings): { readonly hasKeysInValue: boolean } | undefined
   /** Returns undefined unless these settings make the connector an upsert sink. */
   keyedCopy?(settings: Settings): KeyedCopy | undefined
   open(context: SinkContext): Sink | Promise<Sink>

@@ -12,10 +12,11 @@ import { transforms } from './transforms/index.ts'
 import { type Predicate, predicates } from './transforms/predicates.ts'
 import { transformSettings } from './transforms/settings.ts'
 import type { Transform, TransformContext } from './transforms/transform.ts'
+import type { ConverterDefaults } from './worker/exact-values.ts'
 
 export type Definitions = Readonly<Record<string, SettingDefinition>>
 
-export interface PartContext extends TransformContext {
+export interface PartContext extends TransformContext, ConverterDefaults {
   /** True for the key converter. */
   readonly isKey: boolean
   /** True for the converters of a sink with `keepsValues`. */

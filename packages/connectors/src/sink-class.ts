@@ -6,6 +6,7 @@ import {
   ConfigError,
   equalTasks,
   FORMATS_SETTING,
+  isNewConnector,
   type SettingDefinition,
   type Settings,
   type SettingsOrigin,
@@ -20,6 +21,8 @@ export interface SinkClass {
   readonly name: string
   readonly aliases?: readonly string[]
   readonly served: Definitions
+  /** Defaults that replace those of `served` for a new connector. */
+  readonly newDefaults?: Settings
   /** Supported settings for which whitespace and an empty value are significant. */
   readonly verbatim?: readonly string[]
   /** Settings that only tune the Java implementation, or that it ignores itself. */
@@ -136,11 +139,12 @@ function refuseUnsupported(sinkClass: SinkClass, given: Settings, { isStored }: 
   return tolerated
 }
 
-function withDefaults({ served, verbatim = [] }: SinkClass, given: Settings): Settings {
+function withDefaults({ served, newDefaults, verbatim = [] }: SinkClass, given: Settings): Settings {
   const settings: Record<string, string> = {}
   for (const [name, { default: value }] of Object.entries(served)) {
     if (value !== undefined) settings[name] = value
   }
+  if (isNewConnector(given)) Object.assign(settings, newDefaults)
   for (const [name, text] of Object.entries(given)) {
     const value = text.trim()
     if (verbatim.includes(name)) settings[name] = text

@@ -19,6 +19,7 @@ export function icebergSink(world: World, version: string): SinkConnector {
   const copy = { appliesTombstones: true, emptying: 'give it a new table in iceberg.tables' }
   return {
     ...connector,
+    typedTable: (settings) => ({ hasKeysInValue: flag(settings, 'iceberg.tables.upsert-mode-enabled', false) }),
     keyedCopy: (settings) => (flag(settings, 'iceberg.tables.upsert-mode-enabled', false) ? copy : undefined)
   }
 }

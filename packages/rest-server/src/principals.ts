@@ -96,8 +96,8 @@ export class Principal {
 
   /** The caller must close the consumer, and hold this principal until then. */
   openConsumer(own: ConsumerOptions = {}): Consumer {
-    // The defaults of Confluent's REST Proxy.
-    const defaults = { 'auto.offset.reset': 'latest', 'isolation.level': 'read_uncommitted' } as const
+    // The default of Confluent's REST Proxy.
+    const defaults = { 'auto.offset.reset': 'latest' } as const
     return this.kafka.consumer({ ...defaults, ...this.#options.consumer, 'allow.auto.create.topics': false, ...own })
   }
 

@@ -145,7 +145,8 @@ async function throughSinks(database: TestDatabase, { brokers, url }: Cluster): 
   await using store = createServer(async (request, response) => {
     const body = Buffer.concat(await request.toArray())
     if (request.method === 'PUT') files.push(body)
-    response.writeHead(request.method === 'PUT' ? 200 : 404).end()
+    if (request.method === 'GET') response.end('<ListBucketResult></ListBucketResult>')
+    else response.writeHead(request.method === 'PUT' ? 200 : 404).end()
   })
   await once(store.listen(0, '127.0.0.1'), 'listening')
   const s3 = {

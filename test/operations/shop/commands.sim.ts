@@ -557,7 +557,7 @@ const UNCHANGED: [line: string, output: RegExp, ...setups: Setup[]][] = [
   ['odradek consume orders -n 3 -f %o --from-beginning', /^0 234$/],
   ['odradek consume orders -e -f %o --from-beginning --committed', /^0 23456789$/, TILL],
   [
-    'odradek consume orders -e -f %o --offset 9',
+    'odradek consume orders -e -f %o --offset 9 -X isolation.level=read_uncommitted',
     /^0 910$/,
     TILL,
     ({ admin }) => admin.forceTerminateTransaction('till')

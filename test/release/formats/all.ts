@@ -2,6 +2,7 @@ import { backups } from './backups.ts'
 import { changelogs } from './changelogs.ts'
 import { chartValues } from './chart-values.ts'
 import { interruptedSnapshot } from './connect/interrupted-snapshot.ts'
+import { newConnectors } from './connect/new-connectors.ts'
 import { sinkFormats } from './connect/sink-formats.ts'
 import { sourceFormats } from './connect/source-formats.ts'
 import { cursors } from './cursors.ts'
@@ -71,6 +72,7 @@ export const dataFormats = [
   outbox,
   tieredStorage,
   interruptedSnapshot,
+  ...newConnectors,
   ...sourceFormats,
   ...sinkFormats
 ]

@@ -57,6 +57,10 @@ export function postgresSink(world: World, version: string): SinkConnector {
       checkInstalled(PG, origin)
     },
     tasks: equalTasks,
+    typedTable(settings) {
+      const { dialect, keyMode } = readSinkSettings(settings, { isStored: true })
+      return dialect === 'odradek' ? { hasKeysInValue: keyMode === 'record_value' } : undefined
+    },
     keyedCopy(settings) {
       const { isKeyed, canDelete, canTruncate } = readSinkSettings(settings, { isStored: true })
       const missingForSwap = canDelete && !canTruncate ? 'truncate.enabled=true' : undefined

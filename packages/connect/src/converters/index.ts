@@ -8,10 +8,13 @@ import { BooleanConverter, ByteArrayConverter, NumberConverter, StringConverter 
 
 const PACKAGE = 'org.apache.kafka.connect.'
 
-type Create = (settings: Settings, context?: { readonly keepsValues?: boolean }) => Converter
+type Create = (
+  settings: Settings,
+  context?: { readonly keepsValues?: boolean; readonly keepsNulls?: boolean }
+) => Converter
 
 export const converters: ReadonlyMap<string, Create> = new Map<string, Create>([
-  [`${PACKAGE}json.JsonConverter`, (settings, { keepsValues } = {}) => new JsonConverter(settings, { keepsValues })],
+  [`${PACKAGE}json.JsonConverter`, (settings, context) => new JsonConverter(settings, context)],
   [`${PACKAGE}storage.StringConverter`, (settings) => new StringConverter(settings)],
   [`${PACKAGE}storage.SimpleHeaderConverter`, () => new SimpleHeaderConverter()],
   [`${PACKAGE}converters.ByteArrayConverter`, () => new ByteArrayConverter()],

@@ -85,6 +85,8 @@ export class JsonConverter implements Converter {
   readonly #keepsValues: boolean
   readonly #isNumeric: boolean
   readonly #usesDefaults: boolean
+  /** An optional field keeps its null. A required or absent field still gets its default. */
+  readonly #keepsNulls: boolean
   /** `schema.content`: the schema of all records that are read. */
   readonly #schema: Schema | null
   /** True if `schema.content` has decimals, whose scale must be read from the number's source text. */
@@ -99,13 +101,14 @@ export class JsonConverter implements Converter {
    * value of the wrong type is an error, and null is written as null. `isExact` also preserves each number's source
    * text, and all digits of a value declared as a double.
    */
-  constructor(settings: Settings = {}, { isExact = false, keepsValues = false } = {}) {
+  constructor(settings: Settings = {}, { isExact = false, keepsValues = false, keepsNulls = false } = {}) {
     this.#isExact = isExact
     this.#keepsValues = keepsValues || isExact
     const values = jsonConverterSettings.read(settings)
     this.#hasEnvelope = values['schemas.enable']
     this.#isNumeric = values['decimal.format'] === 'NUMERIC'
     this.#usesDefaults = values['replace.null.with.default']
+    this.#keepsNulls = keepsNulls && settings['replace.null.with.default'] === undefined
     const schemasMax = values['schemas.cache.size']
     this.#schemas = new SchemaCache(schemasMax)
     const content = values['schema.content']
@@ -234,7 +237,7 @@ export class JsonConverter implements Converter {
   }
 
   #writeNull(schema: Schema | null): string {
-    if (schema === null || (schema.optional && this.#keepsValues)) return 'null'
+    if (schema === null || (schema.optional && (this.#keepsValues || this.#keepsNulls))) return 'null'
     if (schema.default !== undefined && schema.default !== null && this.#usesDefaults)
       return this.#write(schema, schema.default)
     if (schema.optional === true) return 'null'
@@ -286,6 +289,7 @@ export class JsonConverter implements Converter {
     if (schema === null)
       return this.#isExact ? exactValue(json) : untypedValue(json, { keepsDigits: this.#keepsValues })
     if (json === null || json === undefined) {
+      if (json === null && this.#keepsNulls && schema.optional === true) return null
       if (schema.default !== undefined && schema.default !== null && this.#usesDefaults) return schema.default
       if (schema.optional === true) return null
       throw new DataError(`Invalid null value for required ${schema.type} field`)
@@ -330,7 +334,7 @@ export class JsonConverter implements Converter {
     const struct = createStruct(schema)
     for (const field of schema.fields ?? []) {
       try {
-        struct[field.name] = this.#read(field.schema, own(json, field.name))
+        struct[field.name] = this.#read(field.schema, Object.hasOwn(json, field.name) ? json[field.name] : undefined)
       } catch (error) {
         throw error instanceof WrongType ? error.within(field) : error
       }

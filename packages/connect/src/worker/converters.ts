@@ -1,11 +1,12 @@
 // Creates a task's converters from the connector's settings, falling back to the worker's settings.
 
 import { closest } from '@odradek/base'
-import type { SettingsOrigin } from '../connector.ts'
+import type { Connector, SettingsOrigin } from '../connector.ts'
 import type { Converter, RecordConverter } from '../converters/converter.ts'
 import type { Part } from '../parts.ts'
 import { ConfigError, required, type Settings, withPrefix } from '../settings.ts'
 import { type PartHost, partContext, unknownSettings } from './chain.ts'
+import { converterDefaults } from './exact-values.ts'
 
 export const CONVERTERS = ['key.converter', 'value.converter', 'header.converter'] as const
 type ConverterSetting = (typeof CONVERTERS)[number]
@@ -30,13 +31,13 @@ const SETTINGS_MAX = 200
 const SHARED_CONVERTER_SETTINGS =
   /^(?:schemas\.enable|converter\.(?:type|encoding)|plugin\.version|(?:schema\.registry|basic\.auth|apicurio)\..*)$/s
 
-export function taskConverters(host: ConverterHost, connector: Settings, { keepsValues = false } = {}): ConverterSet {
+export function taskConverters(host: ConverterHost, settings: Settings, connector?: Connector): ConverterSet {
+  const keepsValues = connector?.type === 'sink' && connector.keepsValues === true
   const [key, value, header] = CONVERTERS.map((setting) => {
-    const { part, own } = findConverter(host, connector, setting)
-    return {
-      type: part.name,
-      converter: part.create(own, { ...partContext(host), isKey: setting === 'key.converter', keepsValues })
-    }
+    const { part, own } = findConverter(host, settings, setting)
+    const isKey = setting === 'key.converter'
+    const defaults = connector && setting !== 'header.converter' && converterDefaults(connector, settings, { isKey })
+    return { type: part.name, converter: part.create(own, { ...partContext(host), isKey, keepsValues, ...defaults }) }
   })
   return { key, value, header: header as Named<Converter> }
 }

@@ -97,7 +97,7 @@ export class ExactlyOnceTask implements RunningTask {
       settings['transaction.boundary.interval.ms'] ?? workerNumber(host.worker, 'offset.flush.interval.ms')
     )
 
-    this.#records = new SourceRecords(host, id, settings)
+    this.#records = new SourceRecords(host, id, settings, connector)
     this.#topics = new SourceTopicCreator(host, settings)
     this.#producer = forCopies(
       host.kafka.producer({

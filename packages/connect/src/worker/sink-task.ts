@@ -15,6 +15,7 @@ import { type Step, transformChain } from './chain.ts'
 import { type ConverterSet, taskConverters } from './converters.ts'
 import { DeadLetters } from './dead-letters.ts'
 import { type Backoff, type FailedStage, Failures, type RawRecord } from './failures.ts'
+import { OpenTransactionWatch } from './open-transactions.ts'
 import { PluginCalls } from './plugin-calls.ts'
 import { rawRecordOf, SinkConversion } from './sink-conversion.ts'
 import { createSinkNotes } from './sink-notes.ts'
@@ -52,6 +53,8 @@ export class SinkTask implements RunningTask {
   /** Only for an upsert sink. */
   readonly #keyed: KeyedReading | undefined
   readonly #gate = new Gate()
+  /** Undefined if the task does not wait for transactions. */
+  readonly #transactions: OpenTransactionWatch | undefined
   readonly #calls: PluginCalls
   readonly #abort = new AbortController()
   readonly #flushMs: number
@@ -81,7 +84,7 @@ export class SinkTask implements RunningTask {
     this.#connector = connector
     this.#settings = settings
 
-    this.#converters = taskConverters(host, settings, { keepsValues: connector.keepsValues })
+    this.#converters = taskConverters(host, settings, connector)
     this.#conversion = new SinkConversion(this.#converters, transformChain(host, settings), (topic, key, value) =>
       this.#keyed?.losses.see(topic, key, value)
     )
@@ -92,12 +95,14 @@ export class SinkTask implements RunningTask {
 
     const copy = connector.keyedCopy?.(settings)
     const given = clientSettings(host.worker, settings, 'consumer')
+    this.#transactions =
+      given['isolation.level']?.trim() === 'read_uncommitted' ? undefined : new OpenTransactionWatch()
     this.#clientId = String(given['client.id'] ?? `connector-consumer-${taskName(id)}`)
     this.#consumer = host.kafka.consumer({
       'client.id': this.#clientId,
       'group.id': `connect-${id.connector}`,
       'auto.offset.reset': 'earliest',
-      'isolation.level': 'read_uncommitted',
+      'isolation.level': 'read_committed',
       'allow.auto.create.topics': true,
       ...(copy === undefined ? given : withWholeTopics(given, settings)),
       'enable.auto.commit': false,
@@ -214,7 +219,7 @@ export class SinkTask implements RunningTask {
 
   #createConsumer(given: Settings): Consumer {
     return this.#host.kafka.consumer({
-      'isolation.level': 'read_uncommitted',
+      'isolation.level': 'read_committed',
       ...clientSettings(this.#host.worker, this.#settings, 'consumer'),
       ...given,
       'auto.offset.reset': 'earliest',
@@ -255,7 +260,11 @@ export class SinkTask implements RunningTask {
     this.#deadLetters.throwIfLost()
     if (this.#sink?.tick !== undefined && this.#gate.isOpen)
       await this.#withRetries(() => this.#calls.track('tick()', this.#sink?.tick?.()))
-    if (this.#host.world.clock.monotonicMs() >= this.#nextFlushMs) await this.#flush()
+
+    const nowMs = this.#host.world.clock.monotonicMs()
+    if (nowMs < this.#nextFlushMs) return
+    for (const warning of this.#transactions?.check(this.#consumer, nowMs) ?? []) this.#warn(warning)
+    await this.#flush()
   }
 
   async #deliverInOrder(keyed: KeyedReading, polled: readonly ConsumerRecord[]): Promise<void> {

@@ -1,6 +1,6 @@
 // Transforms and serializes a source's records. A record that fails is either skipped or fails the task.
 
-import type { SourceRecord } from '../connector.ts'
+import type { SourceConnector, SourceRecord } from '../connector.ts'
 import { StringConverter } from '../converters/simple-converters.ts'
 import { markedEntries, markedObject } from '../data/floats.ts'
 import { javaText } from '../data/java-text.ts'
@@ -94,10 +94,10 @@ export class SourceRecords {
   readonly #warn: (message: string) => void
   #hasWarnedOfMetrics = false
 
-  constructor(host: TaskHost, id: TaskId, settings: Settings) {
+  constructor(host: TaskHost, id: TaskId, settings: Settings, connector?: SourceConnector) {
     this.#settings = settings
     this.barrier = new KeyBarrier(host.world)
-    this.#converters = taskConverters(host, settings)
+    this.#converters = taskConverters(host, settings, connector)
     this.#stages = transformChain(host, settings)
     this.failures = new Failures(host.world, taskName(id), settings)
     this.#warn = (message) => host.world.logger.log('WARN', LOGGER, `${taskName(id)}: ${message}`)

@@ -86,7 +86,7 @@ export class SourceTask implements RunningTask {
     this.#id = id
     this.#connector = connector
     this.#settings = settings
-    this.#records = new SourceRecords(host, id, settings)
+    this.#records = new SourceRecords(host, id, settings, connector)
     this.#topics = new SourceTopicCreator(host, settings)
     this.#producer = forCopies(
       host.kafka.producer({

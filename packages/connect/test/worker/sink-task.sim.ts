@@ -764,3 +764,24 @@ scenario('a sink yields between the conversions of one poll', async (bench) => {
   assert.equal(written.length, 100)
   assert.ok((await converted.promise) <= 15)
 })
+
+scenario('a sink skips aborted records, and reports a transaction that keeps it waiting', async (bench, cluster) => {
+  await using producer = cluster.kafka.producer({ 'transactional.id': 'slow', 'transaction.timeout.ms': 900_000 })
+  await producer.initTransactions()
+  const { writtenValues } = await start(bench, ['1'])
+  const aborted = producer.transaction(
+    async (transaction) => {
+      await transaction.send('in', { value: '2' })
+      await send(bench, '3')
+      await cluster.sleep(320_000)
+      throw new Error('abort')
+    },
+    { timeoutMs: 900_000 }
+  )
+  await assert.rejects(aborted, /abort/)
+  await bench.settle()
+
+  assert.deepEqual(writtenValues(), [1, 3])
+  assert.equal(bench.machine.warnings.length, 1)
+  assert.match(bench.machine.warnings[0], /in-0 has waited at offset 1 .* transaction is still open/)
+})

@@ -33,7 +33,7 @@ export function cloudEventsConverter(plugins: Plugins, version: string): Convert
               .part('converter', settings.avroClass, 'data.serializer.type')
               .create(withPrefix(given, 'avro.'), { ...context, isKey: false })
           : undefined
-      return new CloudEventsConverter(settings, withPrefix(given, 'json.'), { avro, keepsValues: context.keepsValues })
+      return new CloudEventsConverter(settings, withPrefix(given, 'json.'), { ...context, avro })
     }
   }
 }
@@ -49,12 +49,12 @@ class CloudEventsConverter implements RecordConverter {
   constructor(
     settings: CloudEventsSettings,
     json: Settings,
-    { avro, keepsValues }: { avro?: RecordConverter; keepsValues?: boolean }
+    { avro, keepsValues, keepsNulls }: { avro?: RecordConverter; keepsValues?: boolean; keepsNulls?: boolean }
   ) {
     this.#settings = settings
     this.#events = new CloudEvents(settings)
-    this.#json = new JsonConverter({ ...json, 'schemas.enable': 'false' }, { keepsValues })
-    this.#jsonData = new JsonConverter(json, { keepsValues })
+    this.#json = new JsonConverter({ ...json, 'schemas.enable': 'false' }, { keepsValues, keepsNulls })
+    this.#jsonData = new JsonConverter(json, { keepsValues, keepsNulls })
     this.#avro = avro
   }
 

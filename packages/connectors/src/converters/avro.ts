@@ -1,6 +1,7 @@
 // The Avro format of the schema registry converters.
 
 import {
+  ConfigError,
   type ConnectObject,
   type ConnectValue,
   DataError,
@@ -25,7 +26,7 @@ import { avroSettings } from './settings.ts'
 
 const isDecimal = ({ kind, properties }: AvroType): boolean => kind === 'bytes' && properties.logicalType === 'decimal'
 
-export function avroFormat(settings: Settings, { isExact = false } = {}): Format {
+export function avroFormat(settings: Settings, { isExact = false, isNew = false, registers = false } = {}): Format {
   const matchConfluent = avroSettings.get(settings, 'match.confluent')
   const options: AvroOptions = {
     isExact,
@@ -39,11 +40,17 @@ export function avroFormat(settings: Settings, { isExact = false } = {}): Format
   const isBare = ({ kind, properties }: AvroType): boolean => kind === 'bytes' && properties.logicalType === undefined
   // Decimals need a setting, because topics contain them both with and without a length, and the bytes can be
   // ambiguous.
-  const hasBareDecimals =
-    settings['odradek.bare.decimals'] === undefined
-      ? matchConfluent
-      : avroSettings.get(settings, 'odradek.bare.decimals')
-  const withLength = (payload: Buffer): Buffer => {
+  const isBareDecimal = (type: AvroType, { isOwnSchema }: { isOwnSchema: boolean }): boolean => {
+    if (!isDecimal(type)) return false
+    if (settings['odradek.bare.decimals'] !== undefined) return avroSettings.get(settings, 'odradek.bare.decimals')
+    if (matchConfluent || !isNew) return matchConfluent
+    if (isOwnSchema) return true
+    throw new ConfigError(
+      'A key or value that is only a decimal has two Avro encodings. Set odradek.bare.decimals for this converter: ' +
+        'false if a connector created before Odradek 0.12 writes the topic, otherwise true'
+    )
+  }
+  const withLength = (payload: Buffer, hasBareDecimals: boolean): Buffer => {
     if (hasBareDecimals) return Buffer.concat([encodeLong(payload.length), payload])
     const hasLength = [1, 2, 3].some((size) => payload.subarray(0, size).equals(encodeLong(payload.length - size)))
     if (hasLength) return payload
@@ -59,19 +66,23 @@ export function avroFormat(settings: Settings, { isExact = false } = {}): Format
     },
     writer(schema, registered) {
       const type = new AvroModel(registered).root
+      const hasBareDecimals = isBareDecimal(type, { isOwnSchema: registers })
       return (value) => {
         if (isBare(type)) return value instanceof Uint8Array ? value : invalid('BYTES', value)
         const writer = new AvroWriter(options)
         if (withoutMark(schema) === null) writer.write(type, null, toAnything(schema, value))
         else writer.write(type, schema, value)
         const bytes = writer.finish()
-        return hasBareDecimals && isDecimal(type) ? new AvroReader(bytes, options).take() : bytes
+        return hasBareDecimals ? new AvroReader(bytes, options).take() : bytes
       }
     },
     reader(registered, version) {
       const type = new AvroModel(registered).root
+      const hasBareDecimals = isBareDecimal(type, { isOwnSchema: false })
       const read = (payload: Buffer): ConnectValue =>
-        isBare(type) ? payload : new AvroReader(isDecimal(type) ? withLength(payload) : payload, options).read(type)
+        isBare(type)
+          ? payload
+          : new AvroReader(isDecimal(type) ? withLength(payload, hasBareDecimals) : payload, options).read(type)
       if (type.fullName === ANYTHING) return (payload) => fromAnything(read(payload) as ConnectObject)
       const schema = { ...(version !== undefined && { version }), ...new ConnectSchemaBuilder(options).schema(type) }
       return (payload) => ({ schema, value: read(payload) })

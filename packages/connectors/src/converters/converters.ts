@@ -6,6 +6,7 @@ import {
   type ConnectValue,
   type ConverterPlugin,
   DataError,
+  type PartContext,
   type RawHeader,
   type RecordConverter,
   RetriableError,
@@ -26,7 +27,7 @@ import { apicurioSettings, checkDefined, confluentSettings, definitions, type Re
 type RegistryPackage = typeof import('@odradek/schema-registry/internal')
 type LoadFormat = (
   settings: Settings,
-  options: { registryPackage: RegistryPackage; keepsValues: boolean }
+  options: PartContext & { registryPackage: RegistryPackage; registers: boolean }
 ) => Promise<Format>
 type Writer = (value: ConnectValue, headers: RawHeader[] | undefined) => Buffer
 type Reader = (payload: Buffer) => SchemaAndValue
@@ -36,12 +37,12 @@ const INCOMPATIBLE_SCHEMA = 409
 const SCHEMA_NOT_FOUND = 40403
 const NO_SCHEMA: Schema = { type: 'STRUCT' }
 
-const avro: LoadFormat = async (settings) => (await import('./avro.ts')).avroFormat(settings)
-const json: LoadFormat = async (settings, { keepsValues }) =>
-  (await import('./json-schema.ts')).jsonSchemaFormat(settings, { keepsValues })
-const protobuf: LoadFormat = async (settings, { registryPackage, keepsValues }) => {
+const avro: LoadFormat = async (settings, options) => (await import('./avro.ts')).avroFormat(settings, options)
+const json: LoadFormat = async (settings, options) =>
+  (await import('./json-schema.ts')).jsonSchemaFormat(settings, options)
+const protobuf: LoadFormat = async (settings, options) => {
   const { protobufFormat, protobufOptions } = await import('./protobuf.ts')
-  return protobufFormat({ ...protobufOptions(settings), keepsValues }, registryPackage.parseProtobufFile)
+  return protobufFormat(protobufOptions(settings, options), options.registryPackage.parseProtobufFile)
 }
 
 export function registryConverters(version: string): ConverterPlugin[] {
@@ -50,7 +51,9 @@ export function registryConverters(version: string): ConverterPlugin[] {
     name,
     version,
     settings: definitions[kind],
-    create(settings, { isKey, keepsValues = false }) {
+    create(given, context) {
+      const { isKey, keepsNulls } = context
+      const settings = keepsNulls ? { 'ignore.default.for.nullables': 'true', ...given } : given
       checkDefined(
         settings,
         definitions[kind],
@@ -68,7 +71,11 @@ export function registryConverters(version: string): ConverterPlugin[] {
         return {
           registry: own.apicurio === undefined ? registry : new ApicurioRegistry(createNodeWorld(), own.apicurio),
           resolve: (schema) => registry.resolve(schema),
-          format: await load(settings, { registryPackage: loaded, keepsValues })
+          format: await load(settings, {
+            ...context,
+            registryPackage: loaded,
+            registers: own.schemaSource === 'register'
+          })
         }
       })
     }

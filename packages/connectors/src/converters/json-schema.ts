@@ -19,6 +19,7 @@ import {
   readField,
   type Schema,
   type SchemaType,
+  ServiceError,
   type Settings,
   someSchema,
   WrongType,
@@ -41,6 +42,7 @@ import {
   unsupported
 } from './format.ts'
 import { confluentNumber, inConfluentOrder } from './json-schema-order.ts'
+import { UndeclaredProperties } from './json-undeclared.ts'
 import { jsonSchemaSettings } from './settings.ts'
 
 const NAMESPACE = 'io.confluent.connect.json'
@@ -74,7 +76,10 @@ interface Options {
   readonly isExact: boolean
 }
 
-export function jsonSchemaFormat(settings: Settings, { isExact = false, keepsValues = false } = {}): Format {
+export function jsonSchemaFormat(
+  settings: Settings,
+  { isExact = false, keepsValues = false, checksUndeclared = false, isNew = false } = {}
+): Format {
   const decimalFormat = jsonSchemaSettings.get(settings, 'decimal.format')
   const usesDefaults = !jsonSchemaSettings.get(settings, 'ignore.default.for.nullables')
   const values = new JsonValues(
@@ -85,6 +90,8 @@ export function jsonSchemaFormat(settings: Settings, { isExact = false, keepsVal
     usesDefaults
   )
   const matchConfluent = jsonSchemaSettings.get(settings, 'match.confluent')
+  const byDefault = matchConfluent || !checksUndeclared ? 'drop' : isNew ? 'keep' : 'stop'
+  const undeclared = jsonSchemaSettings.get(settings, 'odradek.undeclared.properties') ?? byDefault
   const options: Options = {
     isExact,
     usesConfluentOrder: matchConfluent,
@@ -111,9 +118,24 @@ export function jsonSchemaFormat(settings: Settings, { isExact = false, keepsVal
       const hasDecimals = registered.schema.includes(DECIMAL)
       const parse = (payload: Buffer) =>
         isExact && !hasDecimals ? parseExactly(payload) : parseJson(payload, hasDecimals)
-      return (payload) => ({ schema, value: values.read(schema, parse(payload)) })
+      const onUndeclared = undeclared === 'stop' ? stopAtUndeclared : () => undefined
+      const properties =
+        undeclared === 'drop' ? undefined : new UndeclaredProperties(schema, { findBranch, onUndeclared })
+      return (payload) => {
+        const json = parse(payload)
+        const whole = properties?.schemaFor(json) ?? schema
+        return { schema: whole, value: values.read(whole, json) }
+      }
     }
   }
+}
+
+/** An existing sink has dropped such properties so far, and they may be private. */
+function stopAtUndeclared(path: string): never {
+  throw new ServiceError(
+    `The record has the property ${path}, which its JSON Schema does not declare. ` +
+      'Set odradek.undeclared.properties for the value converter: keep delivers such properties, and drop omits them'
+  )
 }
 
 function describeNode(schema: Schema, options: Options & { values: JsonValues }): Node {
@@ -417,9 +439,7 @@ class JsonValues {
       return schema.default ?? (json === undefined ? null : this.#leaves.readValue(schema, null))
     if (schema.parameters?.[FREE_FORM] !== undefined) return formatJson(json)
     if (schema.name === ONE_OF) {
-      const [chosen] = fields
-        .filter((field) => matchScore(field.schema, json) > 0)
-        .sort((a, b) => matchScore(b.schema, json) - matchScore(a.schema, json))
+      const chosen = findBranch(schema, json)
       if (chosen === undefined) throw new DataError('Did not find matching oneof field for data')
       return objectFromEntries(
         fields.map((field) => [field.name, field === chosen ? this.read(field.schema, json) : null])
@@ -442,6 +462,12 @@ class JsonValues {
     if (others.length === 0) return struct
     return objectFromEntries([...declared, ...others.map((name) => [name, exactValue(json[name])] as const)])
   }
+}
+
+function findBranch({ fields = [] }: Schema, json: Json): Field | undefined {
+  return fields
+    .filter((field) => matchScore(field.schema, json) > 0)
+    .sort((a, b) => matchScore(b.schema, json) - matchScore(a.schema, json))[0]
 }
 
 const formatJson = (json: Json): string =>

@@ -23,8 +23,10 @@ export interface ProtobufOptions {
   readonly usesWrappersFile?: boolean
   /** A 64-bit zero is omitted, as in Java. */
   readonly omitsLongZero?: boolean
-  /** Reads times in microseconds, a uint64 as a decimal, and a Struct as JSON. */
+  /** Reads a uint64 as a decimal, and a Struct as JSON. */
   readonly isExact?: boolean
+  /** Default: `isExact`. */
+  readonly readsMicroseconds?: boolean
   /**
    * Reads a uint64 of 2^63 or more as its true value, although that exceeds INT64. Confluent's converter makes it
    * negative.

@@ -15,6 +15,7 @@ import {
   integer,
   isObject,
   objectFromEntries,
+  type PartContext,
   type Schema,
   type SchemaAndValue,
   type SchemaType,
@@ -77,11 +78,15 @@ const TYPES: Readonly<Record<string, SchemaType>> = {
 const ZEROS: Partial<Record<SchemaType, ConnectValue>> = { BOOLEAN: false, STRING: '', BYTES: Buffer.alloc(0) }
 const TYPES_MAX = 100_000
 
-export function protobufOptions(settings: Settings): ProtobufOptions {
+export function protobufOptions(settings: Settings, context: Partial<PartContext> = {}): ProtobufOptions {
   const { 'optional.for.nullables': isOptional, 'wrapper.for.nullables': isWrapper } = protobufSettings.read(settings)
   if (isOptional && isWrapper)
     throw new ConfigError('optional.for.nullables and wrapper.for.nullables are mutually exclusive')
   const matchConfluent = protobufSettings.get(settings, 'match.confluent')
+  const isExact = (byDefault = false): boolean =>
+    settings['odradek.exact.types'] === undefined
+      ? byDefault && !matchConfluent
+      : protobufSettings.get(settings, 'odradek.exact.types')
   return {
     isEnhanced: protobufSettings.get(settings, 'enhanced.protobuf.schema.support'),
     scrubsNames: protobufSettings.get(settings, 'scrub.invalid.names'),
@@ -90,7 +95,9 @@ export function protobufOptions(settings: Settings): ProtobufOptions {
     usesConfluentNames: matchConfluent,
     usesWrappersFile: matchConfluent,
     omitsLongZero: matchConfluent,
-    isExact: protobufSettings.get(settings, 'odradek.exact.types'),
+    isExact: isExact(context.readsExactTypes),
+    readsMicroseconds: isExact(context.readsMicroseconds),
+    keepsValues: context.keepsValues,
     nullables: isOptional ? 'optional' : isWrapper ? 'wrapper' : 'none'
   }
 }
@@ -376,7 +383,9 @@ class ReaderBuilder {
   }
 
   #exact(type: string): Reader | undefined {
-    return this.#options.isExact ? EXACT_READERS.get(type) : undefined
+    const { isExact, readsMicroseconds = isExact } = this.#options
+    const reader = EXACT_READERS.get(type)
+    return (reader === MICROS || reader === TIME_OF_DAY ? readsMicroseconds : isExact) ? reader : undefined
   }
 
   #single(field: ProtoField): Reader {

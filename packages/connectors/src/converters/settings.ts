@@ -77,6 +77,10 @@ export const avroSettings = definePluginSettings({
 
 export const jsonSchemaSettings = definePluginSettings({
   ...DATA,
+  'odradek.undeclared.properties': {
+    ...setting.oneOf(['keep', 'drop']),
+    doc: 'Whether a sink receives the properties that the schema does not declare.'
+  },
   'object.additional.properties': toggle(true),
   'use.optional.for.nonrequired': toggle(false),
   ...only('false', ['json.fail.invalid.schema', 'json.indent.output', 'preserve.additional.properties']),

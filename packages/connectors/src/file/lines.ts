@@ -7,7 +7,7 @@ const RETURN = 13
 
 const BYTE_ORDER_MARK = '\ufeff'
 
-/** `utf-8-sig` is Python's name for UTF-8 that may have a byte order mark. */
+/** `utf-8-sig` is Python's name for UTF-8 that may have a byte order mark. It is read like `utf-8`. */
 export type Encoding = 'utf-8' | 'utf-8-sig' | 'latin1'
 
 export interface Line {
@@ -49,6 +49,7 @@ export class LineSplitter {
     if (!hasEnd) return []
 
     const bytes = this.rest
+    if (this.#position === 0) refuseUtf16(this.#source, bytes, this.#encoding)
     const lines = split(bytes, this.#position, this.#encoding)
     const used = (lines.at(-1)?.end ?? this.#position) - this.#position
     this.#position += used
@@ -58,15 +59,24 @@ export class LineSplitter {
   }
 }
 
+/** `head` is the start of a file. UTF-16 cannot be split at single bytes, so its lines would be garbage. */
+export function refuseUtf16(source: string, head: Buffer, encoding: Encoding): void {
+  if (encoding === 'latin1' || !['fffe', 'feff'].includes(head.toString('hex', 0, 2))) return
+  throw new DataError(
+    `${source} starts with the byte order mark of UTF-16, which the file source does not read. ` +
+      'Write the log as UTF-8, for example with Out-File -Encoding utf8 in PowerShell, or convert it with iconv -f UTF-16 -t UTF-8'
+  )
+}
+
 /** Decodes a final line that has no line ending. Returns undefined if the bytes are not a line. */
 export function unfinishedText(rest: Buffer, encoding: Encoding): string | undefined {
-  if (encoding === 'utf-8-sig' && rest.equals(Buffer.from(BYTE_ORDER_MARK))) return undefined
+  if (encoding !== 'latin1' && rest.equals(Buffer.from(BYTE_ORDER_MARK))) return undefined
   return decode(rest, encoding, 0, rest.at(-1) === RETURN ? rest.length - 1 : rest.length)
 }
 
 /** Any line may start with a byte order mark, because files get concatenated. */
 function decode(bytes: Buffer, encoding: Encoding, start: number, end: number): string {
-  if (encoding !== 'utf-8-sig') return bytes.toString(encoding, start, end)
+  if (encoding === 'latin1') return bytes.toString(encoding, start, end)
   const text = bytes.toString('utf-8', start, end)
   return text.startsWith(BYTE_ORDER_MARK) ? text.slice(1) : text
 }

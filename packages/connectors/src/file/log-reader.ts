@@ -4,7 +4,7 @@ import { Content, isForbidden } from './content.ts'
 import { hasSamples, isBlank, isRead, isUnchanged, SAMPLE_BYTES, takeSample } from './cursor.ts'
 import { mayBeSeparateLog } from './file-names.ts'
 import { type FollowedLog, type LogEnvironment, setHead, type Track } from './followed-log.ts'
-import { type Encoding, inBatches, type Line, LineSplitter, unfinishedText } from './lines.ts'
+import { type Encoding, inBatches, type Line, LineSplitter, refuseUtf16, unfinishedText } from './lines.ts'
 
 /** How long a program may take to finish its last line in a renamed file, once the next file has content. */
 const PARTIAL_LINE_WAIT_MS = 5000
@@ -165,6 +165,9 @@ export class LogReader {
     for await (const chunk of content.verifiedChunks(recentEnd, end)) {
       // A chunk is valid only if the file was not truncated before the chunk was read.
       if (!content.isCompressed && !(await hasSamples(content, cursor))) return false
+      // The splitter sees only the start of a file, and only once a line is complete. UTF-16 has zeros in each line end.
+      if (splitter === undefined && chunk.includes(0))
+        refuseUtf16(track.file?.path ?? this.#log.path, await content.read(0, 2), this.#settings.encoding)
       recent = Buffer.concat([recent.subarray(-SAMPLE_BYTES), chunk])
       recentEnd += chunk.length
       let fresh = chunk.subarray(Math.max(0, chunk.length - (recentEnd - start)))

@@ -46,7 +46,7 @@ const sourceSettings = definePluginSettings({
   encoding: {
     ...setting.oneOf(['utf-8', 'utf-8-sig', 'latin1'], 'utf-8'),
     importance: 'LOW',
-    doc: 'The encoding of the lines. `utf-8-sig` is UTF-8, and removes a byte order mark from the start of a line.'
+    doc: 'The encoding of the lines. `utf-8-sig` is the same as `utf-8`.'
   }
 })
 

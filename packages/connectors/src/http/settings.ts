@@ -65,7 +65,10 @@ export const httpSettings = definePluginSettings({
   'batch.prefix': { ...setting.string(), doc: 'The text before the first value of a batch.' },
   'batch.separator': { ...setting.string(), doc: 'The separator between the values of a batch.' },
   'batch.suffix': { ...setting.string(), doc: 'The text after the last value of a batch.' },
-  'decimal.format': { ...setting.oneOf(['BASE64', 'NUMERIC'], 'BASE64'), doc: 'How decimals are represented.' }
+  'decimal.format': {
+    ...setting.oneOf(['BASE64', 'NUMERIC'], 'BASE64'),
+    doc: 'How decimals are represented. A new HttpSink defaults to NUMERIC.'
+  }
 })
 
 const served: Definitions = { ...httpSettings.descriptions, ...retryDefinitions }
@@ -82,6 +85,7 @@ export const ownClass: SinkClass = {
   name: 'odradek.HttpSink',
   aliases: ['HttpSink', 'HttpSinkConnector'],
   toleratedWhenStored: [],
+  newDefaults: { 'decimal.format': 'NUMERIC' },
   served: changeDefaults(served, { 'http.headers.content.type': 'application/json' })
 }
 

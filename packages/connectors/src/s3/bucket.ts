@@ -1,4 +1,4 @@
-// The sink's two S3 requests, HEAD and PUT. Redirects are not followed, so that records are never sent to another host.
+// The sink's S3 requests. Redirects are not followed, so that records are never sent to another host.
 
 import { Bucket, BucketRefusal, type S3Bucket, s3ErrorKind } from '@odradek/aws'
 import { RetriableError, type Settings, type SinkContext } from '@odradek/connect'
@@ -29,6 +29,7 @@ export interface Extent {
 }
 
 export interface SinkBucket {
+  hasObjects(prefix: string): Promise<boolean>
   /** Resolves to undefined if the object does not exist. The numbers are NaN if another program wrote the object. */
   findExtent(key: string): Promise<Extent | undefined>
   /** Never replaces an object: throws a RetriableError when another task has created it meanwhile. */
@@ -120,6 +121,7 @@ export async function openBucket(
     }
 
   return {
+    hasObjects: (prefix) => bucket.hasObjects(prefix),
     findExtent: async (key) => {
       const headers = await bucket.head(key)
       if (headers === undefined) return undefined

@@ -110,8 +110,8 @@ export const s3Settings = definePluginSettings({
     doc: "Which schemas AvroFormat writes. With plain, they use only Connect's types. With converter, they are the AvroConverter's schemas, with unions, enums and defaults."
   },
   'odradek.time.types.enabled': {
-    ...setting.boolean(false),
-    doc: "Whether Debezium's dates and times and Avro's microsecond types get logical types in Parquet and in plain Avro schemas. Otherwise they are written as numbers."
+    ...setting.hidingDefault(setting.boolean(false)),
+    doc: "Whether Debezium's dates and times and Avro's microsecond types get logical types in Parquet and in plain Avro schemas. Otherwise they are written as numbers. Default: true for a new S3Sink with empty folders, otherwise false."
   },
   'enhanced.avro.schema.support': {
     ...setting.boolean(true),
@@ -126,8 +126,8 @@ export const s3Settings = definePluginSettings({
     doc: 'The compression codec for ParquetFormat.'
   },
   'json.decimal.format': {
-    ...setting.oneOf(['BASE64', 'NUMERIC'], 'BASE64'),
-    doc: 'How decimals are represented in JsonFormat.'
+    ...setting.hidingDefault(setting.oneOf(['BASE64', 'NUMERIC'], 'BASE64')),
+    doc: 'How decimals are represented in JsonFormat. Default: NUMERIC for a new S3Sink with empty folders, otherwise BASE64.'
   },
   'format.bytearray.extension': { ...setting.string('.bin'), doc: 'The file extension for ByteArrayFormat.' },
   'behavior.on.null.values': {

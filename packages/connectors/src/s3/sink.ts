@@ -20,6 +20,7 @@ import { openBucket, type SinkBucket } from './bucket.ts'
 import { withCompanions } from './companions.ts'
 import { type Conversion, findConversion } from './compatibility.ts'
 import { readCredentialsOptions } from './credentials.ts'
+import { folderDefaults } from './new-folders.ts'
 import { type FileType, PartitionFiles } from './partition-files.ts'
 import { type Layout, partitionerLayout, RELATIVE_FOLDER } from './partitioner.ts'
 import { checkStore, confluentClass, ownClass, readClassName, readLimits, s3Settings } from './settings.ts'
@@ -46,10 +47,12 @@ export function s3Sinks(world: World, version: string): SinkConnector[] {
         if (needsProviders(credentials)) checkInstalled(AWS_PROVIDERS, origin)
         return checked
       },
-      open: async ({ settings: given, signal, reject, log }) => {
+      open: async (context) => {
+        const { settings: given, signal, reject, log } = context
         const { clock } = world
-        const { settings, createLayout, createFormat } = readPlan(sinkClass, given)
-        const bucket = await openBucket(world, { settings, signal, log })
+        const bucket = await openBucket(world, { settings: readPlan(sinkClass, given).settings, signal, log })
+        const defaults = sinkClass === ownClass ? await folderDefaults(world, bucket, context) : {}
+        const { settings, createLayout, createFormat } = readPlan(sinkClass, { ...defaults, ...given })
         const format = await createFormat()
         const layout = createLayout(settings, clock, format.extension)
         return new S3Sink({ sinkClass, settings, reject, log, bucket, clock, format, layout })

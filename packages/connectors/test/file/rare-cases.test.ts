@@ -276,9 +276,8 @@ test('a damaged archive that the pattern matches gets one warning', async () => 
   assert.match(source.warnings.join('\n'), /^.*log\.1\.gz cannot be read.*$/)
 })
 
-test('only utf-8-sig removes byte order marks, and offsets count them in both encodings', async () => {
-  const expected = { 'utf-8': ['\ufeffa', '\ufeff', '\ufeffb', '\ufeffc'], 'utf-8-sig': ['a', 'b', 'c'] }
-  for (const [encoding, lines] of Object.entries(expected)) {
+test('byte order marks are removed, and offsets count them', async () => {
+  for (const encoding of ['utf-8', 'utf-8-sig']) {
     const { source, disk, write } = await createLogs({ '/log': '\ufeffa\n' }, '/log', { encoding })
     await source.runThrough()
     assert.equal(source.offsets.get('/log')?.position, 5)
@@ -289,8 +288,21 @@ test('only utf-8-sig removes byte order marks, and offsets count them in both en
     await write('/log', '\ufeffc\n')
     await source.runThrough(...idle)
     await source.runThrough()
-    assert.deepEqual(source.lines, lines)
+    assert.deepEqual(source.lines, ['a', 'b', 'c'])
     assert.deepEqual(source.warnings, [])
+  }
+})
+
+test('a UTF-16 log is refused before any line is sent, even if an earlier version has read part of it', async () => {
+  const littleEndian = Buffer.from('\ufeffone\r\ntwo\r\n', 'utf16le')
+  for (const bytes of [littleEndian, Buffer.from(littleEndian).swap16()]) {
+    for (const position of [0, 11]) {
+      const { source, disk } = await createLogs({}, '/log')
+      await disk.writeFileAtomic('/log', bytes)
+      source.offsets.set('/log', { position })
+      await assert.rejects(source.runThrough(), /\/log starts with the byte order mark of UTF-16/)
+      assert.deepEqual(source.lines, [])
+    }
   }
 })
 

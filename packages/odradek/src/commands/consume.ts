@@ -35,7 +35,7 @@ export const spec: CommandSpec = {
     num: { short: 'n', value: 'COUNT', help: 'stop after this many records' },
     'exit-at-end': { short: 'e', help: 'stop at the current end of the partitions' },
     ...decodeOptions,
-    committed: { help: 'skip records of open and aborted transactions (read_committed)' }
+    committed: { help: 'skip records of open and aborted transactions (the default, unless isolation.level is set)' }
   },
   least: 1,
   most: 100
@@ -69,7 +69,6 @@ export async function consume(argv: readonly string[], io: CommandIo): Promise<n
     const known = Object.fromEntries(Object.entries(settings).filter(([name]) => consumerConfigDefinitions.has(name)))
     const isFromStart = args.has('from-beginning') || offset === 'start'
     const consumer = kafka.consumer({
-      'isolation.level': 'read_uncommitted',
       ...known,
       ...(isFromStart || offset === 'end' ? { 'auto.offset.reset': isFromStart ? 'earliest' : 'latest' } : {}),
       ...(args.has('committed') ? { 'isolation.level': 'read_committed' } : {}),
