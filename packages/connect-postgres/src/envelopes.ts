@@ -233,28 +233,16 @@ export class Envelopes {
     if (row === undefined) return null
     return objectFromEntries(
       this.valueColumns.map((i) => {
-        const { name, schema, absent, mask } = this.#fields[i]
+        const { name, absent, mask } = this.#fields[i]
         if (mask === NULL_MASK) return [name, null]
         if (isWhole && row[i] === null && absent !== null)
           this.#source.warn(
             `${this.#columnName(i)} is NOT NULL now, so an older null is written as its default or as zero`
           )
-        if (isWhole && row[i] === null && schema.optional && schema.default !== undefined) this.#reportDefault(i)
         const value = this.#value(i, row[i], this.#source.settings.isStrict) ?? absent
         // A hashed or truncated placeholder would overwrite the value downstream.
         return [name, mask === undefined || row[i] === undefined ? value : mask.apply(value)]
       })
-    )
-  }
-
-  /**
-   * Converters replace a null with the schema's default, as they do for Debezium. The task cannot see the worker's
-   * converter settings.
-   */
-  #reportDefault(column: number): void {
-    if (this.#source.settings.keepsNulls) return
-    this.#source.warn(
-      `${this.#columnName(column)} has a null, which becomes its default unless the worker or the connector has value.converter.replace.null.with.default=false (with a registry: value.converter.ignore.default.for.nullables=true)`
     )
   }
 

@@ -80,9 +80,6 @@ export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRu
     hasTransactions: read.get('provide.transaction.metadata'),
     hasContextHeaders: format === 'debezium' && read.get('extended.headers.enabled'),
     modes: readModes(read),
-    keepsNulls:
-      /^\s*false/i.test(settings['value.converter.replace.null.with.default'] ?? '') ||
-      /^\s*true/i.test(settings['value.converter.ignore.default.for.nullables'] ?? ''),
     isStrict: read.get('event.converting.failure.handling.mode') === 'fail',
     placeholder: read.get('unavailable.value.placeholder'),
     isReselecting: read.get('unavailable.value.reselect'),

@@ -460,23 +460,6 @@ postgresTest(
   }
 )
 
-postgresTest("Debezium's class reports a null that a converter would turn into its default", async (database) => {
-  await database.sql(
-    "CREATE TABLE notes (id int PRIMARY KEY, state text DEFAULT 'new'); INSERT INTO notes VALUES (1, NULL)"
-  )
-  for (const [slot, more, count] of [
-    ['silent', { 'value.converter.replace.null.with.default': 'false' }, 0],
-    ['warns', {}, 1]
-  ] as const) {
-    await using reader = new Reader({ ...database.debezium, 'slot.name': slot, ...more })
-    await reader.expect('r 1 - 1|')
-    assert.equal(
-      reader.warnings.filter((text) => /notes.state has a null.*with.default=false/.test(text)).length,
-      count
-    )
-  }
-})
-
 postgresTest('a pattern that still hides a renamed column is not reported as unmatched', async (database) => {
   await database.sql(`${ITEMS}; ALTER TABLE items ADD pin text`)
   const settings = { ...database.source, 'column.exclude.list': 'public.items.name,public.items.pin' }
