@@ -339,7 +339,7 @@ managedTest('a reduced batch leaves the same rows as one whose trigger sees ever
   const settings = { ...database.sink, ...MIRROR, 'pk.fields': 'id' }
   const prng = createPrng(1)
   const records = Array.from({ length: 400 }, (_, i) => ({
-    key: `${prng.chance(0.03) ? '0' : ''}${prng.below(60)}`,
+    key: prng.chance(0.06) ? `${prng.chance(0.5) ? '-' : ''}0` : `${prng.below(60)}`,
     value: prng.chance(0.3) ? null : { [prng.chance(0.8) ? 'a' : 'b']: i }
   }))
   for (const table of ['reduced', 'watched']) await writeTo(sink, { ...settings, 'table.name.format': table }, records)
