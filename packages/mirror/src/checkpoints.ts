@@ -6,6 +6,7 @@ import { type Admin, type ConsumerRecord, KafkaError, type TopicPartition } from
 import { explainError } from '@odradek/client/internal'
 import { type SourceConnector, type SourceContext, type SourceRecord, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
+import { SyncCheck } from './copies/sync-check.ts'
 import {
   formatCheckpoint,
   type KeyAndValue,
@@ -23,7 +24,7 @@ import {
 } from './group-offsets.ts'
 import { LogReader } from './log-reader.ts'
 import { stallMetric } from './metrics/stall.ts'
-import { OffsetSyncs } from './offset-syncs.ts'
+import { OffsetSyncs, type StoredSync, translateWith } from './offset-syncs.ts'
 import { ClusterPair, checkPair, unmatchedPatterns } from './pair.ts'
 import { Poller } from './poller.ts'
 import { isScheduled, readIntervalMs, retryStartup, Schedule } from './schedule.ts'
@@ -44,6 +45,7 @@ const END_OFFSETS_MS = 5000
 const SOURCE_LOST_MS = 5000
 
 type Checkpoint = PlainCheckpoint & WithTopicIds & GroupRef
+type Translation = Checkpoint & { readonly sync?: StoredSync }
 type SourcePosition = GroupOffset & WithTopicId & GroupRef
 
 export function mirrorCheckpoints(world: World, version: string): SourceConnector {
@@ -149,6 +151,7 @@ export class Groups {
   readonly #pair: ClusterPair
   readonly #log: SourceContext['log']
   readonly #syncs = new OffsetSyncs()
+  readonly #syncCheck: SyncCheck
   readonly #isCopied: (topic: string) => boolean
   readonly #source: Admin
   readonly #target: Admin
@@ -175,6 +178,7 @@ export class Groups {
     this.#world = world
     this.#pair = pair
     this.#log = log
+    this.#syncCheck = new SyncCheck(world, pair)
     this.#isCopied = pair.topicFilter()
     this.#source = pair.admin(pair.sourceKafka)
     this.#target = pair.admin(pair.targetKafka)
@@ -223,7 +227,7 @@ export class Groups {
   }
 
   #addSync(record: ConsumerRecord): void {
-    this.#parse(record, (bytes, { topicId }) => this.#syncs.add({ ...parseOffsetSync(bytes), topicId }))
+    this.#parse(record, (bytes, ids) => this.#syncs.add({ ...parseOffsetSync(bytes), ...ids }))
   }
 
   async readSyncs(signal: AbortSignal): Promise<void> {
@@ -271,14 +275,14 @@ export class Groups {
     // The topic ids are read after the offsets, so that an offset in a recreated topic is never paired with the id of
     // the deleted topic.
     const topics = await this.#source.listTopics()
-    const checkpoints: Checkpoint[] = []
+    const checkpoints: Translation[] = []
     const unpaired: SourcePosition[] = []
     for (const group of groups) {
       for (const committed of values.get(group.group)?.values() ?? []) {
         if (committed === null || !this.#isCopied(committed.topic)) continue
         const position = { ...committed, ...group, topicId: parseTopicId(topics.get(committed.topic)?.topicId) }
-        const translated = this.#syncs.translate(position, position.offset)
-        if (translated !== undefined) checkpoints.push(this.#toCheckpoint(position, translated))
+        const sync = this.#syncs.find(position, position.offset)
+        if (sync) checkpoints.push({ ...this.#toCheckpoint(position, translateWith(sync, position.offset)), sync })
         else if (topics.has(position.topic)) unpaired.push(position)
       }
     }
@@ -291,24 +295,23 @@ export class Groups {
   }
 
   /**
-   * Drops checkpoints beyond the end of their target topic. The offset syncs of a deleted target topic remain until its
-   * next record, and would move groups past the records of the recreated topic. Newly `translated` checkpoints get the
-   * id of the current target topic, and `earlier` ones are compared with it.
+   * Drops checkpoints beyond the end of their target topic. The offset syncs and checkpoints of a deleted target topic
+   * remain, and would move groups past the records of the recreated topic, so they lead to its start instead.
    */
   async #withinTargetLogs(
     earlier: readonly Checkpoint[],
-    translated: readonly Checkpoint[] = []
+    translated: readonly Translation[] = []
   ): Promise<Checkpoint[]> {
     if (earlier.length + translated.length + this.#known.size === 0) return []
     const existing = await this.#target.listTopics()
     const findCopyId = ({ topic }: Checkpoint) => parseTopicId(existing.get(topic)?.topicId)
-    const checkpoints = [
-      ...translated.map((checkpoint) => {
-        const copyId = findCopyId(checkpoint)
-        return copyId ? { ...checkpoint, copyId } : checkpoint
-      }),
-      ...earlier.map((checkpoint) => rewindIfReplaced(checkpoint, findCopyId(checkpoint)))
-    ]
+    const checkpoints: Checkpoint[] = []
+    for (const { sync, ...checkpoint } of translated) {
+      const copyId = findCopyId(checkpoint)
+      const isStale = copyId && sync && !(await this.#syncCheck.applies(sync, copyId))
+      checkpoints.push({ ...checkpoint, ...(copyId && { copyId }), ...(isStale && { downstreamOffset: 0 }) })
+    }
+    for (const checkpoint of earlier) checkpoints.push(rewindIfReplaced(checkpoint, findCopyId(checkpoint)))
     const copies = checkpoints.filter(({ topic }) => existing.has(topic))
     const endOffset = await readOffsets(this.#target, copies, 'latest')
     for (const [name, known] of this.#known) {

@@ -122,6 +122,10 @@ export class HeldPartitions {
     })
   }
 
+  has(name: string): boolean {
+    return this.#holds.has(name)
+  }
+
   /** How long each assigned partition has been held. */
   agesMs(assigned: ReadonlySet<string>): number[] {
     const nowMs = this.#clock.monotonicMs()

@@ -21,6 +21,10 @@ export function listPartitions(topic: string, count: number): TopicPartition[] {
   return Array.from({ length: count }, (_, partition) => ({ topic, partition }))
 }
 
+const isSameBytes = (a: Buffer | null, b: Buffer | null): boolean => (a === null || b === null ? a === b : a.equals(b))
+export const isSameRecord = (a: ConsumerRecord, b: ConsumerRecord): boolean =>
+  isSameBytes(a.rawKey, b.rawKey) && isSameBytes(a.rawValue, b.rawValue)
+
 export class LogReader {
   readonly #clock: World['clock']
   readonly #consumer: Consumer

@@ -29,6 +29,10 @@ export class NewCopies {
     this.#target = pair.admin(pair.targetKafka)
   }
 
+  copyId(topic: string): string | undefined {
+    return this.#handledIds.get(topic)
+  }
+
   /** Takes partition counts by source topic, and returns them without the topics that have to wait for a retry. */
   async protect(topics: ReadonlyMap<string, number>): Promise<Map<string, number>> {
     const existing = await this.#target.listTopics()

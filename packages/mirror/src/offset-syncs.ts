@@ -3,10 +3,13 @@
 // may read records again but never misses any.
 
 import { topicPartitionKey } from '@odradek/base'
+import type { TopicPartition } from '@odradek/client'
 import type { OffsetSync } from './formats.ts'
-import { isOtherTopic, type WithTopicId } from './topic-ids.ts'
+import { isOtherTopic, type WithTopicId, type WithTopicIds } from './topic-ids.ts'
 
 const SYNCS_MAX = 64
+
+export type StoredSync = OffsetSync & WithTopicIds
 
 /** Translates an offset with an offset sync at or before it. */
 export function translateWith(sync: OffsetSync, upstream: number): number {
@@ -15,9 +18,9 @@ export function translateWith(sync: OffsetSync, upstream: number): number {
 
 export class OffsetSyncs {
   /** By partition, the newest first. */
-  readonly #syncs = new Map<string, (OffsetSync & WithTopicId)[]>()
+  readonly #syncs = new Map<string, StoredSync[]>()
 
-  add(sync: OffsetSync & WithTopicId): void {
+  add(sync: StoredSync): void {
     const name = topicPartitionKey(sync)
     const known = this.#ofTopic(name, sync.topicId)
     // Offsets decrease when records are replicated again, or when the target topic or a source topic without an id is
@@ -34,18 +37,19 @@ export class OffsetSyncs {
    * The target offset at which a consumer resumes after reading everything below `upstream`; undefined if it is
    * unknown.
    */
-  translate(
-    { topic, partition, topicId }: { topic: string; partition: number } & WithTopicId,
-    upstream: number
-  ): number | undefined {
-    const sync = this.#ofTopic(topicPartitionKey({ topic, partition }), topicId).find(
-      ({ upstreamOffset }) => upstreamOffset <= upstream
-    )
+  translate(partition: TopicPartition & WithTopicId, upstream: number): number | undefined {
+    const sync = this.find(partition, upstream)
     return sync && translateWith(sync, upstream)
   }
 
+  /** The newest offset sync at or before `upstream`. */
+  find(partition: TopicPartition & WithTopicId, upstream: number): StoredSync | undefined {
+    const syncs = this.#ofTopic(topicPartitionKey(partition), partition.topicId)
+    return syncs.find(({ upstreamOffset }) => upstreamOffset <= upstream)
+  }
+
   /** The offset syncs of a deleted topic do not apply to a new topic with the same name. */
-  #ofTopic(name: string, topicId: string | undefined): readonly (OffsetSync & WithTopicId)[] {
+  #ofTopic(name: string, topicId: string | undefined): readonly StoredSync[] {
     const syncs = this.#syncs.get(name) ?? []
     return isOtherTopic(syncs[0]?.topicId, topicId) ? [] : syncs
   }
@@ -72,6 +76,8 @@ function findEvictionIndex(syncs: readonly OffsetSync[]): number {
 /** Decides for one partition which delivered records produce an offset sync. */
 export class SyncPlan {
   readonly topicId: string | undefined
+  /** The id of the copy when the last record was delivered. */
+  copyId: string | undefined
   readonly #lagMax: number
   #last: { upstream: number; downstream: number } | undefined
   #synced: { upstream: number; downstream: number } | undefined

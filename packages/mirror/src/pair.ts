@@ -52,6 +52,11 @@ export function resolveClientSettings(settings: Settings, side: Side, kind: keyo
   return Object.assign({}, ...prefixes.map((prefix) => clientSettings(settings, prefix, CLIENTS[kind])))
 }
 
+/** The isolation level that the settings give the source's consumer. Without one, it reads only committed records. */
+export function findIsolationLevel(settings: Settings): string | undefined {
+  return resolveClientSettings(settings, 'source', 'consumer')['isolation.level']?.trim()
+}
+
 export class ClusterPair {
   readonly settings: Settings
   readonly source: string
@@ -101,7 +106,7 @@ export class ClusterPair {
   consumer(kafka: Kafka, fixed: ConsumerOptions = {}): Consumer {
     return kafka.consumer({
       'auto.offset.reset': 'earliest',
-      'isolation.level': 'read_uncommitted',
+      'isolation.level': 'read_committed',
       // A deleted topic would otherwise be recreated.
       'allow.auto.create.topics': false,
       ...this.#clientSettings(kafka, 'consumer'),
@@ -138,13 +143,12 @@ export class ClusterPair {
    * Selects the topics to replicate: the configured topics, except MirrorMaker's internal topics and topics that were
    * replicated from the target.
    */
-  topicFilter(): (topic: string) => boolean {
+  topicFilter({ withCycles = false } = {}): (topic: string) => boolean {
     const isConfigured = patternFilter(this.settings, 'topics')
     const withHeartbeats = mirrorSettings.get(this.settings, 'heartbeats.replication.enabled')
-    const skipsCycles = mirrorSettings.get(this.settings, 'odradek.cycles.skip')
     const { policy } = this
     return (topic) => {
-      if (skipsCycles && this.looksCyclic(topic)) return false
+      if (!withCycles && this.#isCycle(topic)) return false
       const isWanted = isConfigured(topic) || (withHeartbeats && policy.isHeartbeats(topic))
       return isWanted && !policy.isInternal(topic) && !this.comesFromTarget(topic)
     }
@@ -160,10 +164,13 @@ export class ClusterPair {
 
   /**
    * Returns whether the name is that of a copy which has left the source and returned, as when two flows use different
-   * aliases for one cluster. An ordinary topic can have such a name too.
+   * aliases for one cluster. An ordinary topic such as `eu.west.orders` can have the alias once, so by default a cycle
+   * ends in its second round.
    */
-  looksCyclic(topic: string): boolean {
-    return this.#listOrigins(topic).includes(this.source, 1)
+  #isCycle(topic: string): boolean {
+    const origins = this.#listOrigins(topic)
+    if (!('odradek.cycles.skip' in this.settings)) return origins.filter((alias) => alias === this.source).length > 1
+    return mirrorSettings.get(this.settings, 'odradek.cycles.skip') && origins.includes(this.source, 1)
   }
 
   /** The aliases of the clusters that a topic was copied from, according to its name. The latest is first. */

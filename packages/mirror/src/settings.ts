@@ -36,7 +36,7 @@ export const mirrorSettings = defineSettings(
     'use.defaults.from': setting.oneOf(SIDES, 'target'),
     /** `odradek mirror status` omits the gaps that were detected up to this time, in ms since the epoch. */
     'odradek.gaps.accepted.until': signedNumber(0),
-    /** Skips topics whose names repeat the source's alias. Without the setting, they are copied with a warning. */
+    /** Skips topics whose names have the source's alias after another one. Unset, only those that have it twice. */
     'odradek.cycles.skip': setting.boolean(false),
     'offset.lag.max': setting.wholeNumber(100),
     /** 0 keeps the admin client's own timeouts. */

@@ -13,18 +13,20 @@ import {
   sleep
 } from '@odradek/connect'
 import type { World } from '@odradek/world'
+import { Notes } from './copies/notes.ts'
+import { TombstoneWatch } from './copies/tombstone-watch.ts'
 import { formatOffsetSync } from './formats.ts'
 import { HeldPartitions } from './held-partitions.ts'
 import { describeIncident, type Incident, incidentRecord } from './incidents.ts'
 import { CopyMetrics } from './metrics/copy-metrics.ts'
 import { stallMetric } from './metrics/stall.ts'
 import { SyncPlan } from './offset-syncs.ts'
-import { ClusterPair, checkPair, resolveClientSettings } from './pair.ts'
+import { ClusterPair, checkPair, findIsolationLevel } from './pair.ts'
 import { Poller } from './poller.ts'
 import { retryStartup } from './schedule.ts'
 import { mirrorSettings, taskSettings } from './settings.ts'
 import { CHANGELOG_TOPIC } from './streams-topics.ts'
-import { isOtherTopic, parseTopicId, topicIdHeaders, type WithTopicId } from './topic-ids.ts'
+import { isOtherTopic, parseTopicId, topicIdHeaders, type WithTopicIds } from './topic-ids.ts'
 import { TopicRefresher } from './topic-refresher.ts'
 
 const POLL_MS = 500
@@ -43,8 +45,7 @@ export function mirrorSource(world: World, version: string): SourceConnector {
     version,
     check: checkPair,
     // Records of aborted transactions would be copied otherwise.
-    isExactlyOnce: (settings) =>
-      resolveClientSettings(settings, 'source', 'consumer')['isolation.level']?.trim() === 'read_committed',
+    isExactlyOnce: (settings) => findIsolationLevel(settings) !== 'read_uncommitted',
     checkOffsets(_, offsets) {
       for (const { partition, offset } of offsets) {
         if (offset === null) continue
@@ -72,7 +73,7 @@ export function mirrorSource(world: World, version: string): SourceConnector {
     async *read({ settings, signal, offsetOf, onDelivered, onRefused, onMetrics, log }) {
       if (!mirrorSettings.get(settings, 'enabled')) return
       const pair = new ClusterPair(world, settings)
-      const replicator = new Replicator(world, pair, log)
+      const replicator = new Replicator(world, pair, new Notes(pair.source, offsetOf), log)
       onDelivered((record, { offset }) => replicator.delivered(record, offset))
       onRefused?.((refusal) => replicator.refused(refusal))
       onMetrics?.(() => replicator.metrics())
@@ -111,6 +112,8 @@ class Replicator {
   readonly #consumer: Consumer
   readonly #syncs: Producer | undefined
   readonly #held: HeldPartitions
+  readonly #notes: Notes
+  readonly #tombstones: TombstoneWatch
   readonly #copied: CopyMetrics
   /** Positions that were reset because they were out of range. They are kept until the log start offsets are known. */
   readonly #resets = new Map<string, TopicPartition & { readonly offset: number }>()
@@ -136,15 +139,17 @@ class Replicator {
   /** Caches the partition of the last delivered record, which is usually also the partition of the next record. */
   #last: { readonly sourcePartition: ConnectObject; readonly plan: SyncPlan } | undefined
 
-  constructor(world: World, pair: ClusterPair, log: SourceContext['log']) {
+  constructor(world: World, pair: ClusterPair, notes: Notes, log: SourceContext['log']) {
     this.#world = world
     this.#pair = pair
     this.#log = log
-    this.#refresher = new TopicRefresher(world, pair, log)
+    this.#refresher = new TopicRefresher(world, pair, notes, log)
     this.#consumer = pair.consumer(pair.sourceKafka, {
       onOffsetReset: (position) => this.#onOffsetReset(position)
     })
     this.#held = new HeldPartitions(world, this.#consumer)
+    this.#notes = notes
+    this.#tombstones = new TombstoneWatch(world, this.#consumer, notes)
     this.#copied = new CopyMetrics(world.clock)
     this.#poller = new Poller(world, this.#consumer, log)
     this.#syncs = mirrorSettings.get(pair.settings, 'emit.offset-syncs.enabled')
@@ -191,6 +196,7 @@ class Replicator {
     const found = this.#refresher.takeFound()
     if (found === undefined) return []
 
+    this.#tombstones.retentionsMs = this.#refresher.tombstoneRetentionsMs
     const own = this.#ownPartitions(found)
     this.#restartRecreated(own)
     return await this.#assign(own, offsetOf)
@@ -240,7 +246,11 @@ class Replicator {
       this.#topicIds.set(name, topicId ?? earlierId)
       this.#probes.delete(name)
       if (isOtherTopic(earlierId, topicId)) this.#seekToNewTopic(topicPartition, topicId)
-      else if (stored !== undefined) resumed.set(topicPartition, stored)
+      else if (stored === undefined) this.#tombstones.begin(topicPartition)
+      else {
+        resumed.set(topicPartition, stored)
+        await this.#tombstones.resume(topicPartition)
+      }
     }
     const logs = await this.#readLogRanges([...resumed.keys()])
     const completed = [...resumed].flatMap(([topicPartition, stored]) =>
@@ -256,6 +266,7 @@ class Replicator {
       const recreation = { kind: 'recreation', offset: 0, topicId: topicId ?? null } as const
       this.#recreations.push(incidentRecord(this.#sourcePartition({ topic, partition }), recreation))
     }
+    this.#tombstones.begin({ topic, partition })
     this.#held.forget({ topic, partition })
     this.#resets.delete(topicPartitionKey({ topic, partition }))
     this.#consumer.seekToBeginning([{ topic, partition }])
@@ -314,7 +325,7 @@ class Replicator {
   async poll(signal: AbortSignal): Promise<SourceRecord[][]> {
     if (this.#assigned.size === 0) {
       await sleep(this.#world, POLL_MS, signal)
-      return []
+      return [this.#notes.takeRecords()].filter((batch) => batch.length > 0)
     }
     if (this.#world.clock.monotonicMs() >= this.#nextPendingSyncsMs) this.emitPendingSyncs()
     const refusals = this.#held.update(this.#assigned).map((each) => this.#report(...each))
@@ -328,8 +339,10 @@ class Replicator {
       this.#copied.onRead(copies)
       this.#refresher.deliveries.onSent(copies)
     }
-    const incidents = [...refusals, ...this.#recreations.splice(0)]
-    return [incidents, await this.#findGaps(), ...batches].filter((batch) => batch.length > 0)
+    const removals = this.#tombstones.check(records, (name) => this.#held.has(name))
+    const incidents = [...refusals, ...this.#recreations.splice(0), ...removals.map((each) => this.#report(...each))]
+    // A note may claim that the records of this poll are in the copy, so it follows them.
+    return [incidents, await this.#findGaps(), ...batches, this.#notes.takeRecords()].filter(({ length }) => length > 0)
   }
 
   /** A probed record has already been replicated, so a gap can only start after it. */
@@ -446,16 +459,17 @@ class Replicator {
         known !== undefined && known.topicId === topicId
           ? known
           : new SyncPlan(mirrorSettings.get(this.#pair.settings, 'offset.lag.max'), topicId)
+      plan.copyId = this.#refresher.copyId(topic)
       this.#last = { sourcePartition, plan }
       this.#plans.set(name, plan)
     }
     const { plan } = this.#last
     const upstreamOffset = Number(offset.offset)
     if (plan.delivered(upstreamOffset, downstreamOffset))
-      this.#emitSync({ topic, partition, topicId: plan.topicId }, upstreamOffset, downstreamOffset)
+      this.#emitSync({ topic, partition, topicId: plan.topicId, copyId: plan.copyId }, upstreamOffset, downstreamOffset)
   }
 
-  #emitSync(topicPartition: TopicPartition & WithTopicId, upstreamOffset: number, downstreamOffset: number): void {
+  #emitSync(topicPartition: TopicPartition & WithTopicIds, upstreamOffset: number, downstreamOffset: number): void {
     const bytes = formatOffsetSync({ ...topicPartition, upstreamOffset, downstreamOffset })
     this.#syncs
       ?.send(this.#pair.syncs.topic, { ...bytes, headers: topicIdHeaders(topicPartition), partition: 0 })
@@ -478,7 +492,12 @@ class Replicator {
       const at = name.lastIndexOf('-')
       if (pending !== undefined)
         this.#emitSync(
-          { topic: name.slice(0, at), partition: Number(name.slice(at + 1)), topicId: plan.topicId },
+          {
+            topic: name.slice(0, at),
+            partition: Number(name.slice(at + 1)),
+            topicId: plan.topicId,
+            copyId: plan.copyId
+          },
           pending.upstream,
           pending.downstream
         )

@@ -1,7 +1,8 @@
 // A topic that is deleted and recreated has the same name but new offsets, so every stored offset carries its topic id:
 // as an additional field of a source offset, and as a header of offset syncs and checkpoints. Java's MirrorMaker
 // ignores both. The id is unknown in records written by Java or by earlier releases, and in clusters before Kafka 2.8.
-// An unknown id matches every topic. A checkpoint has offsets in two topics, so it also carries the id of the copy.
+// An unknown id matches every topic. Offset syncs and checkpoints have offsets in two topics, so they also carry the
+// id of the copy.
 
 import { isUuid, type Uuid, ZERO_UUID } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
@@ -16,7 +17,7 @@ export interface WithTopicId {
 
 export interface WithTopicIds extends WithTopicId {
   /** The id of the topic in the target cluster. */
-  readonly copyId?: Uuid
+  readonly copyId?: Uuid | undefined
 }
 
 /** Brokers without topic ids return zeros. */

@@ -5,6 +5,8 @@
 import { KafkaError } from '@odradek/client'
 import { type SourceContext, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
+import { AclCopies } from './copies/acls.ts'
+import type { Notes } from './copies/notes.ts'
 import { Deliveries } from './deliveries.ts'
 import { LogReader } from './log-reader.ts'
 import { NewCopies } from './new-copies.ts'
@@ -12,6 +14,7 @@ import type { ClusterPair } from './pair.ts'
 import { HEARTBEATS } from './policy.ts'
 import { isScheduled, readIntervalMs, Schedule } from './schedule.ts'
 import type { Work } from './settings.ts'
+import { parseTopicId } from './topic-ids.ts'
 import { Topics } from './topics.ts'
 import { findUncopiedJobs } from './uncopied-jobs.ts'
 
@@ -21,11 +24,14 @@ const HEARTBEAT_REFRESHES_MAX = 12
 
 export class TopicRefresher {
   readonly deliveries = new Deliveries()
+  /** By compacted source topic, its `delete.retention.ms`. */
+  tombstoneRetentionsMs: ReadonlyMap<string, number> = new Map()
   readonly #world: World
   readonly #pair: ClusterPair
   readonly #log: SourceContext['log']
   readonly #topics: Topics
   readonly #newCopies: NewCopies
+  readonly #acls: AclCopies
   readonly #schedule: Schedule
   readonly #stopping = new AbortController()
   readonly #unmatched = new Set<string>()
@@ -46,13 +52,14 @@ export class TopicRefresher {
   #running: Promise<unknown> | undefined
   #failure: Error | undefined
 
-  constructor(world: World, pair: ClusterPair, log: SourceContext['log']) {
+  constructor(world: World, pair: ClusterPair, notes: Notes, log: SourceContext['log']) {
     this.#world = world
     this.#pair = pair
     // Requests fail when their clients are closed at shutdown, which needs no warning.
     this.#log = (message, level) => (this.#stopping.signal.aborted ? undefined : log(message, level))
     this.#topics = new Topics(pair, this.#log)
     this.#newCopies = new NewCopies(pair, this.#topics)
+    this.#acls = new AclCopies(pair, notes)
     this.#schedule = new Schedule(world, { settings: pair.settings, log: this.#log })
     this.#dueMs = world.clock.monotonicMs()
   }
@@ -63,6 +70,11 @@ export class TopicRefresher {
 
   get topicIds(): ReadonlyMap<string, string | undefined> {
     return this.#topics.ids
+  }
+
+  /** The id of a source topic's copy, as of the last refresh. */
+  copyId(topic: string): string | undefined {
+    return parseTopicId(this.#newCopies.copyId(topic))
   }
 
   /** Resolves after the first refresh. */
@@ -118,7 +130,7 @@ export class TopicRefresher {
   /** The roles of a mirror cannot copy ACLs, so a denial is a failure only if the user has asked for the copies. */
   async #syncAcls(): Promise<void> {
     try {
-      await this.#topics.syncAcls()
+      await this.#acls.sync()
     } catch (error) {
       const isDenied = error instanceof KafkaError && error.code === 'CLUSTER_AUTHORIZATION_FAILED'
       if (!isDenied || 'sync.topic.acls.enabled' in this.#pair.settings) throw error
@@ -169,6 +181,7 @@ export class TopicRefresher {
       const gone = new Set(orphans.map(([topic]) => topic).filter((topic) => !found.has(topic)))
       const ready = await this.#topics.createRemoteTopics(new Map([...orphans, ...found]), gone)
       this.#copied = new Map([...(this.#copied ?? []), ...ready])
+      this.tombstoneRetentionsMs = await this.#topics.readTombstoneRetentions(found.keys())
       this.#found = await this.#newCopies.protect(new Map([...ready].filter(([topic]) => found.has(topic))))
       for (const topic of this.#stalled) {
         if (ready.has(topic)) this.#stalled.delete(topic)

@@ -1,6 +1,6 @@
-// Keeps the partition counts, settings and read ACLs of target topics in sync with their source topics.
+// Keeps the partition counts and settings of target topics in sync with their source topics.
 
-import { type Admin, KafkaError, type NewTopic } from '@odradek/client'
+import type { Admin, KafkaError, NewTopic } from '@odradek/client'
 import { explainError, QUEUE_SETTINGS } from '@odradek/client/internal'
 import type { SourceContext } from '@odradek/connect'
 import { type Configs, chooseReplicationFactor, findUnsafeSettings, isLeftToTarget } from './copy-safety.ts'
@@ -35,6 +35,7 @@ export class Topics {
   readonly #pair: ClusterPair
   #partitionCounts = new Map<string, number>()
   readonly #replicationFactors = new Map<string, number>()
+  readonly #tombstoneRetentionsMs = new Map<string, number>()
   #cyclic: ReadonlySet<string> = new Set()
   readonly #source: Admin
   readonly #target: Admin
@@ -54,7 +55,7 @@ export class Topics {
     const all = [...(await this.#source.listTopics()).keys()]
     this.unmatched = unmatchedPatterns(this.#pair.settings, 'topics', all)
     const names = all.filter(this.#isWanted)
-    this.#reportCycles(names)
+    this.#reportCycles(all)
     if (names.length === 0) return new Map()
     const { values, errors } = await this.#source.describeTopics(names).outcomes()
     this.report('cannot be described', errors)
@@ -72,11 +73,12 @@ export class Topics {
   #reportCycles(topics: readonly string[]): void {
     const { settings, source, target, task } = this.#pair
     if (task !== 0 || 'odradek.cycles.skip' in settings) return
-    const cyclic = new Set(topics.filter((topic) => this.#pair.looksCyclic(topic)))
+    const isSelected = this.#pair.topicFilter({ withCycles: true })
+    const cyclic = new Set(topics.filter((topic) => !this.#isWanted(topic) && isSelected(topic)))
     for (const topic of cyclic.difference(this.#cyclic)) {
       this.#log(
-        `${topic} looks like a copy that has returned to ${source}. Flows that use different aliases for one cluster copy ` +
-          `their copies forever. Set ${source}->${target}.odradek.cycles.skip to true to skip such topics, or to false if this is an ordinary topic`,
+        `${topic} is skipped, because it looks like a copy that has returned to ${source} twice. Use the same alias for ` +
+          `a cluster in all flows. If this is an ordinary topic, set ${source}->${target}.odradek.cycles.skip=false`,
         'WARN'
       )
     }
@@ -251,28 +253,19 @@ export class Topics {
     return accepted
   }
 
-  /** Only MirrorMaker may write to a target topic, so ACLs that allow WRITE are omitted, and ALL becomes READ. */
-  async syncAcls(): Promise<void> {
-    const { policy, source } = this.#pair
-    const acls = await this.#source
-      .describeAcls({ resourceType: 'TOPIC', patternType: 'LITERAL' })
-      .catch((error: KafkaError) => {
-        if (error.code === 'SECURITY_DISABLED') return []
-        if (error.code !== 'CLUSTER_AUTHORIZATION_FAILED') throw error
-        const message = `Copying ACLs needs the permission Describe on the cluster ${source}`
-        throw new KafkaError(error.errorCode, { message, cause: error })
-      })
-    const copies = acls
-      .filter(
-        ({ resourceName, permission, operation }) =>
-          this.#isWanted(resourceName) && !(permission === 'ALLOW' && operation === 'WRITE')
-      )
-      .map((acl) => ({
-        ...acl,
-        resourceName: policy.remoteTopic(source, acl.resourceName),
-        operation: acl.permission === 'ALLOW' && acl.operation === 'ALL' ? ('READ' as const) : acl.operation
-      }))
-    if (copies.length > 0) await this.#target.createAcls(copies)
+  /** Returns the `delete.retention.ms` of the compacted topics. A topic that cannot be described keeps its last value. */
+  async readTombstoneRetentions(topics: Iterable<string>): Promise<ReadonlyMap<string, number>> {
+    const names = ['cleanup.policy', 'delete.retention.ms']
+    const resources = Array.from(topics, (name) => ({ type: 'TOPIC' as const, name }))
+    if (resources.length === 0) return this.#tombstoneRetentionsMs
+
+    const { values } = await this.#source.describeConfigs(resources, { names }).outcomes()
+    for (const { name: topic, entries } of values.values()) {
+      const [policy, retentionMs] = names.map((name) => entries.get(name)?.value)
+      if (policy?.includes('compact')) this.#tombstoneRetentionsMs.set(topic, Number(retentionMs))
+      else this.#tombstoneRetentionsMs.delete(topic)
+    }
+    return this.#tombstoneRetentionsMs
   }
 
   async syncConfigs(topics: Iterable<string>): Promise<void> {

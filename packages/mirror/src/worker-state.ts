@@ -5,7 +5,7 @@ import { topicPartitionKey, tryParseJson } from '@odradek/base'
 import type { TopicPartition } from '@odradek/client'
 import type { Settings } from '@odradek/connect'
 import { markerKey, type Takeover, toTakeover } from './failover/marker.ts'
-import type { Incident, Recreation } from './incidents.ts'
+import type { Incident, Note, Recreation } from './incidents.ts'
 import type { LogReader } from './log-reader.ts'
 import type { ClusterPair } from './pair.ts'
 import { mirrorSettings } from './settings.ts'
@@ -67,10 +67,11 @@ export async function readSourceOffsets(reader: LogReader, offsetsTopic: string)
   return toSourceOffsets(await readTable(reader, offsetsTopic))
 }
 
-function toSourceOffsets(table: ReadonlyMap<string, StoredOffset>): SourceOffset[] {
+function toSourceOffsets(table: ReadonlyMap<string, StoredOffset | Note>): SourceOffset[] {
   return [...table].flatMap(([key, stored]) => {
     const parsed = tryParseJson(key)
     if (!Array.isArray(parsed) || parsed[0] !== 'MirrorSourceConnector') return []
+    if (stored.kind === 'acls' || stored.kind === 'freshness') return []
 
     const { cluster, topic, partition }: Record<string, unknown> = parsed[1] ?? {}
     if (typeof cluster !== 'string' || !Number.isInteger(stored.offset)) return []

@@ -155,7 +155,7 @@ scenario(
     assert.deepEqual(flow.machine.warnings, [])
 
     const denied = flow.west.inject('DescribeAcls', { error: 'CLUSTER_AUTHORIZATION_FAILED' })
-    await flow.start()
+    await flow.start({ 'sync.topic.acls.enabled': 'true' })
     await flow.west.sleep(8000)
     assert.equal(denied.count, 1)
     assert.equal(flow.machine.warnings.length, 1)

@@ -16,13 +16,9 @@ import {
 export const OFFSETS = 'mm2-offsets.west.internal'
 export const SYNCS = 'mm2-offset-syncs.east.internal'
 export const CHECKPOINTS = 'west.checkpoints.internal'
-export const EXACTLY_ONCE = {
-  'east.exactly.once.source.support': 'enabled',
-  'west.consumer.isolation.level': 'read_committed'
-}
+export const EXACTLY_ONCE = { 'east.exactly.once.source.support': 'enabled' }
 export const MIGRATION = {
   'replication.policy.class': 'IdentityReplicationPolicy',
-  'west.consumer.isolation.level': 'read_committed',
   'emit.checkpoints.enabled': 'true',
   'sync.group.offsets.enabled': 'true',
   'sync.group.offsets.interval.seconds': '1'

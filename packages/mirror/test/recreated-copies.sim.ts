@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { formatCheckpoint } from '../src/formats.ts'
 import { parseCheckpoint } from '../src/index.ts'
-import { CHECKPOINTS, type Flow, OFTEN, scenario } from './flow.ts'
+import { CHECKPOINTS, type Flow, OFTEN, scenario, TIMESTAMP } from './flow.ts'
 
 const SETTINGS = {
   ...OFTEN,
@@ -40,7 +40,7 @@ async function replaceCopy({ east }: Flow, letters: string): Promise<void> {
   await east.admin.deleteTopics([COPY.topic])
   await east.admin.createTopics([{ name: COPY.topic, numPartitions: 1 }])
   await using producer = east.kafka.producer()
-  for (const value of letters) await producer.send(COPY.topic, { value })
+  for (const value of letters) await producer.send(COPY.topic, { value, timestamp: TIMESTAMP })
 }
 
 async function startWithoutSource(flow: Flow): Promise<void> {
@@ -110,3 +110,17 @@ scenario("an idle group's checkpoint without ids is published once more with the
   await startWithoutSource(flow)
   assert.equal(await readSynced(flow), 0)
 })
+
+for (const isStopped of [false, true])
+  scenario(
+    `the syncs of a deleted copy move no group in a refilled one${isStopped ? ', after a stop' : ''}`,
+    async (flow) => {
+      const maker = await startWithGroup(flow)
+      if (isStopped) await maker.stop()
+      await replaceCopy(flow, '12345678')
+      if (isStopped) await flow.start(SETTINGS)
+      await flow.east.sleep(5000)
+      assert.equal(await readSynced(flow), 0)
+      assert.equal((await readPublished(flow)).at(-1), 0)
+    }
+  )

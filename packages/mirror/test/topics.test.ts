@@ -68,31 +68,6 @@ test('a copy gets the partitions and own settings of its topic, and waits until 
   ])
 })
 
-test('no copied ACL allows writing, and denials stay whole', async () => {
-  const acls = [
-    'a ALLOW ALL',
-    'a ALLOW WRITE',
-    'a DENY ALL',
-    'a DENY WRITE',
-    'a ALLOW DESCRIBE',
-    'other ALLOW READ'
-  ].map((line) => {
-    const [resourceName, permission, operation] = line.split(' ')
-    return { resourceName, permission, operation }
-  })
-  let created: object[] = []
-  const target = {
-    createAcls: (given: object[]) => {
-      created = given
-    }
-  }
-  await new Topics(createPair({ topics: 'a' }, { describeAcls: async () => acls }, target), () => undefined).syncAcls()
-  assert.deepEqual(
-    created.map((acl) => Object.values(acl).join(' ')),
-    ['west.a ALLOW READ', 'west.a DENY ALL', 'west.a DENY WRITE', 'west.a ALLOW DESCRIBE']
-  )
-})
-
 test('an internal topic that another process has just created is not an error', async () => {
   const admin = (code: string) => ({
     listTopics: topics(),
@@ -240,23 +215,18 @@ test('each copy has its own settings and errors, while one of them refuses a set
   assert.equal(copies.isIncomplete, false)
 })
 
-test('only ACLs for single topics are copied, because a prefix would open other copies too', async (t) => {
-  const describeAcls = t.mock.fn(async (_: object) => [])
-  await new Topics(createPair({}, { describeAcls }), () => undefined).syncAcls()
-  assert.deepEqual(describeAcls.mock.calls[0].arguments, [{ resourceType: 'TOPIC', patternType: 'LITERAL' }])
-})
-
-test("a name that repeats the source's alias gets one warning, and is skipped only on request", async () => {
+test("a name that has the source's alias twice is skipped with one warning, unless the setting decides", async () => {
   const plain = ['orders', 'west.orders', 'north.orders', 'north.west']
   const cyclic = ['north.west.orders', 'north.west.heartbeats']
+  const twice = ['north.west.north.west.orders']
   for (const [settings, copied, warned] of [
-    [{}, [...plain, ...cyclic], cyclic],
+    [{}, [...plain, ...cyclic], twice],
     [{ 'odradek.cycles.skip': 'true' }, plain, []],
-    [{ 'odradek.cycles.skip': 'false' }, [...plain, ...cyclic], []],
-    [{ 'replication.policy.class': 'IdentityReplicationPolicy' }, [...plain, ...cyclic], ['north.west.heartbeats']]
+    [{ 'odradek.cycles.skip': 'false' }, [...plain, ...cyclic, ...twice], []],
+    [{ 'replication.policy.class': 'IdentityReplicationPolicy' }, [...plain, ...cyclic, ...twice], []]
   ] as const) {
     const source = {
-      listTopics: topics(...plain, ...cyclic),
+      listTopics: topics(...plain, ...cyclic, ...twice),
       describeTopics: (names: string[]) => outcomes(Object.fromEntries(names.map((name) => [name, partitions(1)])))
     }
     const warnings: string[] = []

@@ -3,6 +3,23 @@ import type { Mutant } from '../mutant.ts'
 
 export const mirrorMutants: readonly Mutant[] = [
   {
+    name: 'missing entries: an offset sync of a deleted copy applies to its successor',
+    breaks: 'a translated offset skips no record',
+    file: 'packages/mirror/src/copies/sync-check.ts',
+    edits: [['if (sync.copyId === copyId) return true', 'return true']],
+    killedBy: {
+      file: 'packages/mirror/test/recreated-copies.sim.ts',
+      title: 'the syncs of a deleted copy move no group'
+    }
+  },
+  {
+    name: 'missing entries: MirrorMaker forgets when its copy was up to date',
+    breaks: 'a copy that keeps deleted keys is reported',
+    file: 'packages/mirror/src/copies/tombstone-watch.ts',
+    edits: [['Math.min(note?.safeMs ?? Number.POSITIVE_INFINITY, this.#clock.now())', 'this.#clock.now()']],
+    killedBy: { file: 'packages/mirror/test/copies.sim.ts', title: 'compaction during a stop is a gap' }
+  },
+  {
     name: 'missing entries: a checkpoint of a deleted copy applies to its successor',
     breaks: 'a translated offset skips no record',
     file: 'packages/mirror/src/checkpoints.ts',

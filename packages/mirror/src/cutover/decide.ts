@@ -111,7 +111,7 @@ function* checkRecords(evidence: TopicEvidence, { sourceName: source, groups }: 
 
   for (const { partition, incidents } of evidence.partitions) {
     const open = incidents.filter(
-      ({ kind, offset }) => kind !== 'gap' || !wasPurged(evidence, { partition, offset }, groups)
+      (each) => each.kind !== 'gap' || each.isCompacted || !wasPurged(evidence, { partition, ...each }, groups)
     )
     yield* open.map((incident) =>
       incident.kind === 'gap'
@@ -120,7 +120,8 @@ function* checkRecords(evidence: TopicEvidence, { sourceName: source, groups }: 
             partition,
             from: incident.from,
             to: incident.offset,
-            atMs: incident.atMs
+            atMs: incident.atMs,
+            ...(incident.isCompacted && { isCompacted: true })
           })
         : createFinding('RECORD_REJECTED', { topic, partition, offset: incident.offset, reason: incident.reason })
     )

@@ -26,7 +26,7 @@ interface Fields {
   PARTITIONS_DIFFER: { topic: string; sourceCount: number; copyCount: number }
   RECORDS_PENDING: InPartitions
   RECORD_REJECTED: { topic: string; partition: number; offset: number; reason: string }
-  RECORDS_LOST: { topic: string; partition: number; from: number; to: number; atMs: number }
+  RECORDS_LOST: { topic: string; partition: number; from: number; to: number; atMs: number; isCompacted?: boolean }
   TRANSACTION_OPEN: InPartitions
   ABORTED_RECORDS: InPartitions & { source: string; isCertain: boolean }
   DELAYED_RECORDS: { topic: string; count: number }
@@ -128,17 +128,19 @@ const TEXTS: { readonly [Code in FindingCode]: (fields: Fields[Code]) => [messag
     `Offset ${offset} of ${topic}-${partition} cannot be written to the copy: ${reason}`,
     "Raise that limit, on the topic or in MirrorMaker's producer. The record is retried automatically."
   ],
-  RECORDS_LOST: ({ topic, partition, from, to, atMs }) => [
-    `Offsets ${from} to ${to} of ${topic}-${partition} were deleted before they were copied.`,
-    `To accept the gap, add odradek.gaps.accepted.until=${atMs} to the file.`
+  RECORDS_LOST: ({ topic, partition, from, to, atMs, isCompacted }) => [
+    isCompacted
+      ? `Offsets ${from} to ${to} of ${topic}-${partition} were compacted before they were copied, so the copy may keep deleted keys.`
+      : `Offsets ${from} to ${to} of ${topic}-${partition} were deleted before they were copied.`,
+    `To accept the gap, add odradek.gaps.accepted.until=${atMs} to the file.${isCompacted ? ` Otherwise, ${START_OVER}.` : ''}`
   ],
   TRANSACTION_OPEN: (fields) => [
     `${where(fields)} has an open transaction.`,
     'Let its producer commit or abort, or wait for the transaction timeout.'
   ],
   ABORTED_RECORDS: (fields) => [
-    `${where(fields)} ${fields.isCertain ? 'has' : 'may have'} aborted records, which this flow copies as committed ones.`,
-    `Set ${fields.source}.consumer.isolation.level=read_committed. If the topic was already copied, ${START_OVER}.`
+    `${where(fields)} ${fields.isCertain ? 'has' : 'may have'} aborted records, which are ordinary records in the copy.`,
+    `Remove any read_uncommitted from the file; Java's MirrorMaker needs ${fields.source}.consumer.isolation.level=read_committed. Then ${START_OVER}.`
   ],
   DELAYED_RECORDS: ({ topic, count }) => [
     `${topic} has delayed records or queue jobs (${count}), which are not copied until they are due. A job with an id is not copied until a worker takes it.`,

@@ -1,10 +1,11 @@
 // Reads the evidence about records. It inspects both ends of each partition, and does not compare every record.
 
+import { createHash } from 'node:crypto'
 import { topicPartitionKey } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import type { Incident } from '../incidents.ts'
-import { type LogRange, type LogReader, listPartitions } from '../log-reader.ts'
-import { resolveClientSettings } from '../pair.ts'
+import { isSameRecord, type LogRange, type LogReader, listPartitions } from '../log-reader.ts'
+import { findIsolationLevel } from '../pair.ts'
 import { countUncopiedJobs } from '../uncopied-jobs.ts'
 import type { Clusters, ClusterView } from './clusters.ts'
 import type { PartitionEvidence, TopicEvidence } from './evidence.ts'
@@ -45,11 +46,9 @@ export async function readTopics(context: Context): Promise<TopicEvidence[]> {
 }
 
 async function readPartition(context: Context, key: string): Promise<PartitionEvidence> {
-  const { pair, source, positions, incidents } = context
+  const { source, positions, incidents } = context
   const log = source.logs.get(key)!
   const position = positions.get(key) ?? 0
-  const skipsAborted =
-    resolveClientSettings(pair.settings, 'source', 'consumer')['isolation.level']?.trim() === 'read_committed'
   // A position beyond the end offset belongs to another log, and proves nothing about this log.
   const copiedEnd = position > log.highWatermark ? 0 : Math.min(position, log.end)
 
@@ -58,7 +57,7 @@ async function readPartition(context: Context, key: string): Promise<PartitionEv
     hasPendingRecords: (await source.committed.first(log, copiedEnd)) !== undefined,
     hasOpenTransaction: log.end < log.highWatermark,
     isCopyIncomplete: await isCopyIncomplete(context, { ...log, end: copiedEnd }),
-    abortedRecords: skipsAborted ? 'none' : await findAborted(source, log),
+    abortedRecords: await findAborted(context, log),
     incidents: incidents.filter(([name]) => name === key).map(([, incident]) => incident)
   }
 }
@@ -98,10 +97,6 @@ async function isCopyIncomplete({ pair, source, target, history, nowMs }: Contex
   return true
 }
 
-const isSameBytes = (a: Buffer | null, b: Buffer | null): boolean => (a === null || b === null ? a === b : a.equals(b))
-const isSameRecord = (a: ConsumerRecord, b: ConsumerRecord): boolean =>
-  isSameBytes(a.rawKey, b.rawKey) && isSameBytes(a.rawValue, b.rawValue)
-
 /** Returns the first offset with this timestamp or a later one, or the end of the range. */
 async function findOffset({ admin }: ClusterView, { topic, partition, start, end }: LogRange, timestamp: number) {
   if (timestamp <= 0 || start >= end) return start
@@ -110,16 +105,60 @@ async function findOffset({ admin }: ClusterView, { topic, partition, start, end
 }
 
 /** Detects aborted records by counting the newest records under both isolation levels. */
-async function findAborted(source: ClusterView, log: LogRange): Promise<PartitionEvidence['abortedRecords']> {
+async function findAborted(context: Context, log: LogRange): Promise<PartitionEvidence['abortedRecords']> {
+  const { source, pair } = context
+  const level = findIsolationLevel(pair.settings)
+  if (level === 'read_committed') return 'none'
+
   const scanned = { ...log, start: Math.max(log.start, log.end - SCAN_OFFSETS_MAX) }
   // Retention and compaction between the two reads can only lower the second count.
   const committedCount = await countRecords(source.committed, scanned)
   if (committedCount === scanned.end - scanned.start) return 'none'
+  // The flow skips aborted records now, but Java's MirrorMaker or a release before 0.12 may have run it.
+  if (level === undefined) return (await hasCopiedAborted(context, scanned)) ? 'found' : 'none'
   if ((await countRecords(source.uncommitted, scanned)) > committedCount) return 'found'
   if (scanned.start === log.start) return 'none'
 
   const [producers] = (await source.admin.describeProducers([{ topic: log.topic, partition: log.partition }])).values()
   return producers.some(({ coordinatorEpoch }) => coordinatorEpoch !== undefined) ? 'possible' : 'none'
+}
+
+/** A retry can commit a record that equals an aborted one, so only a surplus of equal records in the copy counts. */
+async function hasCopiedAborted({ pair, source, target }: Context, scanned: LogRange): Promise<boolean> {
+  const copy = target.logs.get(topicPartitionKey({ topic: pair.copyName(scanned.topic), partition: scanned.partition }))
+  if (copy === undefined) return false
+
+  const committed = new Map<number, string>()
+  for await (const record of source.committed.read(scanned)) committed.set(record.offset, digestRecord(record))
+
+  // By digest of an aborted record, the number of equal records that the copy may have.
+  const allowed = new Map<string, number>()
+  let oldestMs = Number.POSITIVE_INFINITY
+  for await (const record of source.uncommitted.read(scanned)) {
+    if (committed.has(record.offset)) continue
+    allowed.set(digestRecord(record), 0)
+    oldestMs = Math.min(oldestMs, record.timestamp)
+  }
+  if (allowed.size === 0) return false
+  for (const digest of committed.values()) if (allowed.has(digest)) allowed.set(digest, allowed.get(digest)! + 1)
+
+  // Transaction markers in the copy take offsets too.
+  const start = Math.max(await findOffset(target, copy, oldestMs), copy.end - 2 * SCAN_OFFSETS_MAX)
+  for await (const record of target.committed.read({ ...copy, start })) {
+    const digest = digestRecord(record)
+    const count = allowed.get(digest)
+    if (count === 0) return true
+    if (count !== undefined) allowed.set(digest, count - 1)
+  }
+  return false
+}
+
+function digestRecord({ timestamp, rawKey, rawValue }: ConsumerRecord): string {
+  const hash = createHash('sha256').update(`${timestamp} ${rawKey?.length} ${rawValue?.length} `)
+  return hash
+    .update(rawKey ?? '')
+    .update(rawValue ?? '')
+    .digest('base64')
 }
 
 async function countRecords(reader: LogReader, range: LogRange): Promise<number> {
