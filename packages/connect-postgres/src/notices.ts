@@ -1,9 +1,9 @@
 // The records other than row changes: heartbeats, transaction boundaries, and logical messages.
 
 import type { ConnectHeader, ConnectObject, Field, Schema, SourceRecord } from '@odradek/connect'
+import { formatUuid } from '@odradek/connectors/shared'
 import { stringsInHashOrder } from '@odradek/java'
 import type { World } from '@odradek/world'
-import { formatUuid } from './columns/debezium-types.ts'
 import { builtInMapping } from './columns/source-types.ts'
 import type { Begin, LogicalMessage } from './pgoutput.ts'
 import { field, type Origin, SOURCE_SCHEMAS, sourceValue, TRANSACTION } from './record-source.ts'

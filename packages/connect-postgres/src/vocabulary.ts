@@ -6,16 +6,12 @@ import {
   invalidValue,
   type SettingDefinition,
   type Settings,
-  type SettingsDefinition,
-  setting
+  type SettingsDefinition
 } from '@odradek/connect'
 
 export const INT_MAX = 2 ** 31 - 1
 
-export const PLACEHOLDER = {
-  ...setting.string('__debezium_unavailable_value'),
-  doc: 'The placeholder for a large (TOAST) value that an update did not change.'
-}
+export { PLACEHOLDER } from '@odradek/connectors/shared'
 
 export function invalidSetting(problem: InvalidSetting): ConfigError {
   const { name, text, expected, values, isMissing } = problem

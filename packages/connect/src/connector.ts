@@ -316,6 +316,8 @@ export interface KeyedCopy {
    * How the user can clear the target, for messages: `empty its table`. If omitted, lost records only cause a warning.
    */
   readonly emptying?: string
+  /** Set if a new generation never removes stale rows, so that a snapshot repairs no loss. */
+  readonly ignoresGenerations?: boolean
   /** The settings that must be added before a new generation can remove stale rows, for messages. */
   readonly missingForSwap?: string | undefined
 }

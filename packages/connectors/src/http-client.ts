@@ -55,7 +55,9 @@ export async function exchange(world: World, request: Request): Promise<HttpResp
 /** Retry-After is either a number of seconds or a date. */
 function parseRetryAfter(header: string | readonly string[] | undefined, nowMs: number): number | undefined {
   if (typeof header !== 'string') return undefined
-  const waitMs = /^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - nowMs
+  // The asctime form, which ends with the year, is in GMT like the others.
+  const date = /:\d\d \d{4}$/.test(header) ? `${header} GMT` : header
+  const waitMs = /^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(date) - nowMs
   return waitMs > 0 ? waitMs : undefined
 }
 

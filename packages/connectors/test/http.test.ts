@@ -299,3 +299,40 @@ test('the request for a token has the proxy and the trust of the sink', async ()
   await run.write(values('a'))
   assertFields(run.requests[0], { proxy: 'http://127.0.0.1:2/', tls: { rejectUnauthorized: false } })
 })
+
+test('a secret reaches servers that decode it and servers that do not, and the scheme is spelled Bearer', async () => {
+  for (const [accepted, tokenRequests] of [
+    ['id:a+b c', 2],
+    ['id:a%2Bb+c', 3]
+  ] as const) {
+    let tokens = 0
+    const run = await open({ ...oauth, 'oauth2.client.secret': 'a+b c' }, ({ url, headers, body }) => {
+      if (!url.endsWith('token')) return { status: headers.authorization === `Bearer ${body}` ? 200 : 401 }
+      if (headers.authorization !== `Basic ${btoa(accepted)}`) return { status: 401 }
+      return { status: 200, body: { access_token: `t${++tokens}`, token_type: 'bearer' } }
+    })
+    await run.write(values('t1', 't2'))
+    assert.equal(run.requests.filter(({ url }) => url.endsWith('token')).length, tokenRequests)
+  }
+})
+
+test("a refusal shows the token endpoint's error code, but not its description", async () => {
+  const run = await open(oauth, () => ({ status: 400, body: { error: 'invalid_scope', error_description: 'secret' } }))
+  await assert.rejects(run.write(values('a')), /\(HTTP 400, invalid_scope\)$/)
+})
+
+test('a 413 with Retry-After is retried five times', async () => {
+  const run = await open(tolerant, (request) => ({ ...echo(request), headers: { 'retry-after': '100' } }))
+  await run.write(values('413', '200'))
+  assert.deepEqual([run.waitsMs, run.rejected], [Array(5).fill(100_000), [0]])
+})
+
+test('a Retry-After in asctime form is in GMT, whatever the time zone', async (t) => {
+  const { TZ } = process.env
+  t.after(() => (TZ === undefined ? delete process.env.TZ : Object.assign(process.env, { TZ })))
+  process.env.TZ = 'Asia/Tokyo'
+  const responses: Response[] = [{ status: 503, headers: { 'retry-after': 'Thu Jan  1 00:02:00 1970' } }]
+  const run = await open({}, () => responses.shift() ?? { status: 200 })
+  await run.write(values('a'))
+  assert.deepEqual(run.waitsMs, [120_000])
+})

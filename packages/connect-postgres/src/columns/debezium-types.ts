@@ -1,12 +1,12 @@
 // The types whose schemas or values in Debezium's format differ from those of source-types.ts.
 
-import { hash } from 'node:crypto'
 import { type ConnectValue, DataError, Decimal, decimalSchema, integer, type Schema } from '@odradek/connect'
 import {
   DEBEZIUM_INFINITE_DATES,
   formatTimeUs,
   INFINITE_MICROSECONDS,
   parseTimeUs,
+  placeholderUuid,
   toIso,
   withoutZeros
 } from '@odradek/connectors/shared'
@@ -118,17 +118,6 @@ function arrayPlaceholder(name: string, { type }: Schema): Mapping['placeholder'
   if (name === 'bytea' && type === 'BYTES') return (text) => [Buffer.from(text)]
   return ['text', 'varchar', 'bpchar', 'json', 'jsonb'].includes(name) ? (text) => [text] : undefined
 }
-
-/** A UUID of version 3. */
-export function placeholderUuid(placeholder: string): string {
-  const bytes = hash('md5', placeholder, 'buffer')
-  bytes[6] = (bytes[6] & 0x0f) | 0x30
-  bytes[8] = (bytes[8] & 0x3f) | 0x80
-  return formatUuid(bytes)
-}
-
-export const formatUuid = (bytes: Buffer): string =>
-  bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 
 function numericMapping(modifier: number, modes: Modes): Mapping {
   const own = builtInMapping('numeric', modifier, modes)

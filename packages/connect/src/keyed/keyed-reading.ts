@@ -204,7 +204,7 @@ export class KeyedReading {
     if (!(error instanceof LossError || error instanceof BadRecordError)) throw error
     const { consumer, host, copy, warn } = this.#options
     const { topic, cause } = error instanceof LossError ? error.loss : { ...error.position, cause: error.message }
-    if (!this.#wholeTopics.has(topic) || copy.emptying === undefined) throw error
+    if (!this.#wholeTopics.has(topic) || copy.emptying === undefined || copy.ignoresGenerations) throw error
 
     const finding =
       error instanceof LossError

@@ -75,10 +75,16 @@ function readVersion({ offset, headers }: SinkRecord, name: string | undefined):
   throw new DataError(`the header ${name} must have the version of the document, as a whole number`)
 }
 
-function toDocument(record: SinkRecord, { usesSchema, compactsMaps, dataStream }: Options): string {
+function toDocument(record: SinkRecord, { usesSchema, compactsMaps, dataStream, isPlaceholder }: Options): string {
   const { topic, valueSchema, value } = record
   if (!isObject(value))
     throw new DataError('a document must be an object: use the JsonConverter, or the transform HoistField')
+  const row = isObject(value.after) && typeof value.op === 'string' ? value.after : value
+  const omitted = Object.keys(row).find((name) => isPlaceholder(row[name]))
+  if (omitted !== undefined)
+    throw new DataError(
+      `the field ${omitted} has a placeholder instead of its unchanged value: set unavailable.value.reselect=true at the source, skip this record with errors.tolerance=all, and take a new snapshot`
+    )
   const text = String(converter.fromConnect(valueSchema, value))
   const listsEntries = usesSchema(topic) && hasEntryLists(valueSchema, compactsMaps)
   if (!listsEntries && dataStream === undefined) return text

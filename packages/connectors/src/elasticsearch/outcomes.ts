@@ -18,40 +18,63 @@ export type Outcome = 'stored' | 'conflict' | 'malformed' | 'missing index' | 'w
 
 const CONFLICT = 409
 const TOO_MANY_REQUESTS = 429
+/** The server cannot read the JSON of an upsert, for example because it is nested too deeply. */
+export const UNPARSABLE = 'x_content_parse_exception'
 const DOCUMENT_ERRORS = new Set([
   'mapper_parsing_exception',
   'document_parsing_exception',
   'strict_dynamic_mapping_exception',
   'action_request_validation_exception',
-  'illegal_argument_exception'
+  'illegal_argument_exception',
+  UNPARSABLE
 ])
 /** These errors persist until an operator reopens the index or frees up space. */
 const INDEX_ERRORS = new Set(['cluster_block_exception', 'index_closed_exception', 'validation_exception'])
-/** Index-level problems that the server reports with the types in DOCUMENT_ERRORS, even for valid documents. */
+/**
+ * Index-level problems that the server reports with the types in DOCUMENT_ERRORS, even for valid documents. Only the
+ * start of a reason counts, because the rest may quote the document's names and values.
+ */
 const INDEX_REASONS =
-  /limit of total fields|number of documents in the (index|shard)|shards open|no write index|pipeline with id|op_type of create|more than one index|fielddata|is read.only/i
+  /^(limit of total fields|number of documents in the (index|shard)|(validation failed: 1: this action would add [^,]*, but )?this cluster currently has|no write index|pipeline with id|only write ops with an op_type of create|(alias|index) \[[^\]]*\] (has more than one ind|is read.only))/i
+/** A time-series index computes its ids, so it refuses every document that has one, and every upsert. */
+const TIME_SERIES_REASONS =
+  /^(_id must be unset or set to|\[?update\]? is not supported because the destination index)/i
+
+const listCauses = (error: ServerError | undefined): ServerError[] =>
+  error === undefined ? [] : [error, ...listCauses(error.caused_by)]
+
+// Foreign text: Elasticsearch uses one error type for several causes.
+const hasReason = (error: ServerError | undefined, pattern: RegExp): boolean =>
+  listCauses(error).some(({ reason }) => pattern.test(reason ?? ''))
+
+export const refusesIds = ({ error }: BulkItem): boolean => hasReason(error, TIME_SERIES_REASONS)
+
+/** An ingest pipeline has rejected the document. A `fail` processor reports that with the status 500. */
+function isPipelineRejection(error: ServerError | undefined): boolean {
+  // Foreign text: a script that does not compile has the same error type, and fails for every document.
+  return listCauses(error).some(
+    ({ type, reason }) =>
+      type === 'fail_processor_exception' || (type === 'script_exception' && reason !== 'compile error')
+  )
+}
 
 export function classify({ action }: Pick<Operation, 'action'>, { status, error }: BulkItem): Outcome {
   if (status === CONFLICT) return action === 'update' ? 'wait' : 'conflict'
-  if (status === TOO_MANY_REQUESTS || status >= 500) return 'wait'
+  if (status === TOO_MANY_REQUESTS) return 'wait'
+  if (isPipelineRejection(error)) return 'malformed'
+  if (status >= 500) return 'wait'
   // A deletion that finds no document has the status 404, and no error.
   if (error === undefined) return status < 300 || action === 'delete' ? 'stored' : 'fatal'
   const type = error.type ?? ''
   if (type === 'index_not_found_exception') return action === 'delete' ? 'stored' : 'missing index'
-  // Foreign text: Elasticsearch uses one error type for several causes.
-  if (INDEX_ERRORS.has(type) || INDEX_REASONS.test(withoutValues(describeError(error)))) return 'wait'
+  if (INDEX_ERRORS.has(type) || hasReason(error, INDEX_REASONS)) return 'wait'
+  if (hasReason(error, TIME_SERIES_REASONS)) return 'fatal'
   return DOCUMENT_ERRORS.has(type) ? 'malformed' : 'fatal'
 }
 
 export function describeError(error: ServerError | undefined): string {
   const cause = error?.caused_by === undefined ? '' : `; ${describeError(error.caused_by)}`
   return `${error?.type}: ${error?.reason}${cause}`
-}
-
-/** Strips quoted document values, which must not make a bad record look like an index-level problem. */
-function withoutValues(reason: string): string {
-  // Foreign text: Elasticsearch quotes the document's values.
-  return reason.replace(/(Preview of field's value|For input string).*/s, '')
 }
 
 /** Parses the stored document's version from a conflict message. */

@@ -6,9 +6,10 @@ import type { HttpResponse, TlsOptions, World } from '@odradek/world'
 import { exchange, type Request } from '../http-client.ts'
 import { toMapping } from './mapping.ts'
 import { formatOperation, type Operation, TIMESTAMP_FIELD } from './operations.ts'
-import { type BulkItem, classify, describeError, type ServerError } from './outcomes.ts'
+import { type BulkItem, classify, describeError, type ServerError, UNPARSABLE } from './outcomes.ts'
 import type { Options } from './settings.ts'
 
+const BAD_REQUEST = 400
 const FORBIDDEN = 403
 const NOT_FOUND = 404
 const TOO_LARGE = 413
@@ -20,6 +21,8 @@ const TEMPLATE_PRIORITY = 200
 interface Body {
   readonly error?: ServerError
   readonly count?: number
+  readonly failures?: readonly unknown[]
+  readonly timed_out?: boolean
   readonly items?: readonly Readonly<Record<string, BulkItem>>[]
   readonly docs?: readonly { readonly _source?: Readonly<Record<string, unknown>> }[]
 }
@@ -40,15 +43,35 @@ export class Servers {
     this.#tls = tls
   }
 
-  /** Resolves to the result of each operation, or to undefined if the request is too large. */
-  async bulk(operations: readonly Operation[]): Promise<BulkItem[] | undefined> {
+  /** Resolves to the result of each operation, or to the reason why one document may have spoiled the whole request. */
+  async bulk(operations: readonly Operation[]): Promise<BulkItem[] | string> {
     const body = operations.map(formatOperation).join('')
     const response = await this.#request('POST', '_bulk', body, 'application/x-ndjson')
-    if (response.status === TOO_LARGE) return undefined
+    if (response.status === TOO_LARGE) return "the document exceeds the server's http.max_content_length"
+    const error = response.status === BAD_REQUEST ? parseBody(response).error : undefined
+    if (error?.type === UNPARSABLE) return describeError(error)
+
     const { items } = expectSuccess(response, 'the documents')
     if (items?.length !== operations.length)
       throw new Error('the response is not one of Elasticsearch or OpenSearch: check connection.url')
     return items.map((item) => Object.values(item)[0])
+  }
+
+  /**
+   * A deletion through an alias reaches only its write index, but after a rollover the document is in an older one.
+   * Resolves to false if the user may not search the alias.
+   */
+  async deleteFromOlder({ alias, writeIndex }: { alias: string; writeIndex: string }, ids: string[]): Promise<boolean> {
+    const query = { bool: { filter: { ids: { values: ids } }, must_not: { term: { _index: writeIndex } } } }
+    const path = `${encodeURIComponent(alias)}/_delete_by_query?conflicts=proceed`
+    const response = await this.#request('POST', path, JSON.stringify({ query }))
+    const what = `deletions in the older indices of ${alias}`
+    const { failures: [failure] = [], timed_out: hasTimedOut } = parseBody(response)
+    if (failure !== undefined || hasTimedOut)
+      throw new RetriableError(`the server has not completed ${what}: ${failure ? JSON.stringify(failure) : 'timeout'}`)
+    if (response.status === FORBIDDEN) return false
+    expectSuccess(response, what)
+    return true
   }
 
   isPrepared(index: string, schema: Schema | null): boolean {

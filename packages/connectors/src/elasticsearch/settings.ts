@@ -1,7 +1,16 @@
 // The settings of the Elasticsearch sink, for Odradek's, Confluent's and Aiven's connector classes.
 
-import { definePluginSettings, list, requiredList, type Settings, setting, withPrefix } from '@odradek/connect'
+import {
+  definePluginSettings,
+  keyedCopySettings,
+  list,
+  requiredList,
+  type Settings,
+  setting,
+  withPrefix
+} from '@odradek/connect'
 import { basicAuthorization, checkHttpUrl, readProxy, TIMEOUT_MS } from '../http-client.ts'
+import { PLACEHOLDER, placeholderTest } from '../placeholder.ts'
 import { retryDefinitions } from '../retries.ts'
 import { changeDefaults, type Definitions, readPairs, refuse, type SinkClass } from '../sink-class.ts'
 
@@ -53,6 +62,8 @@ const shared = definePluginSettings({
     ...setting.boolean(false),
     doc: 'Whether to skip records that cannot be converted to a document.'
   },
+  'unavailable.value.placeholder': PLACEHOLDER,
+  'errors.lost.records.until': keyedCopySettings['errors.lost.records.until'],
   'batch.size': { ...setting.int(2000, { min: 1 }), doc: 'Maximum number of documents in a request.' },
   'read.timeout.ms': {
     ...setting.int(undefined),
@@ -249,6 +260,7 @@ export function readOptions(given: Settings, { name: className, served, servedFa
     usesSchema: (topic: string): boolean => !ignoresSchema(topic),
     compactsMaps: shared.get(settings, 'compact.map.entries'),
     versionHeader: elastic.get(settings, 'external.version.header'),
+    isPlaceholder: placeholderTest(shared.get(settings, 'unavailable.value.placeholder')),
     onNull: shared.get(settings, 'behavior.on.null.values'),
     onMalformed: shared.get(settings, 'behavior.on.malformed.documents'),
     skipsInvalid: shared.get(settings, 'drop.invalid.message')

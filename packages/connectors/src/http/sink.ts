@@ -13,12 +13,13 @@ import { defineSink } from '../sink-class.ts'
 import { confluentDialect } from './confluent.ts'
 import { confluentClass, readConfluentOptions } from './confluent-settings.ts'
 import { type Dialect, type Item, plainDialect, type Target } from './dialect.ts'
-import { requestToken } from './oauth.ts'
+import { createTokenSource } from './oauth.ts'
 import { aivenClass, httpSettings, JSON_LIST, type Options, ownClass, readOptions } from './settings.ts'
 
 /** Bad Request, Conflict, Content Too Large and Unprocessable Content. */
 const RECORD_STATUSES = [400, 409, 413, 422]
 const NOT_FOUND = 404
+const TOO_LARGE = 413
 const SERVER_ERROR = 500
 /** The number of retries after a 500, if errors are tolerated and no setting limits the retries. */
 const SERVER_ERROR_RETRIES = 5
@@ -79,6 +80,7 @@ class HttpSink implements Sink {
    */
   readonly #suspects = new Map<SinkRecord, Error>()
   #serverErrors = 0
+  readonly #requestToken: (() => Promise<string>) | undefined
   #token: string | undefined
 
   constructor(world: World, context: SinkContext, options: SinkOptions) {
@@ -86,6 +88,8 @@ class HttpSink implements Sink {
     this.#context = context
     this.#options = options
     this.#dialect = options.dialect
+    const { oauth, timeoutMs, tls, proxy } = options
+    this.#requestToken = oauth && createTokenSource(world, oauth, { timeoutMs, tls, proxy })
     this.#retries = new Retries(world.clock, context.settings, { isConstant: options.dialect.hasConstantBackoff })
   }
 
@@ -173,8 +177,13 @@ class HttpSink implements Sink {
       const { response } = error
       const hasExhaustedRetries =
         this.#dialect.isTolerant && !this.#retries.isLimited && this.#retries.failures >= SERVER_ERROR_RETRIES
-      if (!this.#dialect.isRetried(response.status) || (response.status === SERVER_ERROR && hasExhaustedRetries))
-        return response
+      // Retry-After makes a 413 temporary. Its retries are limited, so that one large record cannot block the sink.
+      const isPostponed =
+        response.status === TOO_LARGE &&
+        'retry-after' in (response.headers ?? {}) &&
+        this.#retries.failures < SERVER_ERROR_RETRIES
+      const isRetried = isPostponed || this.#dialect.isRetried(response.status)
+      if (!isRetried || (response.status === SERVER_ERROR && hasExhaustedRetries)) return response
       const next = this.#retries.afterFailure(error)
       if (next instanceof RetriableError) throw next
       if (this.#mayBlameRecord(response.status)) return response
@@ -184,11 +193,11 @@ class HttpSink implements Sink {
   }
 
   async #send(target: Target, body: string | Buffer | undefined): Promise<HttpResponse> {
-    const { timeoutMs, tls, proxy, oauth, expiredStatuses } = this.#options
+    const { timeoutMs, tls, proxy, expiredStatuses } = this.#options
     const request = { ...target, body, timeoutMs, tls, proxy }
-    if (oauth === undefined) return await exchange(this.#world, request)
+    if (this.#requestToken === undefined) return await exchange(this.#world, request)
     const isFresh = this.#token === undefined
-    this.#token ??= await requestToken(this.#world, oauth, { timeoutMs, tls, proxy })
+    this.#token ??= await this.#requestToken()
     const headers = { ...target.headers, authorization: this.#token }
     const response = await exchange(this.#world, { ...request, headers })
     if (!expiredStatuses.includes(response.status)) return response

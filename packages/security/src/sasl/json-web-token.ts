@@ -102,7 +102,8 @@ function checkClaims(claims: Readonly<Record<string, unknown>>, rules: TokenRule
   const audiences = [aud].flat()
   if (rules.audiences.length > 0 && !rules.audiences.some((wanted) => audiences.includes(wanted)))
     throw refused('it is for another audience')
-  const scopes = [claims[rules.scopeClaim]]
+  // Keycloak sends an empty string for a client without scopes.
+  const scopes = [claims[rules.scopeClaim] || []]
     .flat()
     .filter((scope) => typeof scope === 'string')
     .map((scope) => scope.trim())
@@ -114,6 +115,9 @@ function isSigned(alg: string, key: KeyObject, signed: string, signature: string
   const data = Buffer.from(signed, 'latin1')
   const bytes = Buffer.from(signature, 'base64url')
   if (alg === 'EdDSA') return key.asymmetricKeyType?.startsWith('ed') === true && verify(null, data, key, bytes)
+  // RFC 9864 names these algorithms after their curves.
+  if (alg === 'Ed25519' || alg === 'Ed448')
+    return key.asymmetricKeyType === alg.toLowerCase() && verify(null, data, key, bytes)
   const [, kind, size] = /^(RS|PS|ES)(256|384|512)$/.exec(alg) ?? []
   const wanted = kind === 'ES' ? 'ec' : 'rsa'
   if (kind === undefined || key.asymmetricKeyType !== wanted) return false

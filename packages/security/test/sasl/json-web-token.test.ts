@@ -146,3 +146,18 @@ test('OAUTHBEARER proves the subject of a token until it expires, and refuses ma
 test('one of the expected audiences is enough, and the configured claim names the user', () => {
   assert.equal(check(token({ name: 'bob' }), { audiences: ['other', 'kafka'], subjectClaim: 'name' }).subject, 'bob')
 })
+
+test('a token may have an empty string as its scope', () => {
+  assert.equal(check(token({ scope: '' })).subject, 'alice')
+})
+
+test('the algorithm of an Edwards key may be the name of its own curve', () => {
+  const { privateKey, publicKey } = generateKeyPairSync('ed25519')
+  const checkAs = (alg: string) => {
+    const signed = encode({ alg }, { sub: 'alice', iss: 'idp', aud: 'kafka', iat: 900, exp: 2_000 })
+    const signature = sign(null, Buffer.from(signed), privateKey).toString('base64url')
+    return check(`${signed}.${signature}`, { keys: keySet(jwk(publicKey)) })
+  }
+  assert.equal(checkAs('Ed25519').subject, 'alice')
+  assert.throws(() => checkAs('Ed448'), { reason: 'TOKEN_SIGNATURE_INVALID' })
+})
