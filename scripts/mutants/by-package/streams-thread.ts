@@ -77,7 +77,7 @@ export const streamsThreadMutants: readonly Mutant[] = [
     name: 'offsets: Streams does not renew them',
     breaks: 'G2',
     file: 'packages/streams/src/thread/stream-thread.ts',
-    edits: [['this.#committed.clear()', '']],
+    edits: [['this.#committed.set(key, -1)', '{}']],
     killedBy: {
       file: 'packages/streams/test/upgrade/missing-offsets.sim.ts',
       title: 'commits its offsets again every hour'

@@ -362,6 +362,13 @@ export const streamsMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/streams/test/retention/repartitions.sim.ts', title: 'during a stop need consent' }
   },
   {
+    name: 'a rejected result takes the other records of its transaction with it',
+    breaks: 'G2',
+    file: 'packages/streams/src/thread/record-collector.ts',
+    edits: [['if (error === undefined) this.send(record)', 'if (error === undefined) continue']],
+    killedBy: { file: 'packages/streams/test/runtime/default-guarantee.sim.ts', title: 'rejected results go to' }
+  },
+  {
     name: 'offsets: Streams starts without them',
     breaks: 'G2',
     file: 'packages/streams/src/upgrade/missing-offsets.ts',

@@ -1,7 +1,7 @@
 // Sends the output of a thread's tasks in order, and then commits the input offsets that the output is based on. With
 // exactly-once, both are in one transaction. A transaction's timeout starts with its first record, and any user
 // function may become slow, so records are buffered until the commit. Read-committed consumers could not see them
-// earlier anyway.
+// earlier anyway. A rejected record aborts its transaction, which is repeated without it if the application may skip it.
 
 import { assert, OdradekError, type Uuid } from '@odradek/base'
 import {
@@ -12,7 +12,7 @@ import {
   type Producer,
   type SendCallback
 } from '@odradek/client'
-import { FIND_LEADER_EPOCH, forCopies } from '@odradek/client/internal'
+import { createSeparation, FIND_LEADER_EPOCH, forCopies, SHARING } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { processingFailed } from '../errors.ts'
@@ -58,6 +58,18 @@ const recoverable: ReadonlySet<string> = new Set([
   'CONCURRENT_TRANSACTIONS'
 ])
 
+const recordErrors: ReadonlySet<string> = new Set([
+  'MESSAGE_TOO_LARGE',
+  'RECORD_LIST_TOO_LARGE',
+  'INVALID_RECORD',
+  'INVALID_TIMESTAMP'
+])
+
+/** The other records of the transaction fail with the same code, and with this error as their cause. */
+function isCausedByRecord(error: unknown): boolean {
+  return error instanceof KafkaError && recordErrors.has(error.code) && error.cause === undefined
+}
+
 export function memberLost(message: string): KafkaError {
   return new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, { message })
 }
@@ -94,6 +106,10 @@ export class RecordCollector {
   #isDraining = false
   #isAbandoned = false
   readonly #waiting: OutgoingRecord[] = []
+  /** The optional records of the open transaction, as long as it has no others. */
+  #optional: readonly OutgoingRecord[] | undefined
+  /** The records that have made the open transaction fail. */
+  readonly #rejected = new Map<OutgoingRecord, Error>()
   readonly #partitionCounts = new Map<string, number>()
   #failure: Error | undefined
   /** Throws if a rejected record must stop the application. */
@@ -108,7 +124,7 @@ export class RecordCollector {
     this.#pace = { bytesMax: Number.POSITIVE_INFINITY, timeoutMs: Number(producer.transactionTimeoutMs) }
     this.#isTransactional = transactionalId !== undefined
     const deadLetters = settings['errors.dead.letter.queue.topic.name']
-    if (!this.#isTransactional && handlesFailures(options))
+    if (handlesFailures(options))
       this.#decide = (error, { topic, key, value, timestamp, headers }) => {
         // Unreachable brokers and missing permissions affect every record, so skipping would drop all of them.
         if (isRecoverable(error) || (error instanceof KafkaError && /AUTHORIZATION|AUTHENTICATION/.test(error.code)))
@@ -121,8 +137,15 @@ export class RecordCollector {
         const deadLetter = decideOnFailure(options, failure, { record, node: undefined, refusedBy: topic })
         if (deadLetter !== undefined) this.send(deadLetter)
       }
-    this.#makeProducer = () =>
-      forCopies(kafka.producer({ ...producer, transactionalId, transactionTimeoutMs: this.#pace.timeoutMs }))
+    this.#makeProducer = () => {
+      const made = forCopies(
+        kafka.producer({ ...producer, transactionalId, transactionTimeoutMs: this.#pace.timeoutMs })
+      )
+      // Otherwise the valid records of a batch would be skipped with an invalid one.
+      if (this.#decide !== undefined)
+        Object.assign(made[SHARING], { separate: createSeparation(host.world.clock), isPipelined: true })
+      return made
+    }
     this.#producer = this.#makeProducer()
   }
 
@@ -178,6 +201,7 @@ export class RecordCollector {
 
     assert(!this.#isDraining, 'records reach the producer once and in order')
     this.#begin()
+    this.#optional = undefined
     this.#opened.bytes += this.#heldBytes
     this.#isDraining = true
     try {
@@ -234,8 +258,10 @@ export class RecordCollector {
     }
     await this.#producer.flush()
 
-    if (rejection === undefined) this.#hasRecords = true
-    else if (this.#isOpen) await this.#abortOptional()
+    if (rejection === undefined) {
+      this.#hasRecords = true
+      this.#optional = records
+    } else if (this.#isOpen) await this.#abortOptional()
     return rejection
   }
 
@@ -263,24 +289,22 @@ export class RecordCollector {
   async commit(offsets: readonly OffsetToCommit[], consumer: Consumer, signal: AbortSignal): Promise<boolean> {
     // Refresh the partition counts, because topics can gain partitions.
     this.#partitionCounts.clear()
-    await this.#drain()
-    this.#hasRecords = false
-
-    if (this.#isTransactional) {
-      if (offsets.length === 0 && !this.#isOpen) return true
-      if (offsets.length === 0) throw memberLost('The transaction has no partition whose offset could fence it')
-      // The coordinator would accept offsets without a generation, although other members may have the tasks by now.
-      if (consumer.groupMetadata().generationId < 0) throw memberLost('This member is no longer in the group')
-
-      this.#begin()
-      await this.#producer.sendOffsetsToTransaction(offsets, consumer.groupMetadata(), { signal })
-      await this.#producer.commitTransaction()
-      this.#pace = paceAfterCommit(this.#pace, this.#transaction)
-      this.#isOpen = false
+    // Each repetition has fewer of the original records, and a rejected dead letter throws.
+    while (this.#isTransactional) {
+      const sent = this.#isOpen ? this.#optional : []
+      const records = this.#decide && sent?.concat(this.#waiting)
+      try {
+        await this.#commitTransaction(offsets, consumer, signal)
+      } catch (error) {
+        if (records !== undefined && (await this.#withdrawRejected(records))) continue
+        throw error
+      }
       this.#throwFailure()
       return true
     }
 
+    await this.#drain()
+    this.#hasRecords = false
     await this.#producer.flush()
     // The dead letters of rejected records must be written before the offsets are committed.
     await this.drain()
@@ -297,6 +321,50 @@ export class RecordCollector {
     }
   }
 
+  async #commitTransaction(offsets: readonly OffsetToCommit[], consumer: Consumer, signal: AbortSignal): Promise<void> {
+    await this.#drain()
+    this.#hasRecords = false
+    if (offsets.length === 0 && !this.#isOpen) return
+    if (offsets.length === 0) throw memberLost('The transaction has no partition whose offset could fence it')
+    // The coordinator would accept offsets without a generation, although other members may have the tasks by now.
+    if (consumer.groupMetadata().generationId < 0) throw memberLost('This member is no longer in the group')
+
+    this.#begin()
+    await this.#producer.sendOffsetsToTransaction(offsets, consumer.groupMetadata(), { signal })
+    await this.#producer.commitTransaction()
+    this.#pace = paceAfterCommit(this.#pace, this.#transaction)
+    this.#isOpen = false
+  }
+
+  /**
+   * Aborts a failed transaction, and buffers its records again, with the rejected ones skipped or replaced by dead
+   * letters. Returns false if no record is at fault.
+   */
+  async #withdrawRejected(records: readonly OutgoingRecord[]): Promise<boolean> {
+    // The transaction can fail before the callback of its rejected record has run.
+    await this.#producer.flush().catch(() => {})
+    if (this.#rejected.size === 0) return false
+
+    await this.#producer.abortTransaction()
+    const rejected = new Map(this.#rejected)
+    this.#discard()
+    for (const record of records) {
+      const error = rejected.get(record)
+      if (error === undefined) this.send(record)
+      else this.#decide?.(error, record)
+    }
+    return true
+  }
+
+  #discard(): void {
+    this.#isOpen = false
+    this.#failure = undefined
+    this.#rejected.clear()
+    this.#waiting.length = 0
+    this.#hasRecords = false
+    this.#heldBytes = 0
+  }
+
   producerInstanceId(options: CallOptions): Promise<Uuid> {
     return this.#producer.clientInstanceId(options)
   }
@@ -311,11 +379,7 @@ export class RecordCollector {
     // The collector has been abandoned, so nothing would abort the calls of a new producer.
     if (this.#isAbandoned) return
     this.#producer = this.#makeProducer()
-    this.#isOpen = false
-    this.#failure = undefined
-    this.#waiting.length = 0
-    this.#hasRecords = false
-    this.#heldBytes = 0
+    this.#discard()
     this.#written.clear()
     await this.start()
   }
@@ -335,22 +399,21 @@ export class RecordCollector {
     if (!this.#isTransactional || this.#isOpen) return
     this.#producer.beginTransaction()
     this.#opened = { atMs: this.#host.world.clock.monotonicMs(), bytes: 0 }
+    this.#optional = undefined
     this.#isOpen = true
   }
 
-  #produce({ topic, key, value, timestamp, headers }: OutgoingRecord, partition: number | undefined): void {
+  #produce(outgoing: OutgoingRecord, partition: number | undefined): void {
+    const { topic, key, value, timestamp, headers } = outgoing
     assert(this.#isOpen || !this.#isTransactional, 'a record of exactly_once_v2 is part of a transaction')
     const record = { key, value, headers, partition, timestamp: timestamp ?? undefined }
-    this.#producer.send(
-      topic,
-      record,
-      this.#decide === undefined ? this.#onSent : this.#sendCallback({ topic, key, value, timestamp, headers })
-    )
+    this.#producer.send(topic, record, this.#decide === undefined ? this.#onSent : this.#sendCallback(outgoing))
   }
 
   #sendCallback(record: OutgoingRecord): SendCallback {
     return (error, metadata) => {
-      if (error === null) return this.#onSent(error, metadata)
+      if (error !== null && this.#isTransactional && isCausedByRecord(error)) this.#rejected.set(record, error)
+      if (error === null || this.#isTransactional) return this.#onSent(error, metadata)
       try {
         this.#decide?.(error, record)
       } catch (cause) {

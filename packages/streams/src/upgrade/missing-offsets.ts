@@ -10,8 +10,11 @@ import type { TopologyBuilder } from '../topology/topology-builder.ts'
 import { type ClusterHost, ClusterState } from './cluster-state.ts'
 import { describeTopologyState } from './describe-state.ts'
 
-/** With at_least_once, a crash before the first commit also leaves state without offsets, but that state is recent. */
-const RECENT_MS = 86_400_000
+/**
+ * With at_least_once, a crash before the first commit also leaves state without offsets, but that state is recent. A
+ * thread commits its start offset before it processes older records.
+ */
+export const RECENT_MS = 86_400_000
 
 const CAUSE = 'Apache Kafka deletes the offsets of a stopped application after offsets.retention.minutes'
 const REBUILD = 'To rebuild the state from the retained input, run kafka-streams-application-reset'

@@ -104,3 +104,43 @@ test('a query reports no existing key as missing during startup, or after close'
     assert.deepEqual([...outcomes], ['STORE_UNAVAILABLE', 1])
     assert.equal(find(next, 'absent'), undefined)
   }))
+
+test('rejected results go to the dead letter topic, and all other records count once', () =>
+  withCluster({ topics: { in: 1, failed: 1 } }, async (cluster) => {
+    const configs = { 'max.message.bytes': '1000', 'cleanup.policy': 'compact' }
+    await cluster.admin.createTopics([{ name: 'out', numPartitions: 1, configs }])
+    const builder = new StreamsBuilder()
+    const input = builder.stream('in', text)
+    input.to('out', text)
+    input.groupBy(() => 'all', { ...text, name: 'all' }).count({ store: 'count' })
+
+    const large = 'x'.repeat(2000)
+    const values = ['a', large, 'b', 'keyless', 'c', large, 'd']
+    await cluster.kafka.producer().sendBatch(
+      'in',
+      values.map((value) => ({ key: value === 'keyless' ? null : 'k', value }))
+    )
+    const own = { applicationId: 'app', brokers: cluster.brokers, world: cluster.machine('a').world }
+    await using streams = new KafkaStreams(builder.build(), { ...own, errorsDeadLetterQueueTopicName: 'failed' })
+    await streams.start()
+    await cluster.sleep(10_000)
+
+    assert.equal(readCount(streams), values.length)
+    assert.deepEqual(await cluster.values('out'), ['a', 'b', 'c', 'd'])
+    assert.deepEqual((await cluster.values('failed')).sort(), ['keyless', large, large])
+  }))
+
+test('an at-least-once backfill resumes after a crash before its first commit', () =>
+  withCluster({ topics, settings: { 'log.retention.ms': '-1' } }, async (cluster) => {
+    await cluster.kafka.producer().send('in', { key: 'k', value: 'v', timestamp: 1000 })
+    const options = { ...atLeastOnce, statestoreCacheMaxBytes: 0 }
+    await create(cluster, options).start()
+    await cluster.sleep(3000)
+    cluster.sim.node('a').kill()
+    await cluster.sleep(10_000)
+
+    await using next = create(cluster, options, 'b')
+    await next.start()
+    await cluster.sleep(3000)
+    assert.ok(Number(readCount(next)) >= 1)
+  }))
