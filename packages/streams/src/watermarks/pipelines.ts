@@ -7,6 +7,8 @@ export interface Pipeline {
   readonly groups: readonly Group[]
   /** The topics between its subtopologies, upstream ones first. */
   readonly links: readonly string[]
+  /** True if a subtopology reads one link and writes another. */
+  readonly hasSeries: boolean
 }
 
 /** A pattern may match a topic that the application writes, even if that topic does not exist yet. */
@@ -46,7 +48,11 @@ export function planPipelines(groups: readonly Group[], needsTime: (group: Group
   for (const member of members) {
     if (pipelines.some((pipeline) => pipeline.groups.includes(member))) continue
     const own = [...reachable([member], neighbours)]
-    pipelines.push({ groups: own, links: links.filter((topic) => own.some(({ sources }) => sources.has(topic))) })
+    pipelines.push({
+      groups: own,
+      links: links.filter((topic) => own.some(({ sources }) => sources.has(topic))),
+      hasSeries: own.flatMap(writers).some((writer) => linksInto(writer).length > 0)
+    })
   }
   return pipelines
 }

@@ -23,8 +23,8 @@ interface WatermarksParts {
 /** The intervals of snapshots: while a task is about to pause, normally, and while nothing changes. */
 const SNAPSHOT_MS = { urgent: 50, normal: 150, quiet: 1000 }
 const QUIET_AFTER_MS = 3000
-/** Watermarks advance only with commits. */
-const COMMIT_MS = { urgent: 100, normal: 1000 }
+/** Watermarks advance only with commits. Between repartitions in series, they wait for a further commit. */
+const COMMIT_MS = { urgent: 100, inSeries: 200, normal: 1000 }
 /** `health()` lists a watermark that has stood still for this long. */
 const LISTED_AFTER_MS = 5000
 const WARN_AFTER_MS = 300_000
@@ -43,7 +43,7 @@ export class Watermarks {
   #pipelines: readonly Marks[] = []
   /** For each pipeline that a task of this thread waits for, the timestamp that it has to pass. */
   readonly #seenTimes = new Map<Marks, number>()
-  #hasTasks = false
+  #defaultCommitMs = Number.POSITIVE_INFINITY
   #isUrgent = false
   #isAwaited = false
   #held: (Bound & { readonly sinceMs: number; readonly waiter: Waiter; readonly lagMs: number }) | undefined
@@ -65,7 +65,7 @@ export class Watermarks {
   /** The longest time until the next commit. An explicit interval is shortened only to keep a task from pausing. */
   get commitWithinMs(): number {
     if (this.#isUrgent) return COMMIT_MS.urgent
-    return this.#hasTasks && !this.#host.options.hasCommitInterval ? COMMIT_MS.normal : Number.POSITIVE_INFINITY
+    return this.#host.options.hasCommitInterval ? Number.POSITIVE_INFINITY : this.#defaultCommitMs
   }
 
   /** How long the thread may wait for records before the next `step`. */
@@ -86,13 +86,16 @@ export class Watermarks {
     if (this.#pipelines.length === 0) return
 
     this.#seenTimes.clear()
-    this.#hasTasks = false
+    this.#defaultCommitMs = Number.POSITIVE_INFINITY
     this.#isUrgent = false
     const holds: (Bound & { lagMs: number })[] = []
     for (const slot of running) {
       const marks = this.#pipelineOf(slot.task)
       if (marks === undefined) continue
-      this.#hasTasks = true
+      this.#defaultCommitMs = Math.min(
+        this.#defaultCommitMs,
+        marks.pipeline.hasSeries ? COMMIT_MS.inSeries : COMMIT_MS.normal
+      )
       if (isPaused || slot.task.isCancelled || slot.task.isFilling) continue
       holds.push(...this.#limitLead(slot, marks), ...this.#advance(slot, marks))
     }

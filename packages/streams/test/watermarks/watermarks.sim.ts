@@ -57,7 +57,11 @@ for (const repartitions of [1, 2])
         const watched = stream.peek((_, second) => void passedAtMs.getOrInsert(Number(second), clock.now()))
         countWindows(watched, (end) => delaysMs.push(clock.now() - (passedAtMs.get(end) as number)))
       }
-      await cluster.instance('a', program, { ...exactlyOnce, commitIntervalMs: 100 }).start()
+      for (const node of ['a', 'b']) {
+        await cluster.instance(node, program).start()
+        await cluster.sleep(430)
+      }
+      await cluster.sleep(3000)
       const producer = cluster.kafka.producer()
       for (let at = 0; at < 300; at++, await cluster.sleep(23)) {
         const timestamp = clock.now()
