@@ -90,7 +90,7 @@ test('a set is not sent as an empty object', () => {
     .to('out')
   using driver = new TopologyTestDriver(builder.build())
   assert.throws(() => driver.createInputTopic('in').pipeInput('k', 'v'), {
-    message: /JSON would write a Set .* set a serde/
+    message: /the value is a Set, whose items would be lost/
   })
 })
 

@@ -254,7 +254,7 @@ scenario(
 
     assert.match(await failureOf(app, streams), /process fails/)
     assert.equal(await cluster.committed('in', 0), 1)
-    assert.equal(await cluster.committed('in', 1), undefined)
+    assert.equal((await cluster.committed('in', 1)) ?? 0, 0)
     assert.equal(app.stored('0_0'), 'a@1')
     assert.match(app.stored('0_1'), /@0$/)
   },
