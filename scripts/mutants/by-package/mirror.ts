@@ -17,7 +17,7 @@ export const mirrorMutants: readonly Mutant[] = [
     breaks: 'a copy that keeps deleted keys is reported',
     file: 'packages/mirror/src/copies/tombstone-watch.ts',
     edits: [['Math.min(note?.safeMs ?? Number.POSITIVE_INFINITY, this.#clock.now())', 'this.#clock.now()']],
-    killedBy: { file: 'packages/mirror/test/copies.sim.ts', title: 'compaction during a stop is a gap' }
+    killedBy: { file: 'packages/mirror/test/copies.sim.ts', title: 'compaction during a stop is' }
   },
   {
     name: 'missing entries: a checkpoint of a deleted copy applies to its successor',

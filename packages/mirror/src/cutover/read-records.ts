@@ -140,7 +140,9 @@ async function hasCopiedAborted({ pair, source, target }: Context, scanned: LogR
     oldestMs = Math.min(oldestMs, record.timestamp)
   }
   if (allowed.size === 0) return false
-  for (const digest of committed.values()) if (allowed.has(digest)) allowed.set(digest, allowed.get(digest)! + 1)
+  for (const digest of committed.values()) {
+    if (allowed.has(digest)) allowed.set(digest, allowed.get(digest)! + 1)
+  }
 
   // Transaction markers in the copy take offsets too.
   const start = Math.max(await findOffset(target, copy, oldestMs), copy.end - 2 * SCAN_OFFSETS_MAX)
