@@ -77,7 +77,7 @@ test('files for a dropped table do not get into a new table of its name', async 
 })
 
 test('the records before an incompatible record that stops the task are committed', async () => {
-  const task = await open()
+  const task = await open({ 'iceberg.tables.text-fallback-enabled': 'false' })
   await assert.rejects(task.commit({ id: 0 }, { id: 'x' }, { id: 2 }), /Field id/)
   assert.deepEqual(await task.rows(), [{ id: 0 }])
 })

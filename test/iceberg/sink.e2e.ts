@@ -139,7 +139,10 @@ test('only the first records of a new topic can be restored ones, and the user s
 })
 
 test('an incompatible record is reported, and offsets pass it only when its dead letter is stored', async () => {
-  const task = await open({}, { flushRejected: () => Promise.reject(new Error('no dead letters')) })
+  const task = await open(
+    { 'iceberg.tables.text-fallback-enabled': 'false' },
+    { flushRejected: () => Promise.reject(new Error('no dead letters')) }
+  )
   await assert.rejects(task.commit({ id: 0 }, { id: 'x' }, { id: 2 }), /no dead letters/)
   assert.match(task.rejected.join(), /^t-0, offset 1: Field id .*\(table db.t\)$/)
   assert.deepEqual(await task.rows(), [])

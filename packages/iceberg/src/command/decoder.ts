@@ -48,7 +48,8 @@ async function loadReader(registered: ResolvedSchema, type: string, version: num
 
   const { protobufFormat, protobufOptions } = await importProtobuf()
   const { parseProtobufFile } = await import('@odradek/schema-registry/internal')
-  return protobufFormat({ ...protobufOptions(settings), ...exact }, parseProtobufFile).reader(registered, version)
+  const options = protobufOptions(settings, { readsExactTypes: true, readsMicroseconds: true })
+  return protobufFormat(options, parseProtobufFile).reader(registered, version)
 }
 
 /** Whether the JSON is that of the JsonConverter with `schemas.enable`. */
