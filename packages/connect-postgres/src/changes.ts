@@ -18,7 +18,8 @@ import { followSignal } from './signals.ts'
 import type { Snapshot } from './snapshots/blocking.ts'
 import { catchDenial, toFailure } from './snapshots/unreadable.ts'
 import { readFacts, type TableFacts } from './tables/facts.ts'
-import { applyDescription, applyPartitionChange, applyTableName } from './tables/logged.ts'
+import { canBeUnlogged } from './tables/inspect.ts'
+import { applyDescription, applyPartitionChange, applyTableName, withUsedPartition } from './tables/logged.ts'
 import { Drift, hasEquivalentType, type TableShape } from './tables/shape.ts'
 import { qualifiedName } from './tables/state.ts'
 import { findState, withCarrier, withOwed, withStagedDeletes } from './tables/transitions.ts'
@@ -154,6 +155,11 @@ export class Changes {
       await this.#describe({ ...cached.envelopes.relation, key: cached.identity }, cached)
     const doubts = message.kind === 'row' ? this.#watchKeys(message, this.#transaction) : []
     const isDelivered = ++this.#count <= this.position.changes
+    if (message.kind === 'row' && message.op !== 'd' && cached !== undefined && !isDelivered) {
+      // Without a TOAST table, only the rows can show that a table was unlogged.
+      const isWatched = cached.shape?.toast === 0 && cached.shape.partitions.length === 0 && canBeUnlogged(cached.shape)
+      this.#session.loggedWrites.onRow(message.tableId, this.#transaction, isWatched)
+    }
     // Transaction metadata must also count the changes that were already delivered.
     if (isDelivered && this.#bounds === undefined) return []
     const origin = this.#origin(message.lsn)
@@ -190,8 +196,15 @@ export class Changes {
     if (change.kind !== 'row' || change.tableId !== root.id || partition === undefined || isReplayed) return
     if (partition.id === root.id) return
 
+    const ids = { rootId: root.id, partitionId: partition.id }
     const isAttached = root.partitions.some(({ id }) => id === partition.id)
-    this.position = applyPartitionChange(this.position, { rootId: root.id, partitionId: partition.id, isAttached })
+    this.position = applyPartitionChange(this.position, { ...ids, isAttached })
+    const table = this.#tables.get(root.id)
+    if (table === undefined || this.#transaction === undefined) return
+
+    this.position = withUsedPartition(this.position, table.envelopes.relation, partition.id)
+    if (!table.shape?.partitions.some(({ id }) => id === partition.id))
+      this.#session.loggedWrites.onNewPartition(ids, this.#transaction)
   }
 
   /** Sinks apply a shape only with a new row. If the first change publishes none, a repeated row carries the shape. */

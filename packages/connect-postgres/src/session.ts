@@ -4,6 +4,7 @@ import type { ConnectHeader, ConnectObject, SourceContext } from '@odradek/conne
 import { type Access, Database, type ServerSettings, settingsStatement } from './database.ts'
 import type { UnreadableTables } from './snapshots/unreadable.ts'
 import type { SourceSettings } from './source-settings.ts'
+import type { LoggedWrites } from './tables/logged-writes.ts'
 
 export interface Source extends Access {
   readonly settings: SourceSettings
@@ -14,6 +15,7 @@ export interface Source extends Access {
   readonly headers: readonly ConnectHeader[]
   /** By topic: the name that it was made from. */
   readonly topicOwners: Map<string, string>
+  readonly loggedWrites: LoggedWrites
   readonly unreadable: UnreadableTables
   /** The last position that the worker has stored, or 0. */
   storedLsn(): bigint

@@ -21,6 +21,7 @@ import { isDenied, UnreadableTables } from './snapshots/unreadable.ts'
 import { SOURCE_DEFINITIONS } from './source-definitions.ts'
 import { checkSourceSettings, readSourceSettings } from './source-settings.ts'
 import { AbandonedGenerations } from './tables/abandoned.ts'
+import { LoggedWrites } from './tables/logged-writes.ts'
 import { adoptTables, readCatalog } from './tables/poll.ts'
 import { listTables } from './tables/state.ts'
 import { claimTopic } from './topics.ts'
@@ -78,6 +79,7 @@ async function* read(world: World, version: string, context: SourceContext): Asy
     version,
     partition,
     topicOwners: new Map<string, string>(),
+    loggedWrites: new LoggedWrites(),
     unreadable: new UnreadableTables(world, context, settings),
     warn
   }

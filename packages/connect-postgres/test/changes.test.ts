@@ -1,5 +1,6 @@
 // Messages of the stream that need the catalog, a table or a waiting snapshot to become records.
 import assert from 'node:assert/strict'
+import { LoggedWrites } from '../src/tables/logged-writes.ts'
 import { test } from 'node:test'
 import { type ConnectObject, DataError, RetriableError, type SourceRecord } from '@odradek/connect'
 import { assertFields } from '@odradek/testkit/assert-fields'
@@ -52,6 +53,7 @@ async function open(given = {}, position: Partial<Position> = {}, { isExactlyOnc
     unreadable: new UnreadableTables(server.world, partial({ log() {} }), settings),
     headers: [],
     topicOwners: new Map(),
+    loggedWrites: new LoggedWrites(),
     warn: (message: string) => warnings.push(message)
   })
   const changes = new Changes(

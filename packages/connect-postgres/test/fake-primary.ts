@@ -149,6 +149,7 @@ export class FakePrimary extends FakeServer {
 
   #replicate(text: string, client: FakeClient): Response {
     if (text.includes('AS watermark')) return [[formatLsn(this.lsn)]]
+    if (text.includes('pg_snapshot_xmin')) return [['0']]
     if (text.includes('pg_current_snapshot')) return [[`0:${this.#log.length}:`]]
     if (text.includes('pg_backend_pid')) return [['9']]
     if (client.options.replication === undefined) return undefined

@@ -1,6 +1,7 @@
 // The source without a server: a stub answers the queries of the catalog. Expected values of Debezium's format are
 // those of Debezium 3.7.
 import assert from 'node:assert/strict'
+import { LoggedWrites } from '../src/tables/logged-writes.ts'
 import { test } from 'node:test'
 import { type ConnectObject, JsonConverter, type SourceRecord } from '@odradek/connect'
 import { partial } from '@odradek/testkit/partial'
@@ -68,6 +69,7 @@ async function stream(
     context: {},
     headers: [],
     topicOwners: new Map(),
+    loggedWrites: new LoggedWrites(),
     warn: () => undefined
   })
   const changes = new Changes(session, start, undefined)

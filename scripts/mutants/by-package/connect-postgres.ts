@@ -198,7 +198,7 @@ export const connectPostgresMutants: readonly Mutant[] = [
     name: 'pipelines: a reattached partition goes unnoticed',
     breaks: 'every row of a captured table reaches its topic',
     file: 'packages/connect-postgres/src/tables/shape.ts',
-    edits: [[' && attachedBy === (known.get(id)?.attachedBy ?? attachedBy)', '']],
+    edits: [['attachedBy !== (old?.attachedBy ?? attachedBy)', 'false']],
     killedBy: {
       file: 'packages/connect-postgres/test/tables.test.ts',
       title: 'a table needs a snapshot if its publication or a partition was interrupted'

@@ -2,7 +2,7 @@
 // before the next poll. The source's role owns nothing.
 import assert from 'node:assert/strict'
 import { COPIES, follow } from './follow.ts'
-import { postgresTest, standbyTest, type TestDatabase } from './server.ts'
+import { postgresTest, standbyTest, TestDatabase } from './server.ts'
 
 const [OLDEST, NEWEST] = ([13, 18] as const).map((version) => ({ version, isRestricted: true }))
 const QUIET = { records: [], warnings: '' }
@@ -42,9 +42,7 @@ postgresTest(
       INSERT INTO p6 VALUES (6); CREATE TABLE p7 (LIKE t)`)
     assert.equal(await copied(attach(6)), 'r2 r3 r4 r5 r6')
     await database.sql(attach(7))
-    const filled = await after('INSERT INTO t VALUES (7)')
-    assert.deepEqual(filled.records, ['c 7 - 7'])
-    assert.match(filled.warnings, /If it was not attached empty.*odradek resnapshot shop.public.t/)
+    assert.deepEqual(await after('INSERT INTO t VALUES (7)'), { records: ['c 7 - 7'], warnings: '' })
 
     assert.deepEqual(await after('VACUUM FULL p2, leaf'), QUIET)
     await database.sql('TRUNCATE p7; INSERT INTO t VALUES (7); TRUNCATE p5')
@@ -66,27 +64,52 @@ postgresTest(
 )
 
 postgresTest(
-  'a table that is created, filled and attached at once causes a warning if its rows prove nothing',
+  'the log decides whether the rows of a concurrent writer came before an attachment',
   async (database) => {
-    const { after } = await start(database, `CREATE TABLE t (id int PRIMARY KEY) PARTITION BY LIST (id); ${ALL}`)
-    const add = (id: number, fill: string) =>
-      `CREATE TABLE p${id} (LIKE t INCLUDING ALL); ${fill}; ALTER TABLE t ATTACH PARTITION p${id} FOR VALUES IN (${id})`
-    const warning = /If it was not attached empty/
-
-    await database.sql(add(1, ''))
-    assert.deepEqual(await after('INSERT INTO t VALUES (1)'), { records: ['c 1 - 1'], warnings: '' })
-    assert.match(
-      (await after(`BEGIN; ${add(2, 'SAVEPOINT s; INSERT INTO p2 VALUES (2); RELEASE s')}; COMMIT`)).warnings,
-      warning
+    const { copied } = await start(
+      database,
+      `CREATE TABLE t (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE p0 PARTITION OF t FOR VALUES FROM (0) TO (10);
+       CREATE ${PUBLICATION} FOR TABLE t, zz WITH (publish_via_partition_root = true)`
     )
+    await using other = new TestDatabase(database.server, database.name)
+    const create = (id: number) => `CREATE TABLE p${id} (LIKE t INCLUDING ALL)`
+    const attach = (id: number) => `ALTER TABLE t ATTACH PARTITION p${id} FOR VALUES FROM (${id}) TO (${id + 10})`
 
-    await database.sql('REVOKE SELECT ON t FROM reader')
-    assert.deepEqual(await after(add(3, '')), QUIET)
-    assert.equal(
-      (await after('CREATE TABLE p4 PARTITION OF t FOR VALUES IN (4); INSERT INTO t VALUES (4)')).warnings,
-      ''
+    // The writer's transaction is older than the attachment.
+    await other.sql('BEGIN; INSERT INTO t VALUES (1)')
+    await database.sql(`${create(10)}; ${attach(10)}`)
+    await database.sql(create(20))
+    await database.sql(attach(20))
+    await other.sql('INSERT INTO t VALUES (10); INSERT INTO t VALUES (20); COMMIT')
+    assert.equal(await copied('SELECT'), '')
+
+    // The writer's transaction is newer than the attachment, but commits first.
+    await database.sql(create(30))
+    await other.sql('BEGIN; SELECT pg_current_xact_id()')
+    await database.sql('INSERT INTO p30 VALUES (30); DELETE FROM t; INSERT INTO t VALUES (2)')
+    await other.sql(`${attach(30)}; COMMIT`)
+    assert.equal(await copied('INSERT INTO t VALUES (31)'), 'r2 r30 r31')
+
+    const fill = 'SAVEPOINT s; INSERT INTO p40 VALUES (40); RELEASE s'
+    assert.equal(await copied(`BEGIN; ${create(40)}; ${fill}; ${attach(40)}; COMMIT`), 'r2 r30 r31 r40')
+  },
+  [OLDEST, NEWEST]
+)
+
+postgresTest(
+  'a partition that never had rows can be vacuumed, truncated and dropped without a snapshot',
+  async (database) => {
+    const add = (id: number) => `CREATE TABLE p${id} PARTITION OF t FOR VALUES IN (${id})`
+    const { after, copied } = await start(
+      database,
+      `CREATE TABLE t (id int PRIMARY KEY) PARTITION BY LIST (id); ${[1, 2, 3].map(add).join(';')};
+       INSERT INTO t VALUES (1); CREATE ${PUBLICATION} FOR TABLE t, zz WITH (publish_via_partition_root = true)`
     )
-    assert.match((await after(add(5, 'INSERT INTO p5 VALUES (5)'))).warnings, warning)
+    assert.deepEqual(await after('VACUUM FULL t'), QUIET)
+    assert.deepEqual(await after('TRUNCATE p2; DROP TABLE p3'), QUIET)
+    assert.equal(await copied('INSERT INTO t VALUES (2); TRUNCATE p2'), 't r1')
+    await database.sql(`${add(4)}; INSERT INTO t VALUES (4)`)
+    assert.equal(await copied('TRUNCATE p4'), 't r1')
   },
   [OLDEST, NEWEST]
 )
@@ -120,7 +143,7 @@ postgresTest(
   [OLDEST, NEWEST]
 )
 
-standbyTest('on a standby, rows of the transaction that adds their partition cause a warning', async (databases) => {
+standbyTest('on a standby, rows of the transaction that adds their partition need the log', async (databases) => {
   const after = await follow(databases.primary, {
     ...databases.standby.source,
     ...COPIES,
@@ -129,10 +152,10 @@ standbyTest('on a standby, rows of the transaction that adds their partition cau
   await after(`CREATE TABLE t (id int PRIMARY KEY) PARTITION BY LIST (id); ${ALL}`)
   await databases.primary.sql('CREATE TABLE p1 PARTITION OF t FOR VALUES IN (1)')
   assert.deepEqual(await after('INSERT INTO t VALUES (1)'), { records: ['c 1 - 1'], warnings: '' })
-  const { warnings } = await after(
+  const { records } = await after(
     'CREATE TABLE p2 (LIKE t); INSERT INTO p2 VALUES (2); ALTER TABLE t ATTACH PARTITION p2 FOR VALUES IN (2)'
   )
-  assert.match(warnings, /If it was not attached empty/)
+  assert.deepEqual([...new Set(records)], ['r 1 - 1', 'r 2 - 2'])
 })
 
 postgresTest(
@@ -175,26 +198,28 @@ postgresTest(
 )
 
 postgresTest(
-  'a table that was unlogged for a while causes a warning, and other new files do not',
+  'a table that was unlogged for a while gets a snapshot, and other new files do not',
   async (database) => {
-    const { after } = await start(
+    const { after, copied } = await start(
       database,
       `CREATE TABLE small (id int PRIMARY KEY); CREATE TABLE large (id int PRIMARY KEY, note text);
        INSERT INTO small VALUES (1); INSERT INTO large VALUES (1); ${ALL}`
     )
-    const both = (statement: string) => ['small', 'large'].map((name) => statement.replaceAll('$', name)).join(';')
+    const unlogged = (table: string, id: number) =>
+      `ALTER TABLE ${table} SET UNLOGGED; UPDATE ${table} SET id = ${id}; ALTER TABLE ${table} SET LOGGED`
     assert.deepEqual(await after('VACUUM FULL small, large'), QUIET)
-    assert.equal((await after(both('TRUNCATE $; INSERT INTO $ VALUES (1)'))).warnings, '')
-    const { warnings } = await after(both('ALTER TABLE $ SET UNLOGGED; UPDATE $ SET id = 2; ALTER TABLE $ SET LOGGED'))
-    assert.match(warnings, /public.small was rewritten.*unlogged.*public.large was rewritten/)
-
-    const grant = 'GRANT SELECT ON small TO PUBLIC'
-    for (const maintenance of ['VACUUM FULL small', 'TRUNCATE small; INSERT INTO small VALUES (1)']) {
-      await database.sql(maintenance)
-      assert.equal((await after(grant)).warnings, '', maintenance)
+    for (const table of ['small', 'large']) {
+      await database.sql(`TRUNCATE ${table}; INSERT INTO ${table} VALUES (1); REINDEX TABLE ${table}`)
+      assert.equal(await copied(`GRANT SELECT ON ${table} TO PUBLIC`), 't')
+      await database.sql(`UPDATE ${table} SET id = 1`)
+      assert.equal(await copied(`VACUUM FULL ${table}`), '')
+      assert.equal(await copied(unlogged(table, 2)), 't r2')
     }
-    await database.sql('ALTER TABLE small SET UNLOGGED; UPDATE small SET id = 3; ALTER TABLE small SET LOGGED')
-    assert.match((await after(grant)).warnings, /public.small was rewritten/)
+
+    // Later statements overwrite the traces in the catalog.
+    assert.equal(await copied(`${unlogged('small', 3)}; ALTER TABLE small RESET (autovacuum_enabled)`), 't r3')
+    await database.sql(`${unlogged('small', 4)}; INSERT INTO small VALUES (0)`)
+    assert.equal(await copied('CLUSTER small USING small_pkey'), 't r0 r4')
 
     await database.sql("ALTER TABLE large ALTER note TYPE varchar(9000) USING 'new'")
     const migrated = await after('ALTER TABLE large ALTER note SET NOT NULL')

@@ -20,6 +20,12 @@ export interface ColumnFacts extends Column {
   readonly labels: readonly (readonly [id: number, label: string])[]
 }
 
+/** A transaction whose rows a poll has found. They have bypassed the log unless it has delivered as many. */
+export interface Writer {
+  readonly id: number
+  readonly rowCount: number
+}
+
 export interface Partition {
   readonly id: number
   /** Equal to `id` until the partition is truncated or rewritten. */
@@ -30,6 +36,10 @@ export interface Partition {
   readonly hasBroughtRows?: boolean
   /** Whether its new file has kept the rows of the former one, as after VACUUM FULL. Only a poll inspects that. */
   readonly hasKeptRows?: boolean
+  /** Whether it has had no pages at any poll, and no change in the log. The topic then has none of its rows. */
+  readonly isEmpty?: boolean | undefined
+  /** For a new partition. Never stored. */
+  readonly writers?: readonly Writer[]
 }
 
 export interface TableFacts extends TableName, TableKeys {
@@ -49,8 +59,10 @@ export interface TableFacts extends TableName, TableKeys {
   readonly partitions: readonly Partition[]
   /** Whether one of them is unlogged or foreign. */
   readonly hasUnloggedPartition?: boolean
-  /** An event that may have bypassed the log, and the condition under which it has. It follows "the table NAME". */
-  readonly doubt?: string | undefined
+  /** Whether ALTER TABLE has rewritten it without altering a column, as SET UNLOGGED does. Only a poll inspects that. */
+  readonly isRewritten?: boolean
+  /** For a new file that has only recent rows. */
+  readonly writers?: readonly Writer[]
   /** Whether PostgreSQL rejects updates and deletes, because it must publish them and has no replica identity. */
   readonly rejectsUpdates: boolean
   readonly topicId?: string | undefined

@@ -165,6 +165,15 @@ export function applyPartitionChange(
     }, start)
 }
 
+/** From its first change on, the topic may have rows of a partition. */
+export function withUsedPartition(position: Position, root: Relation, partitionId: number): Position {
+  const state = findState(position, root)
+  if (!state?.shape.partitions.some(({ id, isEmpty }) => id === partitionId && isEmpty)) return position
+
+  const partitions = state.shape.partitions.map((one) => (one.id === partitionId ? { ...one, isEmpty: undefined } : one))
+  return withState(position, qualifiedName(root), { ...state, shape: { ...state.shape, partitions } })
+}
+
 /** What the log does not contain keeps its stored value, so the next poll still detects rewrites and renamed labels. */
 function toLoggedShape(
   known: TableShape,

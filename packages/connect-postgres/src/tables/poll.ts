@@ -12,7 +12,7 @@ import { readWatermark } from '../snapshots/watermark.ts'
 import type { SourceSettings } from '../source-settings.ts'
 import { findTopic } from '../topics.ts'
 import { readFacts, type TableFacts } from './facts.ts'
-import { inspectTable, readHorizon } from './inspect.ts'
+import { canBeUnlogged, inspectTable, readHorizon } from './inspect.ts'
 import { checkLegacyRestrictions, readLegacyTable } from './legacy.ts'
 import { hasHiddenAlteration } from './publishing.ts'
 import { isRestricted, restrictedNames, withRestrictions } from './restrictions.ts'
@@ -39,7 +39,7 @@ export interface CatalogPoll {
   readonly captured: readonly PublishedTable[]
   readonly tables: readonly TableFacts[]
   readonly scope: string
-  /** As in `Position`. Read only if a table is partitioned. */
+  /** As in `Position`. Read only if a table is partitioned, or can be unlogged. */
   readonly horizon?: string | undefined
 }
 
@@ -47,13 +47,13 @@ export interface CatalogPoll {
 export async function readCatalog(session: Session, position: Position, lsn?: bigint): Promise<CatalogPoll> {
   const { settings, context } = session
   const captured = await capturedTables(session)
-  const hasPartitions = captured.some(({ isPartitioned }) => isPartitioned)
-  const horizon = hasPartitions ? await readHorizon(session) : undefined
+  const needsHorizon = captured.some((table) => table.isPartitioned || canBeUnlogged(table))
+  const horizon = needsHorizon ? await readHorizon(session) : undefined
   const ids = captured.map(({ id }) => id)
   const facts: TableFacts[] = []
   for (const table of await readFacts(session, ids)) {
     const known = findState(position, table)?.shape
-    facts.push(known?.id === table.id ? await inspectTable(session, table, known, position.horizon) : table)
+    facts.push(await inspectTable(session, table, known?.id === table.id ? known : undefined, position.horizon))
   }
   const requested = facts.filter((table) => hasNewRequest(settings, position, table))
   const tooSmall = await findTooSmall(session, { captured, tables: requested })
@@ -131,7 +131,7 @@ export function adoptTables(session: Session, start: Position, poll: CatalogPoll
 
 /** Updates the table states. A state that has changed since `readAt` is newer than the poll, and is skipped. */
 export function applyPoll(session: Session, start: Position, poll: CatalogPoll, readAt: Position = start): Position {
-  const { settings, warn } = session
+  const { settings, warn, loggedWrites } = session
   if (poll.tables.length > TABLES_MAX)
     warn(`only ${TABLES_MAX} of the ${poll.tables.length} tables are monitored for schema changes`)
 
@@ -140,9 +140,12 @@ export function applyPoll(session: Session, start: Position, poll: CatalogPoll, 
   const knownIds = new Set(listTables(start.registry).map(([, { shape }]) => shape.id))
   const unpublished = new Set(listUncopied(settings, start, poll).map(({ id }) => id))
   const isOutdated = (table: TableFacts): boolean => findState(start, table) !== findState(readAt, table)
-  if (poll.horizon !== position.horizon && !poll.tables.some(isOutdated))
-    position = { ...position, horizon: poll.horizon }
-  for (const table of poll.tables.slice(0, TABLES_MAX)) {
+  const tables = poll.tables.slice(0, TABLES_MAX).map((table) => loggedWrites.explain(table))
+  if (!poll.tables.some(isOutdated)) {
+    loggedWrites.forget(poll.horizon)
+    if (poll.horizon !== position.horizon) position = { ...position, horizon: poll.horizon }
+  }
+  for (const table of tables) {
     if (isOutdated(table)) continue
     reportHazards(session, position, table)
 
@@ -151,7 +154,7 @@ export function applyPoll(session: Session, start: Position, poll: CatalogPoll, 
       earlier === undefined
         ? createState(session, position, table, poll)
         : updateState(settings, position, table, earlier)
-    if (earlier !== undefined) reportDoubts(session, table, { earlier, state })
+    if (earlier !== undefined) reportHiddenAlteration(session, table, { earlier, state })
     if (earlier === undefined && knownIds.has(table.id)) state = owe(state, Drift.ROWS, 'has a different name')
     // After a restore, the log continues at a lower position.
     if (BigInt(state.sinceLsn) > poll.lsn) state = { ...state, sinceLsn: String(poll.lsn) }
@@ -229,6 +232,9 @@ function updateState(settings: SourceSettings, position: Position, table: TableF
     topicId,
     isGone: undefined
   }
+  // A rewrite that has changed a column already has its snapshot.
+  if (table.isRewritten && state.cause === undefined)
+    state = owe(state, Drift.ROWS, 'was rewritten, possibly while it was unlogged')
   if (earlier.isGone) state = owe(state, Drift.ROWS, 'was not captured for a while')
   if (topic !== earlier.topic) state = owe(state, Drift.ROWS, 'has a different topic')
   // A topic that was restored from a backup may have rows that no longer exist.
@@ -353,19 +359,13 @@ function markGoneTables({ context }: Session, start: Position, { tables }: Catal
 }
 
 /** Warns where maintenance and a bypass of the log leave the same trace, unless a snapshot is needed anyway. */
-function reportDoubts(
-  { settings, context, warn }: Session,
+function reportHiddenAlteration(
+  { settings, warn }: Session,
   table: TableFacts,
   { earlier, state }: { earlier: TableState; state: TableState }
 ): void {
   if (state.owed === Drift.ROWS && state.cause !== undefined) return
 
-  const hasNewSnapshot = state.owed !== Drift.NONE && state.cause !== undefined
-  if (table.doubt !== undefined && !hasNewSnapshot)
-    context.log(
-      `the table ${qualifiedName(table)} ${table.doubt}, its topic lacks changes. In that case, run ${formatResnapshot(state.topic)}`,
-      'WARN'
-    )
   if (hasHiddenAlteration({ from: earlier.shape.publishing, to: table.publishing }))
     warn(
       `the publication ${settings.publication} was altered by transaction ${table.publishing?.alteredBy}. If it had another name or other options for a while, its topics may lack changes. In that case, run ${formatResnapshot('TOPIC')} for each`

@@ -108,12 +108,13 @@ export function findRowDrift({ from, to }: { from: TableShape; to: TableShape })
 
 function hasLostPartitionRows(from: TableShape, to: TableShape): boolean {
   const known = new Map(from.partitions.map((partition) => [partition.id, partition]))
-  const kept = to.partitions.filter(
-    ({ id, attachedBy }) => known.has(id) && attachedBy === (known.get(id)?.attachedBy ?? attachedBy)
-  )
-  const isReplaced = ({ id, file, hasKeptRows }: Partition): boolean =>
-    file !== (known.get(id)?.file ?? id) && !hasKeptRows
-  return kept.length < known.size || to.partitions.some(isReplaced)
+  const current = new Set(to.partitions.map(({ id }) => id))
+  const isReplaced = ({ id, file, attachedBy, hasKeptRows, isEmpty }: Partition): boolean => {
+    const old = known.get(id)
+    if (attachedBy !== (old?.attachedBy ?? attachedBy)) return true
+    return file !== (old?.file ?? id) && !hasKeptRows && !(isEmpty && old?.isEmpty)
+  }
+  return from.partitions.some(({ id, isEmpty }) => !current.has(id) && !isEmpty) || to.partitions.some(isReplaced)
 }
 
 /** Why a sink cannot derive the values of one of these columns from what it already has. */
