@@ -23,6 +23,7 @@ import { applyDescription, applyPartitionChange, applyTableName, withUsedPartiti
 import { Drift, hasEquivalentType, type TableShape } from './tables/shape.ts'
 import { qualifiedName } from './tables/state.ts'
 import { findState, withCarrier, withOwed, withStagedDeletes } from './tables/transitions.ts'
+import { omitsTruncate } from './topics.ts'
 
 const VISIBILITY_CHECKS_MAX = 100
 const VISIBILITY_CHECK_MS = 50
@@ -174,7 +175,7 @@ export class Changes {
         if (table.hasSignals && message.kind === 'row' && !isDelivered) await this.#followSignal(message)
         for (const change of message.kind === 'row'
           ? await this.#rowChanges(table, message)
-          : this.#truncation(table)) {
+          : await this.#truncation(table)) {
           if (change.op === 'd' || change.op === 't')
             this.position = withStagedDeletes(this.position, table.envelopes.relation)
           if (!this.#session.settings.skipped.has(change.op)) records.push(...table.envelopes.toRecords(change, origin))
@@ -432,8 +433,12 @@ export class Changes {
     return this.#snapshot !== undefined && this.#session.context.isExactlyOnce !== true
   }
 
-  #truncation({ envelopes: { relation } }: Table): Change[] {
+  async #truncation({ envelopes: { relation } }: Table): Promise<Change[]> {
     const { settings, warn } = this.#session
+    if (await omitsTruncate(this.#session, relation)) {
+      this.position = withOwed(this.position, Drift.ROWS, relation.id)
+      return []
+    }
     if (settings.skipped.has('t')) {
       warn(
         `${relation.schema}.${relation.name} was truncated, but consumers keep its rows. With skipped.operations=none the source sends truncates, and with unlogged.changes=snapshot it also repairs this one with a new snapshot`

@@ -137,8 +137,8 @@ export const sourceSettings = defineSettings(
       doc: 'The time between catalog polls, which find new tables and schema changes.'
     },
     'unlogged.changes': {
-      ...setting.oneOf(['warn', 'snapshot', 'evolve'], 'warn'),
-      doc: 'Whether the source warns or updates the topic when rows change without being logged, as with ALTER TABLE. With evolve, sinks apply defaults, drops and renames from record headers, without a snapshot.'
+      ...setting.oneOf(['warn', 'snapshot', 'evolve'], 'snapshot'),
+      doc: "Whether the source warns or updates the topic when rows change without being logged, as with ALTER TABLE. With evolve, sinks apply defaults, drops and renames from record headers, without a snapshot. The default is warn for Debezium's class, an outbox, snapshot.mode=no_data, and a connector that first ran before 0.12."
     },
     'unreadable.tables': {
       ...setting.oneOf(['fail', 'pause'], 'fail'),
@@ -206,11 +206,11 @@ export const sourceSettings = defineSettings(
     },
     'skipped.operations': {
       ...setting.matching(
-        setting.string('t'),
+        setting.string('none'),
         /^(?:none|[cudt](?:\s*,\s*[cudt])*)$/,
         'none, or a list of c, u, d and t'
       ),
-      doc: 'The operations to skip: a list of c (insert), u (update), d (delete) and t (truncate), or none.'
+      doc: 'The operations to skip: a list of c (insert), u (update), d (delete) and t (truncate), or none. The default is t wherever that of unlogged.changes is warn.'
     },
     'tombstones.on.delete': { ...setting.boolean(true), doc: 'Whether each delete event is followed by a tombstone.' },
     'decimal.handling.mode': {
@@ -346,5 +346,6 @@ export const SOURCE_VOCABULARY: Vocabulary = {
 export const SOURCE_DEFINITIONS = workerDefinitions(sourceSettings.descriptions, SOURCE_VOCABULARY, [
   ...Object.keys(DEBEZIUM_FORMAT_ONLY),
   'unavailable.value.reselect',
+  'unlogged.changes',
   'skipped.operations'
 ])

@@ -5,6 +5,7 @@ import {
   adjustName,
   ConfigError,
   flag,
+  isNewConnector,
   list,
   missingSetting,
   type Settings,
@@ -101,9 +102,20 @@ export function checkSourceSettings(settings: Settings, { isStored = false }: Se
     throw ConfigError.forSetting({ setting: name, value: settings[name], problem: 'It needs record.format=debezium' })
 }
 
+const isOwnClass = (settings: Settings): boolean =>
+  /PostgresSource$/.test(settings['connector.class']?.trim() ?? 'PostgresSource')
+
+/** An existing connector may feed an archive, which a snapshot would duplicate or empty. So may a stream of events. */
+function keepsCopiesByDefault(settings: Settings): boolean {
+  const isOutbox = list(settings.transforms ?? '').some((alias) => isEventRouter(settings[`transforms.${alias}.type`]))
+  const hasOnlyChanges = /^(?:no_data|never)$/i.test(settings['snapshot.mode']?.trim() ?? '')
+  return isNewConnector(settings) && isOwnClass(settings) && !isOutbox && !hasOnlyChanges
+}
+
+const isEventRouter = (type = ''): boolean => /EventRouter$/.test(type.trim())
+
 function chooseFormat(settings: Settings, begun: Format | undefined): Format {
-  const isOwnClass = /PostgresSource$/.test(settings['connector.class']?.trim() ?? 'PostgresSource')
-  const defaults = { 'record.format': begun ?? (isOwnClass ? 'odradek' : 'debezium') }
+  const defaults = { 'record.format': begun ?? (isOwnClass(settings) ? 'odradek' : 'debezium') }
   return new GivenSettings(sourceSettings, SOURCE_VOCABULARY, { settings, defaults, mayHaveRun: true }).get(
     'record.format'
   )
@@ -113,7 +125,10 @@ function reader(settings: Settings, format: Format, mayHaveRun: boolean): Reader
   // Debezium 1, which has no topic.prefix, always adjusts the names of schemas.
   const isVersion1 = !settings['topic.prefix']?.trim()
   const hasAvroConverter = /Avro/.test(`${settings['key.converter']}${settings['value.converter']}`)
+  const keepsCopies = keepsCopiesByDefault(settings)
+  const truncateMode = settings['truncate.handling.mode']?.trim().toLowerCase() || (keepsCopies ? 'include' : 'skip')
   const defaults = {
+    'unlogged.changes': keepsCopies ? 'snapshot' : 'warn',
     'event.converting.failure.handling.mode':
       (settings['event.processing.failure.handling.mode']?.trim().toLowerCase() || 'fail') === 'fail' ? 'fail' : 'warn',
     ...(format === 'debezium' && DEBEZIUM_DEFAULTS),
@@ -121,7 +136,7 @@ function reader(settings: Settings, format: Format, mayHaveRun: boolean): Reader
     'field.name.adjustment.mode': flag(settings, 'sanitize.field.names', isVersion1 && hasAvroConverter)
       ? 'avro'
       : 'none',
-    'skipped.operations': settings['truncate.handling.mode']?.trim().toLowerCase() === 'include' ? 'none' : 't'
+    'skipped.operations': truncateMode === 'include' ? 'none' : 't'
   }
   return new GivenSettings(sourceSettings, SOURCE_VOCABULARY, { settings, defaults, mayHaveRun })
 }
@@ -161,7 +176,7 @@ function hasTransformThatDropsDeletes(settings: Settings): boolean {
   return list(settings.transforms ?? '').some((alias) => {
     const own = withPrefix(settings, `transforms.${alias}.`)
     const mode = own['delete.tombstone.handling.mode'] ?? own['delete.handling.mode']
-    return /EventRouter$/.test(own.type?.trim() ?? '') || mode?.trim().toLowerCase() === 'drop'
+    return isEventRouter(own.type) || mode?.trim().toLowerCase() === 'drop'
   })
 }
 

@@ -9,6 +9,20 @@ const TOPICS_MAX = 100_000
 export const findTopic = (settings: Source['settings'], table: Pick<Relation, 'schema' | 'name'>): string =>
   settings.routedTopic(settings.tableTopic(table))
 
+/** A truncate record has no key, so a compacted topic would reject it. There, only a new generation removes rows. */
+export async function omitsTruncate(
+  { settings, context, warn }: Source,
+  table: Pick<Relation, 'schema' | 'name'>
+): Promise<boolean> {
+  const topic = findTopic(settings, table)
+  if (!settings.resnapshots || settings.skipped.has('t') || !(await context.isCompacted?.(topic))) return false
+
+  warn(
+    `the topic ${topic} is compacted, so it gets a new generation instead of a truncate record. Sinks remove the old rows once ${table.schema}.${table.name} has a row, and consumers that ignore the headers keep them. To send truncates, set cleanup.policy=delete`
+  )
+  return true
+}
+
 /** Returns the topic of the table. */
 export function claimTopic({ settings, topicOwners }: Source, table: Pick<Relation, 'schema' | 'name'>): string {
   const topic = settings.tableTopic(table)

@@ -1,6 +1,5 @@
 // Messages of the stream that need the catalog, a table or a waiting snapshot to become records.
 import assert from 'node:assert/strict'
-import { LoggedWrites } from '../src/tables/logged-writes.ts'
 import { test } from 'node:test'
 import { type ConnectObject, DataError, RetriableError, type SourceRecord } from '@odradek/connect'
 import { assertFields } from '@odradek/testkit/assert-fields'
@@ -13,6 +12,7 @@ import { fromOffset, type Position } from '../src/position.ts'
 import type { Session } from '../src/session.ts'
 import { UnreadableTables } from '../src/snapshots/unreadable.ts'
 import { readSourceSettings } from '../src/source-settings.ts'
+import { LoggedWrites } from '../src/tables/logged-writes.ts'
 import { refusal } from './fake-driver.ts'
 import { describe, FakePrimary, SETTINGS, TYPES } from './fake-primary.ts'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { hasReason } from '@odradek/base'
-import { withDefaults } from '@odradek/connect'
+import { NEW_CONNECTOR, withDefaults } from '@odradek/connect'
 import { createNodeWorld } from '@odradek/world/node'
 import { postgresSink } from '../src/sink/sink.ts'
 import { readSinkSettings } from '../src/sink/sink-settings.ts'
@@ -26,6 +26,23 @@ test('patterns of tables match whole names in any case, and may contain commas i
     names.filter((name) => isCaptured({ schema: 'public', name })),
     ['Orders', 'log_12']
   )
+})
+
+test('only a new source of tables sends truncates and snapshots by default', () => {
+  const defaults = postgresSource(createNodeWorld(), '1').settings
+  const read = (given: Record<string, string>): string => {
+    const { resendsRows, skipped } = readSourceSettings(withDefaults(defaults, { ...source, ...given }))
+    return `${resendsRows ? 'snapshot' : 'warn'} ${[...skipped]}`
+  }
+  assert.equal(read(NEW_CONNECTOR), 'snapshot none')
+  assert.equal(read({}), 'warn t')
+  const archives: Record<string, string>[] = [
+    { 'connector.class': 'io.debezium.connector.postgresql.PostgresConnector' },
+    { 'snapshot.mode': 'no_data' },
+    { transforms: 'outbox', 'transforms.outbox.type': 'io.debezium.transforms.outbox.EventRouter' },
+    { 'unlogged.changes': 'warn', 'skipped.operations': 't' }
+  ]
+  for (const given of archives) assert.equal(read({ ...NEW_CONNECTOR, ...given }), 'warn t', JSON.stringify(given))
 })
 
 test('a wrong or unsupported setting is refused by its name', () => {

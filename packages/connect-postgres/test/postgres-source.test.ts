@@ -1,7 +1,6 @@
 // The source without a server: a stub answers the queries of the catalog. Expected values of Debezium's format are
 // those of Debezium 3.7.
 import assert from 'node:assert/strict'
-import { LoggedWrites } from '../src/tables/logged-writes.ts'
 import { test } from 'node:test'
 import { type ConnectObject, JsonConverter, type SourceRecord } from '@odradek/connect'
 import { partial } from '@odradek/testkit/partial'
@@ -13,6 +12,7 @@ import { fromOffset, type Position, toOffset } from '../src/position.ts'
 import type { Session } from '../src/session.ts'
 import { findGap, parseHistory } from '../src/slot.ts'
 import { type Format, readSourceSettings } from '../src/source-settings.ts'
+import { LoggedWrites } from '../src/tables/logged-writes.ts'
 
 const SETTINGS = {
   'topic.prefix': 'db',

@@ -90,6 +90,8 @@ export interface SourceContext {
   topicIds?(topics: readonly string[]): Promise<ReadonlyMap<string, string>>
   /** Like `topicIds`, but returns the number of partitions of each topic. */
   partitionCounts?(topics: readonly string[]): Promise<ReadonlyMap<string, number>>
+  /** Whether the topic is compacted, and so rejects records without a key. False if it cannot be described. */
+  isCompacted?(topic: string): Promise<boolean>
   /** The listener is called after each offset is stored, so that the source can discard older data. */
   onCommitted(listener: (partition: ConnectObject, offset: ConnectObject) => void): void
   /**

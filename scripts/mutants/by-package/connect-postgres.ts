@@ -235,6 +235,16 @@ export const connectPostgresMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'pipelines: one logged row explains all rows of its transaction',
+    breaks: 'every row of a captured table reaches its topic',
+    file: 'packages/connect-postgres/src/tables/logged-writes.ts',
+    edits: [[' && logged.rowCount >= rowCount', '']],
+    killedBy: {
+      file: 'packages/connect-postgres/test/logged-writes.test.ts',
+      title: 'rows have bypassed the log unless it has delivered as many of their transaction'
+    }
+  },
+  {
     name: 'pipelines: a renamed column loses its exclusion',
     breaks: 'only the settings lift an exclusion',
     file: 'packages/connect-postgres/src/tables/transitions.ts',

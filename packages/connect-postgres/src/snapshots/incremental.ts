@@ -18,6 +18,7 @@ import type { Session } from '../session.ts'
 import { Drift, decideChange } from '../tables/shape.ts'
 import { listTables, qualifiedName, type Registry } from '../tables/state.ts'
 import { completeGeneration, completesWithTruncate, findState, toShape, withCarrier } from '../tables/transitions.ts'
+import { omitsTruncate } from '../topics.ts'
 import { describeLock, EarlierWriters, reportWait, WAIT_REPORT_MS } from './blockers.ts'
 import { type Chunk, patchChunk, readChunk } from './chunk.ts'
 import { isDenied } from './unreadable.ts'
@@ -207,12 +208,15 @@ export class IncrementalSnapshots {
     return { ...position, requests: next === undefined ? others : [...others, next] }
   }
 
-  *#publish(start: Position, { request, chunk, hasChanges }: Window): Generator<Batch, Position> {
+  async *#publish(start: Position, { request, chunk, hasChanges }: Window): AsyncGenerator<Batch, Position> {
     const { context, settings } = this.#session
     const { table, envelopes, rows, isFirst, next } = chunk
     const state = findState(start, table)
     envelopes.setState(state)
     if (request.truncates && !request.hasTruncated) {
+      if (await omitsTruncate(this.#session, table))
+        return this.#replace(start, request, { ...request, truncates: false })
+
       // The truncate also removes rows that the stream has just delivered, so the chunk is read again.
       const position = this.#replace(start, request, { ...request, hasTruncated: true })
       yield { records: this.#truncate(chunk, position), position, isBarrier: true }
@@ -223,8 +227,8 @@ export class IncrementalSnapshots {
 
     let position = this.#replace(start, request, next && { ...request, cursor: next })
     let records = this.#toRecords(start, request, chunk)
-    if (request.carries === 'completion' && rows.size === 0 && !settings.skipped.has('t'))
-      records = this.#truncate(chunk, start)
+    const needsTruncate = request.carries === 'completion' && rows.size === 0 && !settings.skipped.has('t')
+    if (needsTruncate && !(await omitsTruncate(this.#session, table))) records = this.#truncate(chunk, start)
     if (next === undefined && request.reload !== undefined && state?.generation?.isComplete === false) {
       // A sink without a stored generation stages only if it sees a loading record.
       const isOnlyRecord = isFirst && records.length === 1 && !request.truncates && request.reload !== 'first'

@@ -170,7 +170,9 @@ export function withUsedPartition(position: Position, root: Relation, partitionI
   const state = findState(position, root)
   if (!state?.shape.partitions.some(({ id, isEmpty }) => id === partitionId && isEmpty)) return position
 
-  const partitions = state.shape.partitions.map((one) => (one.id === partitionId ? { ...one, isEmpty: undefined } : one))
+  const partitions = state.shape.partitions.map((one) =>
+    one.id === partitionId ? { ...one, isEmpty: undefined } : one
+  )
   return withState(position, qualifiedName(root), { ...state, shape: { ...state.shape, partitions } })
 }
 

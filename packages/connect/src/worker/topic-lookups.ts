@@ -1,4 +1,4 @@
-// Lets a connector look up the ids and partition counts of its topics.
+// Lets a connector look up the ids, partition counts and cleanup policies of its topics.
 
 import { RetriableError, type SourceContext } from '../connector.ts'
 import type { Settings } from '../settings.ts'
@@ -10,7 +10,7 @@ const TIMEOUT_MS = 5000
 export function createTopicLookups(
   host: TaskHost,
   { settings, signal }: { settings: Settings; signal: AbortSignal }
-): Pick<SourceContext, 'topicIds' | 'partitionCounts'> {
+): Pick<SourceContext, 'topicIds' | 'partitionCounts' | 'isCompacted'> {
   const describe = async (topics: readonly string[]) => {
     await using admin = createAdminLike(host, settings, 'producer')
     const { values } = await admin.describeTopics(topics, { signal, timeoutMs: TIMEOUT_MS }).outcomes()
@@ -19,7 +19,13 @@ export function createTopicLookups(
   return {
     topicIds: async (topics) => new Map((await describe(topics)).map(([name, { topicId }]) => [name, topicId])),
     partitionCounts: async (topics) =>
-      new Map((await describe(topics)).map(([name, { partitions }]) => [name, partitions.length]))
+      new Map((await describe(topics)).map(([name, { partitions }]) => [name, partitions.length])),
+    async isCompacted(name) {
+      await using admin = createAdminLike(host, settings, 'producer')
+      const options = { names: ['cleanup.policy'], signal, timeoutMs: TIMEOUT_MS }
+      const [described] = (await admin.describeConfigs([{ type: 'TOPIC', name }], options).outcomes()).values.values()
+      return described?.entries.get('cleanup.policy')?.value?.includes('compact') === true
+    }
   }
 }
 

@@ -168,8 +168,6 @@ export const MAINTENANCE: readonly Action[] = [
   }),
   {
     name: 'an empty table that is attached',
-    // Rows that follow before the next poll might have been committed before the attachment.
-    isAmbiguous: true,
     needs: hasFreeRange,
     snapshots: ifOwnTopic,
     statements(shop) {
@@ -343,8 +341,7 @@ function addColumn(shop: Shop, definition: string): string {
 const TABLES: readonly Action[] = [
   around('SET UNLOGGED', () => ['ALTER TABLE app.orders SET UNLOGGED', 'ALTER TABLE app.orders SET LOGGED'], {
     // PostgreSQL refuses it for a listed table.
-    needs: (shop) => isPlain(shop) && !isListed(shop),
-    isAmbiguous: true
+    needs: (shop) => isPlain(shop) && !isListed(shop)
   }),
   {
     name: 'SET UNLOGGED of a partition',

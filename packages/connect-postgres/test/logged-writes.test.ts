@@ -1,0 +1,32 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Begin } from '../src/pgoutput.ts'
+import type { TableFacts } from '../src/tables/facts.ts'
+import { LoggedWrites } from '../src/tables/logged-writes.ts'
+
+const begin = (id: number, commitLsn = 1n): Begin => ({ kind: 'begin', id, commitLsn, lsn: 0n, timeUs: 0 })
+const table = (facts: Partial<TableFacts>) => ({ id: 1, partitions: [], ...facts }) as TableFacts
+
+test('rows have bypassed the log unless it has delivered as many of their transaction', () => {
+  const writes = new LoggedWrites()
+  const isRewritten = (id: number, rowCount = 1) => writes.explain(table({ writers: [{ id, rowCount }] })).isRewritten
+  const beforeWraparound = 2 ** 32 - 1
+  for (const id of [beforeWraparound, 7]) writes.onRow(1, begin(id), true)
+  assert.deepEqual([isRewritten(7), isRewritten(7, 2), isRewritten(8)], [false, true, true])
+
+  writes.forget('7')
+  assert.deepEqual([isRewritten(beforeWraparound), isRewritten(7)], [true, false])
+})
+
+test('only commits from the first logged change of a partition on explain its rows', () => {
+  const writes = new LoggedWrites()
+  for (const [partitionId, transaction] of [begin(9, 10n), begin(8, 20n)].entries()) {
+    writes.onNewPartition({ rootId: 1, partitionId }, transaction)
+    writes.onRow(1, transaction, false)
+  }
+  const findBrought = (writerId: number): number[] => {
+    const partitions = [0, 1, 2].map((id) => ({ id, file: id, writers: [{ id: writerId, rowCount: 1 }] }))
+    return writes.explain(table({ partitions })).partitions.flatMap((one) => (one.hasBroughtRows ? [one.id] : []))
+  }
+  assert.deepEqual([findBrought(8), findBrought(9)], [[2], [1, 2]])
+})
