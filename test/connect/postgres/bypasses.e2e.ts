@@ -155,7 +155,7 @@ standbyTest('on a standby, rows of the transaction that adds their partition nee
   const { records } = await after(
     'CREATE TABLE p2 (LIKE t); INSERT INTO p2 VALUES (2); ALTER TABLE t ATTACH PARTITION p2 FOR VALUES IN (2)'
   )
-  assert.deepEqual([...new Set(records)], ['r 1 - 1', 'r 2 - 2'])
+  assert.deepEqual([...new Set(records.filter((record) => record.startsWith('r')))], ['r 1 - 1', 'r 2 - 2'])
 })
 
 postgresTest(

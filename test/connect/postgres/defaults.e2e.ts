@@ -5,7 +5,6 @@
 // copies equal the source. `SEEDS=1-100` runs more seeds. A failed seed prints its statements and the worker's log.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { testSeeds } from '@odradek/testkit'
 import { createNodeWorld } from '@odradek/world/node'
@@ -64,10 +63,7 @@ async function startCopies(database: TestDatabase, stack: AsyncDisposableStack, 
     postgres: { ...guideSettings('name=write-shop'), ...database.sink, ...topics },
     iceberg: { ...guideSettings('name=lake-shop'), ...lake, ...topics, 'iceberg.control.commit.interval-ms': '300' }
   }
-  for (const [name, settings] of Object.entries(files)) {
-    const lines = Object.entries(settings).map((entry) => entry.join('='))
-    writeFileSync(join(shell.folder, name), lines.join('\n'))
-  }
+  for (const [name, settings] of Object.entries(files)) shell.write(name, settings)
 
   const start = () => shell.start(`connect-standalone ${Object.keys(files).join(' ')}`)
   let worker = start()

@@ -4,7 +4,7 @@
 // ones during a snapshot. With unlogged.changes=warn, an ALTER TABLE produces no records, so the model also tracks the
 // last logged values of each row. A target may keep those, provided that it has warned about the column.
 import assert from 'node:assert/strict'
-import { type ConnectObject, JsonConverter, type SourceRecord, withPrefix } from '@odradek/connect'
+import { type ConnectObject, JsonConverter, type SourceRecord } from '@odradek/connect'
 import type { Kafka } from 'odradek'
 import { eventOf, Reader } from '../../connect/postgres/reader.ts'
 import type { TestDatabase } from '../../connect/postgres/server.ts'
@@ -105,6 +105,9 @@ export class PostgresHistory implements History {
     this.#settings = {
       ...guideSettings('connector.class=PostgresSource'),
       ...(isDebezium ? database.debezium : database.source),
+      'skipped.operations': 'none',
+      'unlogged.changes': 'evolve',
+      'unreadable.tables': 'pause',
       'table.include.list': this.#table,
       ...(this.#operatorDice.oneIn(2) && { 'unlogged.changes': 'snapshot' }),
       ...(!this.isMirrored && { 'unlogged.changes': 'warn' }),
@@ -115,7 +118,7 @@ export class PostgresHistory implements History {
       'publication.name': name
     }
 
-    const settings = withPrefix(guideSettings('bootstrap.servers=localhost:9092'), 'value.converter.')
+    const settings = { 'replace.null.with.default': 'false' }
     this.#converter = new JsonConverter(settings)
     this.topic = new Topic(`shop.${this.#table}`, producer, { name: 'JsonConverter', settings })
   }

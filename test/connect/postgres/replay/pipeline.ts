@@ -108,6 +108,6 @@ export async function startPipeline(
 
   const guide = guideSettings('connector.class=PostgresSource')
   const { 'schema.exclude.list': _, ...connection } = database.source
-  const sourceSettings = { ...guide, ...connection, 'table.include.list': 'public[.].*' }
+  const sourceSettings = { ...guide, ...connection, 'table.include.list': 'public[.].*', 'unlogged.changes': 'evolve' }
   return { kafka, worker, database, sourceSettings }
 }
