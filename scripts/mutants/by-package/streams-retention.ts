@@ -160,7 +160,7 @@ export const streamsRetentionMutants: readonly Mutant[] = [
     breaks: 'Streams state survives a pause',
     file: 'packages/streams/src/retention/expired-state.ts',
     edits: [['if (gap === undefined) return undefined', 'return undefined']],
-    killedBy: { file: 'packages/streams/test/retention/changelogs.sim.ts', title: 'lost windows are reported' },
+    killedBy: { file: 'packages/streams/test/retention/changelogs.sim.ts', title: 'an accepted loss of windows' },
     simulation: 'packages/streams/test/retention/pauses.sim.ts'
   },
   {

@@ -57,7 +57,7 @@ export const streamsThreadMutants: readonly Mutant[] = [
     name: 'restricted: a running task skips deleted records silently',
     breaks: 'the loss of unprocessed records of a repartition topic is reported',
     file: 'packages/streams/src/thread/stream-thread.ts',
-    edits: [['this.#reportDeleted(position)', '']],
+    edits: [['this.#losses.onOutOfRange(position)', '']],
     killedBy: {
       file: 'packages/streams/test/retention/repartitions.sim.ts',
       title: 'records that expire from a repartition topic ahead of a running task'
@@ -131,7 +131,7 @@ export const streamsThreadMutants: readonly Mutant[] = [
     edits: [['if (!hasOffsets)', 'if (false)']],
     killedBy: {
       file: 'packages/streams/test/retention/changelogs.sim.ts',
-      title: 'state whose committed offsets have expired is reported'
+      title: 'state whose committed offsets have expired is refused'
     },
     simulation: 'packages/streams/test/retention/pauses.sim.ts'
   },

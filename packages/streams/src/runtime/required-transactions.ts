@@ -45,7 +45,7 @@ export function explainDenial(error: unknown): never {
   if (!(error instanceof KafkaError) || error.code !== 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED') throw error
   throw unavailable(
     ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-    `${error.message.replace(/\.$/, '')}. Grant Write on all transactional ids that start with the application id and a hyphen, as the role streams-application does`
+    `A transactional id was denied (${error.message}). Grant Write on all transactional ids that start with the application id and a hyphen, as the role streams-application does`
   )
 }
 
