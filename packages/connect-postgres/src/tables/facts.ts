@@ -3,6 +3,7 @@
 import { isGeneratedColumn, TABLE_KEYS, TABLE_NAME, TABLES, type TableKeys, type TableName } from '../catalog.ts'
 import type { Column } from '../pgoutput.ts'
 import type { Session } from '../session.ts'
+import type { Findings } from './findings.ts'
 import type { Publishing } from './publishing.ts'
 
 export interface ColumnFacts extends Column {
@@ -20,29 +21,7 @@ export interface ColumnFacts extends Column {
   readonly labels: readonly (readonly [id: number, label: string])[]
 }
 
-/** A transaction whose rows a poll has found. They have bypassed the log unless it has delivered as many. */
-export interface Writer {
-  readonly id: number
-  readonly rowCount: number
-}
-
-export interface Partition {
-  readonly id: number
-  /** Equal to `id` until the partition is truncated or rewritten. */
-  readonly file: number
-  /** The transaction that last attached it. Absent in the offsets of earlier releases. */
-  readonly attachedBy?: number
-  /** Whether it is new, and had rows when it was attached. Only a poll inspects that. */
-  readonly hasBroughtRows?: boolean
-  /** Whether its new file has kept the rows of the former one, as after VACUUM FULL. Only a poll inspects that. */
-  readonly hasKeptRows?: boolean
-  /** Whether it has had no pages at any poll, and no change in the log. The topic then has none of its rows. */
-  readonly isEmpty?: boolean | undefined
-  /** For a new partition. Never stored. */
-  readonly writers?: readonly Writer[]
-}
-
-export interface TableFacts extends TableName, TableKeys {
+export interface TableFacts extends TableName, TableKeys, Findings {
   /** As in `PublishedTable`. */
   readonly mark: string
   /** Changes with TRUNCATE, VACUUM FULL and every ALTER TABLE that rewrites the rows. */
@@ -55,14 +34,8 @@ export interface TableFacts extends TableName, TableKeys {
   readonly columns: readonly ColumnFacts[]
   /** By column number, the transaction that dropped the column. */
   readonly droppedBy: Readonly<Record<number, number>>
-  /** Only the partitions whose changes the log attributes to this table. */
-  readonly partitions: readonly Partition[]
-  /** Whether one of them is unlogged or foreign. */
+  /** Whether one of its partitions is unlogged or foreign. */
   readonly hasUnloggedPartition?: boolean
-  /** Whether ALTER TABLE has rewritten it without altering a column, as SET UNLOGGED does. Only a poll inspects that. */
-  readonly isRewritten?: boolean
-  /** For a new file that has only recent rows. */
-  readonly writers?: readonly Writer[]
   /** Whether PostgreSQL rejects updates and deletes, because it must publish them and has no replica identity. */
   readonly rejectsUpdates: boolean
   readonly topicId?: string | undefined

@@ -7,7 +7,8 @@ import { sqlName } from '../catalog.ts'
 import { SqlError, type Text } from '../database.ts'
 import type { Session } from '../session.ts'
 import { catchDenial } from '../snapshots/unreadable.ts'
-import type { Partition, TableFacts, Writer } from './facts.ts'
+import type { TableFacts } from './facts.ts'
+import type { Partition, Writer } from './findings.ts'
 import type { TableShape } from './shape.ts'
 
 const SAMPLE_ROWS_MAX = 1000

@@ -3,7 +3,7 @@
 // limit or a savepoint (whose rows have an id that the log omits) can cause a snapshot, but never a loss.
 
 import type { Begin } from '../pgoutput.ts'
-import type { Partition, TableFacts, Writer } from './facts.ts'
+import type { Findings, Partition, Writer } from './findings.ts'
 
 const TRANSACTIONS_MAX = 100_000
 
@@ -41,7 +41,8 @@ export class LoggedWrites {
   }
 
   /** Turns the `writers` of a poll into findings. The stream must have reached the poll. */
-  explain({ writers = [], ...table }: TableFacts): TableFacts {
+  explain<Table extends Findings & { readonly id: number }>(table: Table): Table {
+    const { writers = [] } = table
     const writes = this.#tables.get(table.id)
     const isLogged = ({ id, rowCount }: Writer, since = 0n): boolean => {
       const logged = writes?.transactions.get(id)
@@ -62,7 +63,9 @@ export class LoggedWrites {
   /** Forgets the transactions that had ended before the last applied poll. */
   forget(horizon: string | undefined): void {
     for (const [tableId, { transactions, partitions }] of this.#tables) {
-      for (const [id, first] of partitions) if (precedes(first.id, horizon)) partitions.delete(id)
+      for (const [id, first] of partitions) {
+        if (precedes(first.id, horizon)) partitions.delete(id)
+      }
       for (const id of transactions.keys()) {
         if (precedes(id, horizon) && transactions.delete(id)) this.#transactionCount--
       }

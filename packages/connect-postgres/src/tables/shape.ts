@@ -3,7 +3,8 @@
 
 import { hash } from 'node:crypto'
 import type { Column } from '../pgoutput.ts'
-import type { ColumnFacts, Partition, TableFacts } from './facts.ts'
+import type { ColumnFacts, TableFacts } from './facts.ts'
+import type { Partition } from './findings.ts'
 import { hasLeftPublication, listRestoredOperations } from './publishing.ts'
 
 /** An initial value travels in the header of every record. */
