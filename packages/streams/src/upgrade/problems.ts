@@ -1,5 +1,7 @@
 // The ways in which a new topology can conflict with existing state, and the message and fix for each.
 import { OdradekError } from '@odradek/base'
+import { KafkaError } from '@odradek/client'
+import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { fingerprint } from './description.ts'
 
@@ -102,7 +104,10 @@ export function requireAcceptedLosses(
       ({ id, message }) =>
         `${message}. To continue without those records, add '${id}' to acceptStateLoss for one deployment.`
     )
-    throw new OdradekError('STATE_STORE_FAILED', texts.join('\n'), {
+    throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
+      code: 'STATE_STORE_FAILED',
+      message: texts.join('\n'),
+      retriable: false,
       reason: 'STATE_RECORDS_DELETED',
       details: { problems }
     })
