@@ -2,7 +2,9 @@ import { backups } from './backups.ts'
 import { changelogs } from './changelogs.ts'
 import { chartValues } from './chart-values.ts'
 import { interruptedSnapshot } from './connect/interrupted-snapshot.ts'
+import { mirrorNotes } from './connect/mirror-notes.ts'
 import { newConnectors } from './connect/new-connectors.ts'
+import { newTables } from './connect/new-tables.ts'
 import { sinkFormats } from './connect/sink-formats.ts'
 import { sourceFormats } from './connect/source-formats.ts'
 import { cursors } from './cursors.ts'
@@ -73,6 +75,8 @@ export const dataFormats = [
   tieredStorage,
   interruptedSnapshot,
   ...newConnectors,
+  newTables,
+  mirrorNotes,
   ...sourceFormats,
   ...sinkFormats
 ]
