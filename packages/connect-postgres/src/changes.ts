@@ -654,7 +654,9 @@ export class Changes {
       const [holder] = await database.query(locksQuery, [ids])
       if (holder === undefined) return
       if (checks === VISIBILITY_CHECKS_MAX)
-        throw new RetriableError(`the transaction ${holder[0]} is committed, but not visible yet`)
+        throw new RetriableError(
+          `the transaction ${holder[0]} is committed, but not visible yet (check the synchronous standbys, which must not include this source)`
+        )
       await sleep(world, VISIBILITY_CHECK_MS, signal)
       signal.throwIfAborted()
     }

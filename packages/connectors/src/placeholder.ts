@@ -9,6 +9,9 @@ export const PLACEHOLDER = {
   doc: 'The placeholder for a large (TOAST) value that an update did not change.'
 }
 
+/** Marks a record whose placeholder the source could not resolve, because a later change has removed the row's key. */
+export const SUPERSEDED_HEADER = 'odradek.superseded'
+
 export function placeholderTest(placeholder: string): (value: ConnectValue) => boolean {
   const bytes = Buffer.from(placeholder)
   const numbers = new Int8Array(bytes)

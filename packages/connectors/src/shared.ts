@@ -34,7 +34,7 @@ export {
   StatusError
 } from './http-client.ts'
 export { checkInstalled, importOptional, PARQUET_READER, PARQUET_WRITER, PG } from './optional-package.ts'
-export { formatUuid, PLACEHOLDER, placeholderTest, placeholderUuid } from './placeholder.ts'
+export { formatUuid, PLACEHOLDER, placeholderTest, placeholderUuid, SUPERSEDED_HEADER } from './placeholder.ts'
 export {
   DEBEZIUM_INFINITE_DATES,
   floorDivide,

@@ -60,6 +60,24 @@ test('a placeholder never replaces a value', async () => {
   assert.deepEqual(run.rejected, [0, 1])
 })
 
+test('a placeholder whose row was deleted before the source could query it does not stop the sink', async () => {
+  const headers = [{ name: 'odradek.superseded', schema: null, value: 'true' }]
+  const update = { key: 'a', value: { note: '__debezium_unavailable_value' }, headers }
+  for (const [settings, isWritten, rejected] of [
+    [{ 'behavior.on.null.values': 'delete' }, false, []],
+    [{ 'behavior.on.null.values': 'ignore', 'errors.tolerance': 'all' }, false, [0]],
+    [{ 'key.ignore': 'true' }, true, []]
+  ] as const) {
+    const run = await open(replyToEach, settings)
+    await run.write([update])
+    assert.deepEqual(run.rejected, rejected)
+    assert.equal(
+      run.requests.some(({ body }) => String(body).includes('note')),
+      isWritten
+    )
+  }
+})
+
 test('a tombstone also reaches the older indices of an alias', async () => {
   for (const [_index, requestCount] of [
     ['t', 1],

@@ -2,6 +2,7 @@
 
 import { parseExactJson } from '@odradek/base'
 import { DataError, formatValue, GENERATION_HEADER, isObject, JsonConverter, type SinkRecord } from '@odradek/connect'
+import { SUPERSEDED_HEADER } from '../placeholder.ts'
 import { checkTextKey } from '../text-keys.ts'
 import { hasEntryLists, withEntryLists } from './mapping.ts'
 import type { DataStream, Options } from './settings.ts'
@@ -38,6 +39,19 @@ export function toOperation(record: SinkRecord, index: string, options: Options)
   const isVersioned = strategy === 'record.key' && !isUpsert && dataStream === undefined
   const version = isVersioned ? readVersion(record, options.versionHeader) : undefined
   if (record.value === null) return { record, action: 'delete', index, id, version, document: '' }
+
+  const omitted = findPlaceholder(record, options)
+  if (omitted !== undefined) {
+    // The value of a superseded record is gone, and its row's delete follows.
+    const isSuperseded = record.headers.some(({ name }) => name === SUPERSEDED_HEADER)
+    const replacesDocument = strategy === 'record.key'
+    if (!isSuperseded || (replacesDocument && onNull === 'ignore'))
+      throw new DataError(
+        `the field ${omitted} has a placeholder instead of its unchanged value: set unavailable.value.reselect=true at the source, skip this record with errors.tolerance=all, and take a new snapshot`
+      )
+    if (replacesDocument) return undefined
+  }
+
   const action = isUpsert ? 'update' : dataStream === undefined ? 'index' : 'create'
   return { record, action, index, id, version, document: toDocument(record, options) }
 }
@@ -75,16 +89,16 @@ function readVersion({ offset, headers }: SinkRecord, name: string | undefined):
   throw new DataError(`the header ${name} must have the version of the document, as a whole number`)
 }
 
-function toDocument(record: SinkRecord, { usesSchema, compactsMaps, dataStream, isPlaceholder }: Options): string {
+function findPlaceholder({ value }: SinkRecord, { isPlaceholder }: Options): string | undefined {
+  if (!isObject(value)) return undefined
+  const row = isObject(value.after) && typeof value.op === 'string' ? value.after : value
+  return Object.keys(row).find((name) => isPlaceholder(row[name]))
+}
+
+function toDocument(record: SinkRecord, { usesSchema, compactsMaps, dataStream }: Options): string {
   const { topic, valueSchema, value } = record
   if (!isObject(value))
     throw new DataError('a document must be an object: use the JsonConverter, or the transform HoistField')
-  const row = isObject(value.after) && typeof value.op === 'string' ? value.after : value
-  const omitted = Object.keys(row).find((name) => isPlaceholder(row[name]))
-  if (omitted !== undefined)
-    throw new DataError(
-      `the field ${omitted} has a placeholder instead of its unchanged value: set unavailable.value.reselect=true at the source, skip this record with errors.tolerance=all, and take a new snapshot`
-    )
   const text = String(converter.fromConnect(valueSchema, value))
   const listsEntries = usesSchema(topic) && hasEntryLists(valueSchema, compactsMaps)
   if (!listsEntries && dataStream === undefined) return text
