@@ -76,6 +76,8 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
    */
   readonly #backgroundResponses: (TResponse | undefined)[] = []
   #isBeating = false
+  /** A heartbeat has been sent and has no response yet, so the coordinator may already count this member. */
+  #awaitsResponse = false
   /** When to warn that the first partitions have not arrived; Infinity after them, or after the warning. */
   #warnAtMs: number | undefined
 
@@ -101,7 +103,8 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   }
 
   abstract subscribe(subscription: Subscription): void
-  protected abstract send(signal: AbortSignal): Promise<TResponse>
+  /** Calls `onSend` once it has a connection to the coordinator. */
+  protected abstract send(signal: AbortSignal, onSend: () => void): Promise<TResponse>
   /**
    * Gives the heartbeat thread a request that lists everything the member owns, because only then does the coordinator
    * also accept the previous epoch.
@@ -168,7 +171,8 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   }
 
   async leave({ leaves, signal }: LeaveOptions): Promise<void> {
-    const { isMember } = this.member
+    const isMember = this.member.isMember || this.#awaitsResponse
+    this.#awaitsResponse = false
     this.beats.stop()
     this.#backgroundHeartbeat.close()
     if (isMember && leaves !== false)
@@ -229,7 +233,9 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
 
     this.#isBeating = true
     try {
-      const response = await this.send(signal)
+      const response = await this.send(signal, () => {
+        this.#awaitsResponse = true
+      })
       if (signal.aborted) return 0
       if (response.heartbeatIntervalMs > 0) this.#intervalMs = response.heartbeatIntervalMs
 
@@ -261,6 +267,7 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
       return backoffMs(cluster.backoff, this.#failures++, cluster.world)
     } finally {
       this.#isBeating = false
+      this.#awaitsResponse = false
       this.#applyBackgroundResponses()
       this.#updateBackgroundHeartbeat()
     }

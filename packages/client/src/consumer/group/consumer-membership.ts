@@ -77,7 +77,7 @@ export class ConsumerMembership extends AssignedMembership<
     warnAsConsumer(this.#options.cluster, text)
   }
 
-  protected send(signal: AbortSignal): Promise<ConsumerGroupHeartbeatResponse> {
+  protected send(signal: AbortSignal, onSend: () => void): Promise<ConsumerGroupHeartbeatResponse> {
     const { cluster, groupId, groupInstanceId, rackId, serverAssignor, maxPollIntervalMs } = this.#options
     const { isFull, ...changes } = this.member.next()
     const body = {
@@ -94,7 +94,10 @@ export class ConsumerMembership extends AssignedMembership<
       this.coordinator,
       ConsumerGroupHeartbeatRequest,
       ConsumerGroupHeartbeatResponse,
-      (version) => (version === 0 ? { ...body, subscribedTopicRegex: undefined, memberId: this.memberId } : body),
+      (version) => {
+        onSend()
+        return version === 0 ? { ...body, subscribedTopicRegex: undefined, memberId: this.memberId } : body
+      },
       { signal }
     )
   }

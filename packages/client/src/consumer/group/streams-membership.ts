@@ -136,7 +136,7 @@ export class StreamsMembership extends AssignedMembership<StreamsTasks, StreamsG
     )
   }
 
-  protected send(signal: AbortSignal): Promise<StreamsGroupHeartbeatResponse> {
+  protected send(signal: AbortSignal, onSend: () => void): Promise<StreamsGroupHeartbeatResponse> {
     const { cluster, groupId, rackId, maxPollIntervalMs, application } = this.#options
     const { memberEpoch, isJoining, owned } = this.member.next()
     const { processId, topology, endpoint, clientTags, wantsShutdown } = application
@@ -157,7 +157,11 @@ export class StreamsMembership extends AssignedMembership<StreamsTasks, StreamsG
       ...(owned === null ? {} : namedTasks(owned)),
       shutdownApplication: wantsShutdown
     }
-    return cluster.attempt(this.coordinator, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, body, {
+    const takeBody = () => {
+      onSend()
+      return body
+    }
+    return cluster.attempt(this.coordinator, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, takeBody, {
       signal
     })
   }

@@ -185,6 +185,15 @@ for (const kind of [CONSUMER, STREAMS]) {
     assert.equal(brokers.last(api).memberEpoch, 0)
   })
 
+  test(`${api}: a member leaves even if its first heartbeat has no response yet`, async (t) => {
+    const { brokers, member, signal, poll } = scriptedMember(t, kind.options)
+    await poll()
+    const { memberId } = brokers.last(api)
+    watch(member.leave({ signal }))
+    await brokers.advance(0)
+    assertFields(brokers.last(api), { memberId, memberEpoch: -1 })
+  })
+
   test(`${api}: leave waits for the coordinator, and succeeds without it`, async (t) => {
     const { brokers, member, thread, signal, respond, events, epoch } = await joined(t, kind)
     const left = watch(member.leave({ signal }))
