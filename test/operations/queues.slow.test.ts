@@ -198,6 +198,11 @@ test('failed jobs are paged and reported, and a queue is emptied and deleted', a
   await succeeds('odradek queue delete paged')
   await eventually(async () => assert.doesNotMatch(await succeeds('odradek topic ls'), /paged/))
   assert.doesNotMatch(await succeeds('odradek group ls'), /paged/)
+  await using admin = kafka.admin()
+  await eventually(async () => {
+    const [{ entries }] = (await admin.describeConfigs([{ type: 'GROUP', name: 'paged.jobs' }])).values()
+    assert.ok(entries.values().every(({ source }) => source !== 'DYNAMIC_GROUP_CONFIG'))
+  })
 })
 
 test('a queue whose topic of failed jobs was deleted is listed with that problem', async () => {

@@ -24,6 +24,7 @@ import { failedIds } from './queue/failed-ids.ts'
 import { jobIds } from './queue/job-ids.ts'
 import { jobResults } from './queue/job-results.ts'
 import { keptRetries } from './queue/kept-retries.ts'
+import { movedFailedJobs } from './queue/moved-failed-jobs.ts'
 import { queueLimits } from './queue/queue-limits.ts'
 import { queueRates } from './queue/queue-rates.ts'
 import { queues } from './queue/queues.ts'
@@ -64,6 +65,7 @@ export const dataFormats = [
   queueLimits,
   jobResults,
   queueRates,
+  movedFailedJobs,
   journal,
   savedRetention,
   producerGaps,

@@ -22,7 +22,7 @@ export interface FailedRecord extends RawJob, Pick<FailedJob<unknown>, 'id' | 'e
   readonly isKept: boolean
 }
 
-/** A failed job with the position of its dead letter. */
+/** A failed job with the position at which its dead letter was first written. */
 export interface FailedJobSummary extends Pick<FailedRecord, 'id' | 'error' | 'failedAt'> {
   readonly partition: number
   readonly offset: number
@@ -65,24 +65,44 @@ export async function indexFailedJobs(context: QueueContext, signal: AbortSignal
   return { ranges, index }
 }
 
-/** Yields the dead letters of index entries, which must be in log order. Those deleted in the meantime are skipped. */
+type Entries = ReturnType<FailedJobIndex['listFailed']>
+
+/** Yields the jobs of index entries, in the same order. Those deleted in the meantime are skipped. */
 export async function* readFailedRecords(
   context: QueueContext,
-  entries: ReturnType<FailedJobIndex['listFailed']>,
+  entries: Entries,
   signal: AbortSignal
 ): AsyncGenerator<FailedRecord> {
+  for await (const letter of readLetters(context, entries, signal)) yield parseFailedRecord(letter)
+}
+
+/** Like `readFailedRecords`, but yields the records as they are stored. */
+export async function* readLetters(
+  context: QueueContext,
+  entries: Entries,
+  signal: AbortSignal
+): AsyncGenerator<ConsumerRecord> {
   const topic = context.layout.failedTopic
-  for (const [partition, own] of Map.groupBy(entries, (entry) => entry.partition)) {
-    const ids = new Map(own.map(({ offset, id }) => [offset, id]))
-    const range = { topic, partition, logStartOffset: own[0].offset, endOffset: own[own.length - 1].offset + 1 }
+  for (const run of splitIntoRuns(entries)) {
+    const ids = new Map(run.map(({ offset, id }) => [offset, id]))
+    const [{ partition, offset }] = run
+    const range = { topic, partition, logStartOffset: offset, endOffset: run[run.length - 1].offset + 1 }
 
     for await (const records of readRecords(context, [range], signal)) {
-      for (const record of records.filter(({ offset }) => ids.has(offset))) {
-        const failedRecord = parseFailedRecord(record)
-        if (failedRecord.id === ids.get(record.offset)) yield failedRecord
-      }
+      yield* records.filter((record) => ids.has(record.offset) && parseFailedJob(record).id === ids.get(record.offset))
     }
   }
+}
+
+/** Each run has ascending offsets of one partition. */
+function splitIntoRuns(entries: Entries): Entries[] {
+  const runs: Entries[] = []
+  for (const [at, entry] of entries.entries()) {
+    const continues = at > 0 && entries[at - 1].partition === entry.partition && entries[at - 1].offset < entry.offset
+    if (continues) runs[runs.length - 1].push(entry)
+    else runs.push([entry])
+  }
+  return runs
 }
 
 /** Yields all dead letters that the topic still has, including those of jobs that were retried or removed. */
@@ -102,8 +122,8 @@ export async function scanFailedJobs(
   for await (const records of readRecords(context, ranges, signal)) {
     for (const record of records) {
       const { id, error, failedAt } = parseFailedRecord(record)
-      const { partition, offset } = record
-      if (index.isFailedAt(id, record)) visit({ id, error, failedAt, partition, offset })
+      if (!index.isFailedAt(id, record)) continue
+      visit({ id, error, failedAt, partition: record.partition, offset: parseFailedJob(record).firstOffset })
     }
   }
 }

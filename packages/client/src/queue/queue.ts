@@ -340,7 +340,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     })
   }
 
-  /** Passes every failed job to `visit`, oldest first. */
+  /** Passes every failed job to `visit`, in the order of the log. */
   [SCAN_FAILED](visit: (job: FailedJobSummary) => void, options: CallOptions): Promise<void> {
     return this.#within('listFailed()', options, (signal) => scanFailedJobs(this.#context, visit, signal))
   }

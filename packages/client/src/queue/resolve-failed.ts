@@ -10,6 +10,8 @@ import { isTooLarge } from '../failures/copies.ts'
 import { backoffMs, sleep, unlessAborted } from '../network/retry.ts'
 import type { Producer } from '../producer/producer.ts'
 import { ANY_SIZE, explainDenial, hasErrorCode, type QueueContext, warn } from './context.ts'
+import { type Move, moveOlderFailedJobs } from './failed/erasure.ts'
+import { measureRecord, OVERHEAD_BYTES, Pacing } from './failed/pacing.ts'
 import { createResolutionRecord, type FailedRecord, indexFailedJobs, readFailedRecords } from './failed-log.ts'
 import { toLineageHeaders } from './lineage.ts'
 import type { FailedJobSelection } from './options.ts'
@@ -29,14 +31,11 @@ interface Progress {
   /** False while the topic's first record is a job that stays failed, because nothing can be deleted then. */
   canTrim: boolean
   count: number
+  readonly pacing: Pacing
   /** For each id, the number of failed jobs that were resolved without a run, because a later one has the id. */
   readonly merged: Map<string, number>
 }
 
-const TRANSACTION_JOBS_MAX = 1000
-const TRANSACTION_BYTES_MAX = 4 * 2 ** 20
-/** Short, because the open transaction of a crashed caller blocks newer jobs until it times out. */
-const TRANSACTION_TIMEOUT_MS = 10_000
 const CLOSE_TIMEOUT_MS = 2000
 /** A fenced caller backs off exponentially, so that the other one can finish. */
 const FENCED_BACKOFF = { initialMs: 200, maxMs: 10_000 }
@@ -44,10 +43,16 @@ const FENCED = [ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH, Err
 
 /** Resolves to the number of resolved jobs. Retries until the signal aborts. */
 export async function resolveFailedJobs(context: QueueContext, resolution: Resolution): Promise<number> {
-  const { layout, cluster } = context
+  const { cluster } = context
   const { selection, signal } = resolution
   const wanted = selection === 'all' ? undefined : new Set(selection)
-  const progress: Progress = { wanted, canTrim: false, count: 0, merged: new Map() }
+  const progress: Progress = {
+    wanted,
+    canTrim: false,
+    count: 0,
+    pacing: new Pacing(cluster.world.clock),
+    merged: new Map()
+  }
 
   for (let failures = 0; ; failures++) {
     try {
@@ -65,10 +70,12 @@ export async function resolveFailedJobs(context: QueueContext, resolution: Resol
   }
 
   if (!progress.canTrim) return progress.count
-  await trimResolvedJobs(context, signal).catch((error) => {
-    warn(context, `Resolved jobs stay on the disk in ${layout.failedTopic}: ${errorText(error)}`)
-  })
+  await trimResolvedJobs(context, signal).catch((error) => warnOfKeptJobs(context, error))
   return progress.count
+}
+
+function warnOfKeptJobs(context: QueueContext, error: unknown): void {
+  warn(context, `Resolved jobs stay on the disk in ${context.layout.failedTopic}: ${errorText(error)}`)
 }
 
 function reportMerged(context: QueueContext, merged: Map<string, number>): void {
@@ -109,8 +116,9 @@ async function resolvePass(
 ): Promise<boolean> {
   const { transactionalId, topic } = context.layout
   const { signal } = resolution
-  const settings = { ...ANY_SIZE, transactionalId, transactionTimeoutMs: TRANSACTION_TIMEOUT_MS, compressionType }
-  const producer = context.clients.producer(settings)
+  const { pacing } = progress
+  const { transactionTimeoutMs } = pacing
+  const producer = context.clients.producer({ ...ANY_SIZE, transactionalId, transactionTimeoutMs, compressionType })
   const tooLarge: string[] = []
   let lastJobs: Map<string | undefined, string> | undefined
 
@@ -118,7 +126,7 @@ async function resolvePass(
     const isMerged = (each: FailedRecord) => (lastJobs?.get(readContestedId(each)) ?? each.id) !== each.id
     try {
       const added = failedRecords.filter((each) => !isMerged(each))
-      await commit(context, producer, { resolved: failedRecords, added }, resolution)
+      await pacing.time(() => commit(context, producer, { resolved: failedRecords, added }, resolution))
       progress.count += failedRecords.length
       for (const id of failedRecords.filter(isMerged).map(readContestedId)) {
         if (id !== undefined) progress.merged.set(id, (progress.merged.get(id) ?? 0) + 1)
@@ -150,17 +158,19 @@ async function resolvePass(
     progress.wanted ??= new Set(failed.map(({ id }) => id))
     const { wanted } = progress
     const entries = failed.filter(({ id }) => wanted.has(id))
-    progress.canTrim ||= failed.find(({ id }) => !wanted.has(id))?.offset !== ranges[0].logStartOffset
+    progress.canTrim ||= !failed.some(({ id, offset }) => !wanted.has(id) && offset === ranges[0].logStartOffset)
     if (resolution.action === 'retry' && entries.length > 0) await resolution.prepareRetrying('retried')
 
     const read = () => readFailedRecords(context, entries, signal)
-    for await (const chunk of inChunks(read())) {
+    const measure = resolution.action === 'retry' ? measureRecord : () => OVERHEAD_BYTES
+    for await (const chunk of pacing.inChunks(read(), measure)) {
       // An older job of this chunk would become pending, and supersede a newer one of a later chunk.
       if (resolution.action === 'retry' && chunk.some(readContestedId)) {
         lastJobs ??= await findLastJobs(chunk.length === entries.length ? chunk : read())
       }
       await commitWhatFits(chunk)
     }
+    if (resolution.action === 'remove') await prepareErasure(context, progress, { producer, ranges, index, signal })
   } finally {
     await producer.close({ timeoutMs: CLOSE_TIMEOUT_MS })
   }
@@ -171,6 +181,21 @@ async function resolvePass(
     })
   }
   return tooLarge.length > 0
+}
+
+/** The jobs are removed by now, so only a rival or the caller's signal makes this reject. */
+async function prepareErasure(
+  context: QueueContext,
+  progress: Progress,
+  move: Pick<Move, 'producer' | 'ranges' | 'index' | 'signal'>
+): Promise<void> {
+  const { pacing, wanted: removed = new Set<string>() } = progress
+  try {
+    if (await moveOlderFailedJobs(context, { ...move, pacing, removed })) progress.canTrim = true
+  } catch (error) {
+    if (move.signal.aborted || hasErrorCode(error, ...FENCED)) throw error
+    warnOfKeptJobs(context, error)
+  }
 }
 
 async function commit(
@@ -209,22 +234,6 @@ function toRetriedJobs(failedRecords: readonly FailedRecord[], timestamp: number
     const all = [...headers, ...atOnce, ...toCommandHeaders('keep')]
     return { key, value, timestamp, partition: JOB_ID_PARTITION, headers: all }
   })
-}
-
-async function* inChunks(failedRecords: AsyncIterable<FailedRecord>): AsyncGenerator<FailedRecord[]> {
-  let chunk: FailedRecord[] = []
-  let bytes = 0
-
-  for await (const failedRecord of failedRecords) {
-    chunk.push(failedRecord)
-    bytes += failedRecord.value?.length ?? 0
-    if (chunk.length < TRANSACTION_JOBS_MAX && bytes < TRANSACTION_BYTES_MAX) continue
-
-    yield chunk
-    chunk = []
-    bytes = 0
-  }
-  if (chunk.length > 0) yield chunk
 }
 
 async function trimResolvedJobs(context: QueueContext, signal: AbortSignal): Promise<void> {

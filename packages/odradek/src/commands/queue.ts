@@ -375,7 +375,8 @@ function forWholeQueue(
       const isDryRun = args.has('dry-run')
       const [{ name, waiting, active, delayed, failed, problem }] = await countQueues(clients, args.rest, io.signal)
       const backlog = problem === undefined ? await tryBacklog(clients.admin, queueLayout(name).topic, {}) : undefined
-      await remove(clients, { queue: name, isDryRun, withResults: args.has('results') })
+      const warn = (message: string) => io.err(`WARNING: ${message}.\n`)
+      await remove(clients, { queue: name, isDryRun, withResults: args.has('results'), warn })
 
       const scheduleCount = backlog?.partitions[0].schedules
       const more = scheduleCount ? `, ${scheduleCount} ${scheduleCount === 1 ? 'schedule' : 'schedules'}` : ''

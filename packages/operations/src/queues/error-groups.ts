@@ -140,7 +140,7 @@ export class ErrorCounter {
     tally.firstFailedAt = Math.min(tally.firstFailedAt, failedAt)
     tally.lastFailedAt = Math.max(tally.lastFailedAt, failedAt)
     tally.example = toLine(`${error.name}: ${error.message}`)
-    tally.endOffsets[partition] = offset + 1
+    tally.endOffsets[partition] = Math.max(tally.endOffsets[partition] ?? 0, offset + 1)
   }
 
   listLargest(topicId: string, limit: number): ErrorGroups {

@@ -13,6 +13,7 @@ interface Removal {
   readonly isDryRun: boolean
   /** Also deletes the results topic. Only the user knows whether a topic of that name belongs to the queue. */
   readonly withResults?: boolean
+  readonly warn?: (message: string) => void
 }
 
 /** Deletes all jobs and schedules. A job that a worker holds still runs, and is stored again if it fails. */
@@ -36,7 +37,8 @@ export async function emptyQueue(clients: QueueClients, { queue, isDryRun }: Rem
   }
 }
 
-export async function deleteQueue(clients: QueueClients, { queue, isDryRun, withResults }: Removal): Promise<void> {
+export async function deleteQueue(clients: QueueClients, removal: Removal): Promise<void> {
+  const { queue, isDryRun, withResults, warn } = removal
   const { admin } = clients
   const { topic, groupId } = queueLayout(queue)
   const topics = await findTopics(clients, queue, withResults)
@@ -50,6 +52,20 @@ export async function deleteQueue(clients: QueueClients, { queue, isDryRun, with
   await admin.deleteTopics([...topics.keys()].filter((name) => name !== topic))
   await admin.deleteTopics([topic])
   if (hasGroup) await admin.deleteShareGroups([groupId])
+  await deleteGroupSettings(admin, groupId).catch((error: KafkaError) => {
+    if (error.code !== 'GROUP_AUTHORIZATION_FAILED') throw error
+    warn?.(
+      `The settings of the group ${groupId} remain, because deleting them needs DescribeConfigs and AlterConfigs on it`
+    )
+  })
+}
+
+/** Kafka keeps the settings of a deleted group, and a queue has them even if no worker has ever joined. */
+async function deleteGroupSettings(admin: Admin, name: string): Promise<void> {
+  const [{ entries }] = (await admin.describeConfigs([{ type: 'GROUP', name }])).values()
+  const own = [...entries].filter(([, { source }]) => source === 'DYNAMIC_GROUP_CONFIG')
+  const ops = own.map(([setting]) => ({ name: setting, op: 'DELETE' as const }))
+  if (ops.length > 0) await admin.incrementalAlterConfigs([{ type: 'GROUP', name, ops }])
 }
 
 async function findTopics(clients: QueueClients, queue: string, withResults = false) {

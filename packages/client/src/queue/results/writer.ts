@@ -7,7 +7,6 @@ import { PermanentError } from '../../failures/failures.ts'
 import { findJobSource, SerializedResult } from '../../failures/identity.ts'
 import { withTimeLimit } from '../../failures/time-limit.ts'
 import { sleep, unlessAborted } from '../../network/retry.ts'
-import { invalidConfig } from '../../options.ts'
 import { copyBytes } from '../../producer/prepared-record.ts'
 import type { Producer } from '../../producer/producer.ts'
 import { serializeValue } from '../../serdes/json.ts'
@@ -35,6 +34,7 @@ const STORE_AGAIN_MS = 1000
 export class ResultWriter {
   readonly #host: WriterHost
   readonly #topic: string
+  #hasSkippedProgress = false
 
   constructor(host: WriterHost) {
     this.#host = host
@@ -126,14 +126,27 @@ export class ResultWriter {
     void write()
 
     return {
-      progress(value: unknown): void {
-        latest = formatProgress(value)
-        void write()
+      progress: (value: unknown): void => {
+        try {
+          latest = formatProgress(value)
+          void write()
+        } catch (error) {
+          this.#warnOfSkippedProgress(error)
+        }
       },
       stop(): void {
         isStopped = true
       }
     }
+  }
+
+  #warnOfSkippedProgress(error: unknown): void {
+    if (this.#hasSkippedProgress) return
+
+    this.#hasSkippedProgress = true
+    const { context } = this.#host
+    const rule = `progress() takes a JSON value of at most ${PROGRESS_BYTES_MAX} bytes`
+    warn(context, `A progress report in the queue ${context.layout.name} was skipped: ${errorText(error)}. ${rule}`)
   }
 
   /** The job keeps its lock through an outage, because its work is done. */
@@ -182,8 +195,12 @@ export class ResultWriter {
   }
 }
 
-function formatProgress(value: unknown): string {
+/** Undefined clears the progress. */
+function formatProgress(value: unknown): string | undefined {
+  if (value === undefined) return undefined
+
   const text = stringifyLossless(value)
-  if (text !== undefined && Buffer.byteLength(text) <= PROGRESS_BYTES_MAX) return text
-  throw invalidConfig(`progress() takes a JSON value of at most ${PROGRESS_BYTES_MAX} bytes`)
+  if (text === undefined) throw new Error('it has no JSON form')
+  if (Buffer.byteLength(text) > PROGRESS_BYTES_MAX) throw new Error(`it has ${Buffer.byteLength(text)} bytes`)
+  return text
 }

@@ -268,7 +268,6 @@ scenario('a timeout, a signal, a throwing callback and close end only their own 
   await closing.close()
 
   void queue.work(async (_, { progress }) => {
-    assert.throws(() => progress('x'.repeat(5000)), { code: 'INVALID_CONFIG' })
     progress(50)
     await cluster.sleep(1000)
     return 2
