@@ -33,7 +33,7 @@ const attempts = 12
 
 export function openOdradek(name: string, kafka: Kafka): Queue {
   const queue = kafka.queue<Order>(name)
-  const recommended = { backoff: { initialMs: 5000, maxMs: 3_600_000 }, timeoutMs: 20_000, keepRetries: true }
+  const recommended = { backoff: { initialMs: 5000, maxMs: 3_600_000 }, timeoutMs: 20_000 }
   return {
     add: (order, delayMs) => queue.add(order, { delayMs }),
     addMany: (orders) => queue.addMany(orders.map((value) => ({ value }))),

@@ -19,6 +19,5 @@ await reports.work(async (job) => console.log(`Reported to ${job.value.team}`), 
   isOutage: (error) => OUTAGE_CODES.includes(Object(error).code),
   attempts: 12,
   backoff: { initialMs: 5000, maxMs: 3_600_000 },
-  timeoutMs: 20_000,
-  keepRetries: true
+  timeoutMs: 20_000
 })

@@ -77,13 +77,6 @@ const FAULTS: readonly (readonly [alerts: string, series: Readonly<Record<string
       'kafka_consumergroup_lag_sum consumergroup="busy"': '100 900 5000 '.repeat(34).trim()
     }
   ],
-  [
-    'KafkaQueueFailuresSuperseded',
-    {
-      'odradek_queue_superseded_failures_total queue="a"': '0x49 1x50',
-      'odradek_queue_superseded_failures_total queue="b"': steady(7)
-    }
-  ],
   ['KafkaBackupOverdue', { odradek_backup_age_seconds: fault(99, 101), odradek_backup_max_age_seconds: steady(100) }],
   ['KafkaBackupOverdue', { odradek_backup_missing: fault(0, 1) }],
   ['KafkaProcessDown', { up: fault(1, 0) }],

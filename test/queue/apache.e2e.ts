@@ -148,7 +148,7 @@ async function postponeJob(brokers: string): Promise<void> {
       }
       if (value === 'limited' && attempt === 1) throw new Error('not yet')
     },
-    { keepRetries: true, attempts: 2, backoff: { initialMs: 50 } }
+    { attempts: 2, backoff: { initialMs: 50 } }
   )
   await eventually(() => assert.deepEqual(runs.toSorted(), ['limited 1', 'limited 1', 'limited 2', 'other 1']), WAIT_MS)
   assert.ok(times[1] - times[0] >= 1500)

@@ -206,20 +206,6 @@ test('the metrics of a client reach a collector with the id of the client', { ti
   assert.equal(scopes[0].metrics[0].text, metric)
 })
 
-test('a failure that a pending job supersedes is counted', { timeout: 120_000 }, async () => {
-  await using kafka = await startKafka({ topics: ['plain.jobs'], config: metricsConfig })
-  await using client = new Kafka({ brokers: kafka.bootstrapServers, logger: {} })
-  const shown = async () => (await scrape(kafka)).match(/^odradek_queue_superseded_failures_total.*/gm)
-  const queue = client.queue('mail')
-  await queue.add('now', { id: 'a' })
-  assert.deepEqual(await shown(), ['odradek_queue_superseded_failures_total{queue="mail"} 0'])
-
-  const stop = new AbortController()
-  const fail = () => queue.add('later', { id: 'a', delayMs: 1e9 }).then(() => assert.fail('no gateway'))
-  await queue.work(fail, { signal: stop.signal, onFailure: () => stop.abort() })
-  assert.deepEqual(await shown(), ['odradek_queue_superseded_failures_total{queue="mail"} 1'])
-})
-
 test('the failed jobs of a queue are counted until they are resolved', { timeout: 120_000 }, async () => {
   await using kafka = await startKafka({ topics: ['plain.jobs', 'plain.jobs.failed'], config: metricsConfig })
   await using client = new Kafka({ brokers: kafka.bootstrapServers })

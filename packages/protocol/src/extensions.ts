@@ -135,7 +135,7 @@ export const ExtensionTag = {
    */
   QUEUE_LIMITS: 20_328,
   /**
-   * DescribeConfigs response, empty, together with JOB_IDS: the broker stores the retries of workers with `keepRetries`.
+   * DescribeConfigs response, empty, together with JOB_IDS: the broker stores kept retries.
    * Writer: a broker. Reader: a worker of release 0.11, which asks the queue's leader.
    * Without it: those retries wait in the worker's memory.
    */

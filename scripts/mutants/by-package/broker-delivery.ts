@@ -3,20 +3,20 @@ import type { Mutant } from '../mutant.ts'
 
 export const brokerDeliveryMutants: readonly Mutant[] = [
   {
-    name: 'a late retry counts as a superseded failure',
-    breaks: 'a healthy system is quiet',
+    name: 'a job of retryFailed is taken for the duplicate of another',
+    breaks: 'a failure is never silent',
     file: 'packages/broker/src/delivery/job-commands.ts',
-    edits: [["if (timing !== 'late') this.#trackFailures", 'this.#trackFailures']],
+    edits: [['this.#options.baseOffset + this.held.length', 'this.#options.baseOffset']],
     killedBy: {
-      file: 'packages/broker/test/delivery/job-races.test.ts',
-      title: 'a late retry is not a superseded failure'
+      file: 'packages/client/test/queue/ids/retries.sim.ts',
+      title: 'retryFailed runs every failed occurrence'
     }
   },
   {
     name: 'a kept retry replaces that of another record',
     breaks: 'a failure is never silent',
     file: 'packages/broker/src/delivery/job-commands.ts',
-    edits: [['{ ...command, holdsId:', '{ ...command, failedOffset: 0, holdsId:']],
+    edits: [[': { id, failedOffset })', ': { id, failedOffset: 0 })']],
     killedBy: {
       file: 'packages/broker/test/delivery/job-races.test.ts',
       title: 'the kept retries of records that ran without a release'
@@ -108,16 +108,6 @@ export const brokerDeliveryMutants: readonly Mutant[] = [
     }
   },
   {
-    name: 'a released retry still counts as pending',
-    breaks: 'a failure is never silent',
-    file: 'packages/broker/src/delivery/job-table.ts',
-    edits: [['this.retrying.delete(name)', '']],
-    killedBy: {
-      file: 'packages/broker/test/delivery/job-races.test.ts',
-      title: 'each dropped or replaced retry counts once'
-    }
-  },
-  {
     name: 'a kept retry does not block the pending job',
     breaks: 'a kept retry runs before the pending job of its id',
     file: 'packages/broker/src/delivery/job-table.ts',
@@ -145,16 +135,6 @@ export const brokerDeliveryMutants: readonly Mutant[] = [
     killedBy: {
       file: 'packages/broker/test/delivery/job-races.test.ts',
       title: 'a new leader refuses commands until it knows the pending job'
-    }
-  },
-  {
-    name: 'a replaced retry is not counted',
-    breaks: 'a failure is never silent',
-    file: 'packages/broker/src/delivery/partition-delivery.ts',
-    edits: [['if (isRetrying) this.#held.jobs.retrying.add(id)', 'if (isRetrying) continue']],
-    killedBy: {
-      file: 'packages/broker/test/delivery/job-races.test.ts',
-      title: 'each dropped or replaced retry counts once'
     }
   },
   {

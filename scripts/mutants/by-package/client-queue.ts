@@ -106,31 +106,14 @@ export const clientQueueMutants: readonly Mutant[] = [
     simulation: 'test/cluster/months/months.sim.ts'
   },
   {
-    name: 'retryFailed merges the jobs of a worker with keepRetries',
+    name: 'retryFailed merges the jobs of an id',
     breaks: 'a failure is never silent',
     file: 'packages/client/src/queue/resolve-failed.ts',
-    edits: [['isKept ? undefined : readJobId(headers)', 'readJobId(headers)']],
+    edits: [["toCommandHeaders('keep-retry')", "toCommandHeaders('keep')"]],
     killedBy: {
       file: 'packages/client/test/queue/ids/retries.sim.ts',
       title: 'retryFailed runs every failed occurrence'
     }
-  },
-  {
-    name: 'retryFailed merges jobs without a warning',
-    breaks: 'a failure is never silent',
-    file: 'packages/client/src/queue/resolve-failed.ts',
-    edits: [['reportMerged(context, progress.merged)', '']],
-    killedBy: {
-      file: 'packages/client/test/queue/ids/retries.sim.ts',
-      title: 'retryFailed reports the occurrences that it merges'
-    }
-  },
-  {
-    name: 'retryFailed lets an older job of an earlier transaction win',
-    breaks: 'a retry belongs to the run that failed',
-    file: 'packages/client/src/queue/resolve-failed.ts',
-    edits: [['chunk.length === entries.length ? chunk : read()', 'chunk']],
-    killedBy: { file: 'packages/client/test/queue/ids/retries.sim.ts', title: 'retryFailed adds the last job of an id' }
   },
   {
     name: 'job results: a job of an open transaction has left the queue',
@@ -195,36 +178,6 @@ export const clientQueueMutants: readonly Mutant[] = [
     killedBy: {
       file: 'packages/client/test/queue/ids/retries.sim.ts',
       title: 'a stored retry has the offset of the record that failed'
-    }
-  },
-  {
-    name: 'the log calls a superseded job retried',
-    breaks: 'a failure is never silent',
-    file: 'packages/client/src/queue/retry-store.ts',
-    edits: [['await this.#findFate(record, id)', '{}']],
-    killedBy: {
-      file: 'packages/client/test/queue/ids/retries.sim.ts',
-      title: 'the log says whether a failed job is retried or superseded'
-    }
-  },
-  {
-    name: 'a worker with keepRetries stores a retry that yields to the pending job',
-    breaks: 'a failure is never silent',
-    file: 'packages/client/src/queue/retry-store.ts',
-    edits: [['const headers = isKept ?', 'const headers = false ?']],
-    killedBy: {
-      file: 'packages/client/test/queue/ids/retries.sim.ts',
-      title: 'keepRetries retries a job although its id has a pending one'
-    }
-  },
-  {
-    name: 'a job that used RetryLater is superseded without a warning',
-    breaks: 'a failure is never silent',
-    file: 'packages/client/src/queue/retry-store.ts',
-    edits: [['{ fate, isSuperseded: true }', '{ fate }']],
-    killedBy: {
-      file: 'packages/client/test/queue/retry-later.sim.ts',
-      title: 'a postponed job meets a newer job as a retry does'
     }
   },
   {

@@ -217,16 +217,6 @@ groups:
           runbook: docs/runbook.md#groups-stuck
           runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#groups-stuck
 
-      # Such a job is not stored as failed, so even a single one raises the alert.
-      - alert: KafkaQueueFailuresSuperseded
-        expr: sum by (namespace, kafka_cluster, queue) (increase(odradek_queue_superseded_failures_total{kafka_cluster!=""}[15m])) > 0
-        for: 1m
-        labels: { severity: warning }
-        annotations:
-          summary: "Jobs of the queue {{ $labels.queue }} failed, and newer jobs with their ids superseded the retries."
-          runbook: docs/reference/queues.md#superseded-failures
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/reference/queues.md#superseded-failures
-
       # The last operand covers a cluster that has lost the record of its backups, for example with its cluster-wide defaults.
       - alert: KafkaBackupOverdue
         expr: |-

@@ -28,12 +28,7 @@ async function readSlots(queue: Queue<number>): Promise<Slots> {
 }
 
 /** Runs a worker until no job is waiting, and returns the values that it has seen. */
-async function drain(
-  site: Fixture,
-  queue: Queue<number>,
-  handle: (value: number) => void = () => {},
-  keepRetries = false
-) {
+async function drain(site: Fixture, queue: Queue<number>, handle: (value: number) => void = () => {}) {
   const stop = new AbortController()
   const values: number[] = []
   const handler = ({ value }: { value: number }): void => {
@@ -41,12 +36,13 @@ async function drain(
     handle(value)
   }
   const backoff = { initialMs: YEAR_MS, maxMs: YEAR_MS }
-  const working = queue.work(handler, { attempts: 2, backoff, keepRetries, signal: stop.signal })
+  const working = queue.work(handler, { attempts: 2, backoff, signal: stop.signal })
   for (let left = 1; left > 0; ) {
     await site.sleep(1000)
-    const { waiting, active } = await queue.counts()
     // A kept retry counts as active, and blocks the waiting job of its id.
-    left = keepRetries ? Number(values.length === 0) : waiting + active
+    const jobs = await queue.listWaiting()
+    const blocked = new Set(jobs.filter(({ isActive }) => isActive).map(({ customId }) => customId))
+    left = jobs.filter(({ customId }) => customId === undefined || !blocked.has(customId)).length
   }
   stop.abort()
   await working
@@ -96,12 +92,12 @@ function createSteps(site: Fixture, queue: Queue<number>, slots: Slots) {
     await queue.cancel(id)
     for (const kind of ['job', 'schedule']) slots.delete(`${kind} ${id}`)
   }
-  // A job that throws is pending again, as a retry.
+  // A job that throws becomes a kept retry, which leaves the id's slot free.
   const work = async (): Promise<void> => {
     await drain(site, queue, (each) => {
       due.delete(each)
-      if (random.chance(0.3)) throw new Error('retried')
       for (const [slot, held] of slots) if (held === each) slots.delete(slot)
+      if (random.chance(0.3)) throw new Error('retried')
       if (random.chance(0.3)) throw new PermanentError('failed')
     })
   }
@@ -145,7 +141,8 @@ scenario('a restore has the pending job and the schedule of each id', { settings
     const run = await drain(site, copy)
     for (const [slot, value] of atTime) {
       const isSaved = earlier.get(slot) === value || slots.get(slot) === value
-      if (isSaved) assert.ok(wereDue.has(value) ? run.includes(value) : restored.get(slot) === value, slot)
+      const mustRun = wereDue.has(value) && !(await copy.get(slot.slice(-1))).isRunning
+      if (isSaved) assert.ok(mustRun ? run.includes(value) : restored.get(slot) === value, slot)
     }
     const mayRun = [...atTime, ...stale].flatMap(([slot, value]) => (slot.startsWith('job') ? value : []))
     assert.deepEqual(
@@ -210,7 +207,7 @@ for (const addsInGap of [false, true]) {
     async (site) => {
       const queue = await openQueue(site)
       await queue.add(1, { id: 'a' })
-      await drain(site, queue, () => assert.fail('retried'), true)
+      await drain(site, queue, () => assert.fail('retried'))
       if (!addsInGap) await queue.add(2, { id: 'a' })
       await site.backUp()
       await site.sleep(1000)
@@ -268,7 +265,7 @@ scenario('a job that was postponed twice is restored once', { settings }, async 
   assert.deepEqual(await drain(site, copy), [1])
 })
 
-scenario('a job with an id that is retried by hand is either failed or pending', { settings }, async (site) => {
+scenario('a job with an id that is retried by hand is either failed or waiting', { settings }, async (site) => {
   const queue = await openQueue(site)
   await queue.add(1, { id: 'a' })
   await drain(site, queue, () => {
@@ -284,9 +281,9 @@ scenario('a job with an id that is retried by hand is either failed or pending',
 
   const describe = async (asOfMs?: number) => {
     const { copy } = await restoreCopy(site, asOfMs)
-    return [(await copy.listFailed()).length, (await copy.get('a')).pending?.value, await drain(site, copy)]
+    return [(await copy.listFailed()).length, (await copy.counts()).waiting, await drain(site, copy)]
   }
-  assert.deepEqual(await describe(failedMs), [1, undefined, []])
+  assert.deepEqual(await describe(failedMs), [1, 0, []])
   assert.deepEqual(await describe(retriedMs), [0, 1, [1]])
   assert.deepEqual(await describe(), [0, 1, [1]])
 })

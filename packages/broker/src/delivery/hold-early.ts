@@ -39,7 +39,6 @@ export interface Held {
   readonly groups: readonly HeldGroup[]
   /** Defined if the batch has commands: the earlier groups that they replace or cancel. */
   readonly discarded?: readonly HeldGroup[]
-  readonly failures?: Pick<CommandPlan, 'retrying' | 'supersededFailures'> | undefined
 }
 
 interface Sorted {
@@ -62,7 +61,8 @@ export function holdEarly(checked: ValidatedRecords, options: HoldOptions): Held
 
   const producerId = batch.isTransactional ? batch.producerId : -1
   const hasIds = findJobs !== undefined && bytes.includes(jobIdBytes)
-  const commands = hasIds ? new CommandPlan({ table: findJobs(), now, producerId, isFinished }) : undefined
+  const { baseOffset } = batch
+  const commands = hasIds ? new CommandPlan({ table: findJobs(), now, baseOffset, producerId, isFinished }) : undefined
   const due: RecordPart[] = []
   const early = new Map<number, RecordPart[]>()
   const errors: RecordError[] = []
@@ -132,7 +132,7 @@ function rewrite(checked: ValidatedRecords, source: Buffer, sorted: Sorted, { no
   return {
     records: { ...checked, records, batches, lastOffset: batches[batches.length - 1].lastOffset },
     groups,
-    ...(held.length > 0 && { discarded: earlier, failures: commands })
+    ...(held.length > 0 && { discarded: earlier })
   }
 }
 

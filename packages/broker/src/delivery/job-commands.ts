@@ -11,14 +11,7 @@ import {
   withoutJobCommand
 } from '@odradek/protocol'
 import { findDeliverAt } from './deliver-at.ts'
-import {
-  classifyRetry,
-  decideCommand,
-  type IdEntries,
-  type JobEntry,
-  type JobTable,
-  supersedesFailure
-} from './job-table.ts'
+import { classifyRetry, decideCommand, type IdEntries, type JobEntry, type JobTable } from './job-table.ts'
 import { findNextRun } from './schedule-times.ts'
 
 interface CommandRefusal {
@@ -30,6 +23,8 @@ interface PlanOptions {
   /** Undefined while the leader is loading its ids. */
   readonly table: JobTable | undefined
   readonly now: number
+  /** The first offset of the append. */
+  readonly baseOffset: number
   /** -1 unless the batch is in a transaction. */
   readonly producerId: number
   /** Whether the workers' group has finished a record. Undefined while that is unknown. */
@@ -45,12 +40,10 @@ export class CommandPlan {
   readonly held: { readonly entry: JobEntry; readonly part: RecordPart }[] = []
   /** Entries of the table, and of `held`. */
   readonly discarded = new Set<JobEntry>()
-  /** Changes to the table's `retrying`. */
-  readonly retrying = new Map<string, boolean>()
-  /** The failed jobs that will not run again, because another job has their id. */
-  supersededFailures = 0
   readonly #options: PlanOptions
   readonly #changed = new Map<string, IdEntries>()
+  /** The kept retries in `held`, by id. */
+  readonly #retries = new Map<string, JobEntry[]>()
 
   constructor(options: PlanOptions) {
     this.#options = options
@@ -72,8 +65,9 @@ export class CommandPlan {
     if (producerId >= 0 && !yields) return invalid('A transaction cannot change a job with an id')
     if (table === undefined) return { errorCode: RETRY, message: 'The leader is still loading the ids of the queue' }
 
-    const id = nameEntry(command, table)
-    if (table.state(id) === 'undecided') {
+    const id = this.#nameEntry(command)
+    const retries = command.action === 'cancel' ? [...table.listKeptRetries(id), ...(this.#retries.get(id) ?? [])] : []
+    if (table.state(id) === 'undecided' || retries.some((each) => table.undecided.has(each))) {
       return { errorCode: RETRY, message: 'A failed job with this id is being retried in an open transaction' }
     }
 
@@ -81,7 +75,7 @@ export class CommandPlan {
     if (timing === 'unknown') return { errorCode: RETRY, message: 'The leader is still loading the finished jobs' }
 
     const before = this.#changed.get(id) ?? table.find(id)
-    const { record: fate, discarded } = timing === 'late' ? DROP : decideCommand(command, before)
+    const { record: fate, discarded } = timing === 'late' ? DROP : decideCommand(command, { ...before, retries })
     if (fate === 'store' && discarded.length === 0 && !hasRoom) {
       const message = formatJobRefusal('full', 'The partition has reached its limit of ids and delivery times')
       return { errorCode: ErrorCode.INVALID_RECORD, message }
@@ -95,7 +89,11 @@ export class CommandPlan {
     this.held.push({ entry, part: record.part })
     for (const each of fate === 'drop' ? [...discarded, entry] : discarded) this.discarded.add(each)
 
-    if (timing !== 'late') this.#trackFailures(command, before, table)
+    if (command.action === 'retry') {
+      const added = this.#retries.get(command.id) ?? []
+      added.push(entry)
+      this.#retries.set(command.id, added)
+    }
 
     const after = fate === 'drop' ? before : { ...before, [rule === undefined ? 'job' : 'schedule']: entry }
     this.#changed.set(id, command.action === 'cancel' ? { job: undefined, schedule: undefined } : after)
@@ -110,20 +108,12 @@ export class CommandPlan {
     return classifyRetry({ isRunning: running.get(id) === failedOffset, isFinished })
   }
 
-  #trackFailures(command: JobCommand, { job }: IdEntries, table: JobTable): void {
-    if (command.action === 'keep-retry') return
+  #nameEntry(command: JobCommand): string {
+    if (command.action !== 'retry') return command.id
 
-    // A postponed job has not failed, so it counts as a job that was added again.
-    const { id } = command
-    const action = command.action === 'retry' && command.isPostponed ? 'keep' : command.action
-    const isRetrying = this.retrying.get(id) ?? table.retrying.has(id)
-    const pending = job === undefined ? 'none' : isRetrying ? 'retry' : 'job'
-    // Only `retryFailed` adds jobs with ids in a transaction.
-    const isManualRetry = action === 'keep' && this.#options.producerId >= 0
-    if (supersedesFailure(isManualRetry ? 'retryFailed' : action, pending)) this.supersededFailures++
-
-    const keepsPending = action === 'schedule' || (job !== undefined && (action === 'keep' || action === 'retry'))
-    if (!keepsPending && isRetrying !== (action === 'retry')) this.retrying.set(id, !isRetrying)
+    const { id, failedOffset } = command
+    const position = this.#options.baseOffset + this.held.length
+    return nameKeptRetry(failedOffset === undefined ? { id, position } : { id, failedOffset })
   }
 
   #findDueMs(command: JobCommand, headers: readonly RecordHeader[]): number | CommandRefusal {
@@ -137,11 +127,6 @@ export class CommandPlan {
     const time = header === undefined ? { ms: nowMs } : parseDeliverAt(header.value)
     return 'ms' in time ? Math.max(time.ms, nowMs) : invalid(time.refusal)
   }
-}
-
-function nameEntry(command: JobCommand, { running }: JobTable): string {
-  if (command.action !== 'keep-retry') return command.id
-  return nameKeptRetry({ ...command, holdsId: running.get(command.id) === command.failedOffset })
 }
 
 function invalid(message: string): CommandRefusal {

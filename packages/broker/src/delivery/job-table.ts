@@ -25,6 +25,8 @@ type IdState = 'idle' | 'undecided' | 'pending' | 'running' | 'blocked'
 export interface IdEntries {
   readonly job: JobEntry | undefined
   readonly schedule: JobEntry | undefined
+  /** Only a cancellation affects them. */
+  readonly retries?: readonly JobEntry[]
 }
 
 interface CommandEffect {
@@ -34,15 +36,14 @@ interface CommandEffect {
 }
 
 /** The running job plays no part, so it never swallows a command. */
-export function decideCommand(command: JobCommand, { job, schedule }: IdEntries): CommandEffect {
+export function decideCommand(command: JobCommand, { job, schedule, retries = [] }: IdEntries): CommandEffect {
   if (command.action === 'cancel') {
-    return { record: 'drop', discarded: [job, schedule].filter((entry) => entry !== undefined) }
+    return { record: 'drop', discarded: [job, schedule, ...retries].filter((entry) => entry !== undefined) }
   }
 
   const existing = command.action === 'schedule' ? schedule : job
   if (existing === undefined) return { record: 'store', discarded: [] }
-  if (command.action === 'keep' || command.action === 'retry' || command.action === 'keep-retry')
-    return { record: 'drop', discarded: [] }
+  if (command.action === 'keep' || command.action === 'retry') return { record: 'drop', discarded: [] }
 
   const keepsTime = command.action === 'schedule' ? command.rule === existing.rule : command.action === 'update'
   return { record: keepsTime ? 'inherit' : 'store', discarded: [existing] }
@@ -64,30 +65,15 @@ export function classifyRetry({ isRunning, isFinished }: FailedRun): 'current' |
   return isFinished ? 'late' : 'current'
 }
 
-/**
- * True if a failed job will not run again because of this command. A retry that meets a retry is a duplicate, from a
- * record that was delivered twice. A cancellation is deliberate, and does not count.
- */
-export function supersedesFailure(
-  action: JobCommand['action'] | 'retryFailed',
-  pending: 'none' | 'job' | 'retry'
-): boolean {
-  if (action === 'retryFailed') return pending !== 'none'
-  if (action === 'retry') return pending === 'job'
-  return (action === 'replace' || action === 'update') && pending === 'retry'
-}
-
 export function isJobEntry(group: HeldGroup): group is JobEntry {
   return group.id !== undefined
 }
 
 export class JobTable {
-  /** The ids whose pending job is a retry that this leader has stored. Only a metric depends on it. */
-  readonly retrying = new Set<string>()
   readonly #jobs = new DueEntries((entry) => this.#isBlocked(entry))
   readonly #schedules = new DueEntries(() => false)
-  /** The kept retries of each id. It has several only after a downgrade or a restore. They are in `#jobs` too. */
-  readonly #keptRetries = new Map<string, readonly JobEntry[]>()
+  /** The kept retries of each id, sorted by name. They are in `#jobs` too. */
+  readonly #keptRetries = new Map<string, JobEntry[]>()
   readonly #undecided = new Set<JobEntry>()
   /** The offset of each running job's record, in ascending order. */
   readonly #running: Map<string, number>
@@ -123,6 +109,10 @@ export class JobTable {
     return this.#keptRetries.has(id)
   }
 
+  listKeptRetries(id: string): readonly JobEntry[] {
+    return this.#keptRetries.get(id) ?? []
+  }
+
   /** The entry that the id runs next. */
   #findNext(id: string): JobEntry | undefined {
     return this.#keptRetries.get(id)?.[0] ?? this.#jobs.byId.get(id)
@@ -143,7 +133,11 @@ export class JobTable {
     assert(!entries.byId.has(entry.id), 'an id has at most one pending job and one schedule')
     entries.byId.set(entry.id, entry)
     const id = findRunningId(entry.id)
-    if (id !== entry.id) this.#keptRetries.set(id, [...(this.#keptRetries.get(id) ?? []), entry])
+    if (id !== entry.id) {
+      const retries = this.#keptRetries.get(id) ?? []
+      retries.splice(countBefore(retries, entry), 0, entry)
+      this.#keptRetries.set(id, retries)
+    }
 
     if (entry.producerId >= 0) this.#undecided.add(entry)
     else entries.enqueue(entry)
@@ -158,9 +152,9 @@ export class JobTable {
     const id = findRunningId(entry.id)
     if (id === entry.id) return
 
-    const others = this.#keptRetries.get(id)?.filter((each) => each !== entry) ?? []
-    if (others.length > 0) this.#keptRetries.set(id, others)
-    else this.#keptRetries.delete(id)
+    const retries = this.#keptRetries.get(id) ?? []
+    retries.splice(countBefore(retries, entry), 1)
+    if (retries.length === 0) this.#keptRetries.delete(id)
     this.#enqueueNext(id)
   }
 
@@ -170,7 +164,6 @@ export class JobTable {
     const isIdle = this.state(name) === 'idle' && !this.#running.has(id)
     assert(isIdle, 'an id is released only after its previous job has finished')
     this.#running.set(id, offset)
-    this.retrying.delete(name)
   }
 
   /** Ends the running jobs before `endOffset` that are finished, which unblocks their ids. */
@@ -201,6 +194,17 @@ export class JobTable {
   get nextScheduleMs(): number {
     return this.#schedules.findFirst()?.dueMs ?? Infinity
   }
+}
+
+/** A binary search, because `retryFailed` can add every occurrence of a schedule to one id. */
+function countBefore(sorted: readonly JobEntry[], { id }: JobEntry): number {
+  let low = 0
+  for (let high = sorted.length; low < high; ) {
+    const middle = (low + high) >>> 1
+    if (sorted[middle].id < id) low = middle + 1
+    else high = middle
+  }
+  return low
 }
 
 /** The heap is rebuilt when it has this many more elements than twice the number of entries. */

@@ -38,8 +38,6 @@ export class PartitionDelivery {
   readonly releases: JobReleases | undefined
   /** The latest view of the queue's share group. A former one is safe to use, because finished records stay finished. */
   workers: { readonly isLoaded: boolean; isFinished(offset: number): boolean } | undefined
-  /** Since this broker became the leader: the failed jobs that did not run again, because another job had their id. */
-  supersededFailures = 0
   readonly #world: World
   readonly #partition: Partition
   readonly #groupsMax: number
@@ -114,8 +112,7 @@ export class PartitionDelivery {
       return hasSucceeded(() => held.listIds()) ? this.append(records, { ...options, validated }) : result
     if (outcome === undefined || result.errorCode !== ErrorCode.NONE || result.duplicate) return result
 
-    const { groups, discarded = [], failures } = outcome
-    if (failures !== undefined) this.#recordFailures(failures)
+    const { groups, discarded = [] } = outcome
     held.remove(discarded)
     for (const group of groups) held.add(group)
     if (groups.length > 0 && held.state === 'loaded') {
@@ -124,14 +121,6 @@ export class PartitionDelivery {
       this.#wakeIn(Math.min(this.#nextDelay(), firstMs - this.#world.clock.now()))
     }
     return result
-  }
-
-  #recordFailures({ retrying, supersededFailures }: NonNullable<Held['failures']>): void {
-    this.supersededFailures += supersededFailures
-    for (const [id, isRetrying] of retrying) {
-      if (isRetrying) this.#held.jobs.retrying.add(id)
-      else this.#held.jobs.retrying.delete(id)
-    }
   }
 
   #isRepeated(records: Buffer): boolean {

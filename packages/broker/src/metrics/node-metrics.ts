@@ -43,7 +43,7 @@ import { serveMetrics } from './metrics-endpoint.ts'
 import { type MeasuredListeners, networkFamilies } from './network-metrics.ts'
 import { logSizeFamilies, partitionFamilies } from './partition-metrics.ts'
 import { counter, type Family, formatFamilies, gauge, labelled, type Sample } from './prometheus-text.ts'
-import { failedJobSamples, queueLimitFamilies, supersededFailureSamples } from './queue-metrics.ts'
+import { failedJobSamples, queueLimitFamilies } from './queue-metrics.ts'
 import { QuorumMetrics } from './quorum-metrics.ts'
 import { quotaFamilies } from './quota-metrics.ts'
 import { type RemoteEnds, remoteEnds } from './remote-ends.ts'
@@ -218,11 +218,6 @@ export class NodeMetrics {
       samples: shareLags
     }
     yield { name: 'odradek_queue_failed_jobs', type: 'gauge', samples: failedJobs }
-    yield {
-      name: 'odradek_queue_superseded_failures_total',
-      type: 'counter',
-      samples: supersededFailureSamples(replicas)
-    }
     yield* queueLimitFamilies(broker)
     yield* shareFamilies(broker.sharing)
     yield* transactionFamilies(broker, transactionStates)

@@ -5,11 +5,9 @@ import {
   findActivePause,
   findQueueCandidate,
   HOLD_REASONS,
-  JOB_ID_PARTITION,
   readQueueSettings
 } from '@odradek/protocol'
 import type { ClusterView } from '../cluster/cluster-view.ts'
-import { findDelivery } from '../delivery/deliveries.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import { shareSettings } from '../share/share-settings.ts'
 import type { Sharing } from '../share/sharing.ts'
@@ -17,18 +15,6 @@ import type { Family, Sample } from './prometheus-text.ts'
 
 /** A count that takes longer is left out, and the next scrape continues it. */
 const TIMEOUT_MS = 2000
-
-/** Includes the queues without such failures, because an alert can detect only the increase of an existing series. */
-export function supersededFailureSamples(replicas: ReplicaManager): Sample[] {
-  const samples: Sample[] = []
-  for (const { name, partitions } of replicas.topics()) {
-    const partition = partitions[JOB_ID_PARTITION]
-    const delivery = partition && findDelivery(partition)
-    const queue = delivery?.releases && findQueueCandidate(name)?.name
-    if (delivery && queue !== undefined) samples.push({ labels: { queue }, value: delivery.supersededFailures })
-  }
-  return samples
-}
 
 /** The leader of partition 0 reports a queue. Only `odradek_queue_paused` exists for a queue without limits. */
 export function* queueLimitFamilies(

@@ -46,11 +46,11 @@ async function openQueue({ topic = 'sync.jobs', groupsMax = 100 } = {}) {
       const records = [{ value, headers: [{ key: JOB_ID_HEADER, value: String(id) }, ...toCommandHeaders(command)] }]
       return delivery.append(encodeBatch({ timestamp: now, records, ...producer }), { origin: 'client', now }).errorCode
     },
-    retry(value: string, failedOffset?: number, isPostponed?: true) {
+    retry(value: string, failedOffset?: number) {
       const now = world.clock.now()
       const headers = [
         { key: JOB_ID_HEADER, value: 'a' },
-        { key: 'queue.retry', value: JSON.stringify({ attempts: 1, failedOffset, isPostponed }) },
+        { key: 'queue.retry', value: JSON.stringify({ attempts: 1, failedOffset }) },
         { key: 'deliverAt', value: '0' }
       ]
       const records = encodeBatch({ timestamp: now, records: [{ value, headers }] })
@@ -113,7 +113,6 @@ test('a new leader drops the retry of a finished record, unless an earlier relea
   bench.delivery().workers = { isLoaded: true, isFinished: () => true }
   assert.deepEqual([bench.retry('late', old), bench.retry('without an offset')], [NONE, NONE])
   assert.deepEqual((await bench.fetch(FINISHED)).slice(3), ['without an offset'])
-  assert.equal(bench.delivery().supersededFailures, 0)
 })
 
 /** Releases a job of the id, and returns the offset of its record. */
@@ -128,11 +127,10 @@ test('a kept retry runs once, before the pending job and never beside it, under 
   const bench = await openQueue()
   const failed = await startJob(bench)
   const onlyFailed = { ...FINISHED, isFinished: (offset: number) => offset === failed }
-  bench.send('keep', 'cancelled')
+  bench.send('keep', 'replaced')
   for (const value of ['retry', 'duplicate']) assert.equal(bench.keepRetry(value, failed, { afterMs: 5000 }), NONE)
-  bench.send('cancel', '')
   bench.send('replace', 'next')
-  assert.deepEqual([await bench.fetch(FINISHED), bench.delivery().supersededFailures], [['first'], 0])
+  assert.deepEqual(await bench.fetch(FINISHED), ['first'])
 
   bench.elect()
   assert.deepEqual(await bench.fetch(FINISHED), ['first'])
@@ -146,53 +144,37 @@ test('a kept retry runs once, before the pending job and never beside it, under 
   assert.deepEqual(await bench.fetch(FINISHED), ['first', 'retry', 'next'])
 })
 
-test('the kept retries of records that ran without a release are all stored, and do not block the id', async () => {
+test('the kept retries of records that ran without a release all run, one at a time', async () => {
   const bench = await openQueue()
   bench.delivery().workers = { isLoaded: true, isFinished: (offset) => offset === 1002 }
-  for (const offset of [1000, 1001, 1002]) bench.keepRetry(`retry of ${offset}`, offset, { afterMs: 5000 })
+  for (const offset of [1000, 1001, 1002]) bench.keepRetry(`retry of ${offset}`, offset)
   bench.send('keep', 'job')
-  assert.deepEqual(await bench.fetch(UNFINISHED), ['job'])
-
-  await bench.world.advance(5000)
-  assert.deepEqual(await bench.fetch(UNFINISHED), ['job', 'retry of 1000', 'retry of 1001'])
+  assert.deepEqual(await bench.fetch(UNFINISHED), ['retry of 1000'])
+  await bench.fetch(FINISHED)
+  assert.deepEqual(await bench.fetch(FINISHED), ['retry of 1000', 'retry of 1001', 'job'])
 })
 
-test('a postponed job that is dropped or replaced is not a superseded failure', async () => {
+test('the retry of a worker of release 0.11 is kept, and precedes the jobs of retryFailed', async () => {
   const bench = await openQueue()
   const failed = await startJob(bench)
-  bench.retry('replaced', failed, true)
-  bench.send('replace', 'next')
-  bench.retry('dropped', failed, true)
-  assert.deepEqual([await bench.fetch(FINISHED), bench.delivery().supersededFailures], [['first', 'next'], 0])
+  bench.send('keep', 'pending')
+  for (const value of ['January', 'February']) bench.send('keep-retry', value)
+  bench.retry('retry', failed)
+  bench.elect()
+  for (let left = 4; left > 0; left--) await bench.fetch(FINISHED)
+  assert.deepEqual(await bench.fetch(FINISHED), ['first', 'retry', 'January', 'February', 'pending'])
 })
 
-test('a late retry is not a superseded failure, and does not make the next job count as one', async () => {
+test('a cancellation removes the kept retries of its id, under every leader', async () => {
   const bench = await openQueue()
-  bench.delivery().workers = { isLoaded: true, isFinished: () => true }
-  const codes = [bench.retry('late', 0), bench.send('keep', 'new'), bench.retry('late', 0), bench.send('replace', 'v')]
-  assert.deepEqual([codes, bench.delivery().supersededFailures], [Array(4).fill(NONE), 0])
-})
-
-test('each dropped or replaced retry counts once as a superseded failure', async () => {
-  const bench = await openQueue()
-  const steps: [string, () => unknown, number][] = [
-    ['a retry', () => bench.retry('v'), 0],
-    ['its duplicate', () => bench.retry('v'), 0],
-    ['a job that yields to it', () => bench.send('keep', 'v'), 0],
-    ['a job that replaces it', () => bench.send('replace', 'v'), 1],
-    ['a job that replaces that job', () => bench.send('update', 'v'), 1],
-    ['a retry that yields', () => bench.retry('v'), 2],
-    ['a cancelled retry', () => [bench.send('cancel', ''), bench.retry('v'), bench.send('cancel', '')], 2],
-    ['a retry', () => bench.retry('v'), 2],
-    ['its release', () => bench.fetch(FINISHED), 2],
-    ['a schedule', () => bench.send('every 1000', 'v'), 2],
-    ['its job', () => bench.world.advance(1100), 2],
-    ['a job that replaces that job', () => bench.send('replace', 'v'), 2]
-  ]
-  for (const [name, step, count] of steps) {
-    await step()
-    assert.equal(bench.delivery().supersededFailures, count, name)
-  }
+  bench.keepRetry('retry', await startJob(bench))
+  bench.send('keep-retry', 'failed')
+  bench.send('cancel', '')
+  assert.deepEqual(await bench.fetch(FINISHED), ['first'])
+  bench.elect()
+  await bench.world.advance(100)
+  bench.send('keep', 'next')
+  assert.deepEqual(await bench.fetch(FINISHED), ['first', 'next'])
 })
 
 test('a new leader refuses commands until it knows the pending job', async (t) => {

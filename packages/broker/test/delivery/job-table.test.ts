@@ -2,13 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { nameKeptRetry } from '@odradek/protocol'
 import { decodeIdList, draftIdList, encodeIdList } from '../../src/delivery/id-list.ts'
-import {
-  classifyRetry,
-  decideCommand,
-  type JobEntry,
-  JobTable,
-  supersedesFailure
-} from '../../src/delivery/job-table.ts'
+import { classifyRetry, decideCommand, type JobEntry, JobTable } from '../../src/delivery/job-table.ts'
 import { findNextRun } from '../../src/delivery/schedule-times.ts'
 import { AcknowledgeType, SharedRecords } from '../../src/share/shared-records.ts'
 
@@ -51,7 +45,7 @@ test('a command stores, drops or discards records according to the entries of it
 
 test('several kept retries of an id run one at a time, and a deleted one unblocks the next entry', () => {
   const table = new JobTable()
-  const [first, second] = [2, 3].map((at) => entry(nameKeptRetry({ id: 'a', failedOffset: at, holdsId: true }), at))
+  const [first, second] = [2, 3].map((at) => entry(nameKeptRetry({ id: 'a', failedOffset: at }), at))
   const job = entry('a', 1)
   for (const each of [job, first, second]) table.add(each)
   assert.deepEqual(table.listReady(9, 9), [first])
@@ -78,22 +72,6 @@ test('a retry is late if its record has finished, and waits while that is unknow
   ] as const
   for (const [isRunning, isFinished, timing] of rows) {
     assert.equal(classifyRetry({ isRunning, isFinished }), timing, `${isRunning}, ${isFinished}`)
-  }
-})
-
-test('a failure is superseded if another job drops or replaces its retry', () => {
-  const rows = [
-    ['retry', ['job']],
-    ['retryFailed', ['job', 'retry']],
-    ['replace', ['retry']],
-    ['update', ['retry']],
-    ['keep', []],
-    ['cancel', []],
-    ['schedule', []]
-  ] as const
-  for (const [action, expected] of rows) {
-    const counted = (['none', 'job', 'retry'] as const).filter((pending) => supersedesFailure(action, pending))
-    assert.deepEqual(counted, expected, action)
   }
 })
 

@@ -34,8 +34,6 @@ export interface FailedAttempt {
   readonly attempt: number
   /** Identifies a queue's job in the log, because each of its attempts has a different offset. */
   readonly jobId?: string | undefined
-  /** Replaces "it is retried" in the log, if a queue's retry will not or may not run. */
-  readonly fate?: string | undefined
 }
 
 /** What a queue knows about a failed job beyond its record. */
@@ -191,7 +189,7 @@ export class Failures {
 
   #report(failed: FailedAttempt, step: Omit<HandlerFailure, 'attempt'>): void {
     const { record, error, attempt } = failed
-    const what = step.next === 'retry' ? (failed.fate ?? 'it is retried') : `the record is in ${step.topic} now`
+    const what = step.next === 'retry' ? 'it is retried' : `the record is in ${step.topic} now`
     this.#warn(`${describeAttempt(failed)}: ${what}`, error)
 
     // The callback may throw or reject, and is not awaited.

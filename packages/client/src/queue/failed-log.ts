@@ -18,8 +18,6 @@ import { type LogRange, readLogRanges } from './progress.ts'
 
 export interface FailedRecord extends RawJob, Pick<FailedJob<unknown>, 'id' | 'error' | 'attempts' | 'failedAt'> {
   readonly lineage: Lineage | undefined
-  /** True if no other job with its id may supersede it. */
-  readonly isKept: boolean
 }
 
 /** A failed job with the position at which its dead letter was first written. */
@@ -30,7 +28,7 @@ export interface FailedJobSummary extends Pick<FailedRecord, 'id' | 'error' | 'f
 
 export const SCAN_FAILED = Symbol.for('odradek.scanFailed')
 
-/** In the report of a job with an id whose worker had `keepRetries`. */
+/** In the report of a job with an id. Without it, `retryFailed` of release 0.11 runs only the last job of each id. */
 export const KEEP_HEADER = 'dlq.job.keep'
 
 /** Polls are short, because a poll that only skips a transaction marker does not return before its timeout. */
@@ -171,7 +169,6 @@ function parseFailedRecord(record: ConsumerRecord): FailedRecord {
     value: record.rawValue,
     headers: headers.filter(({ key }) => key !== DELIVER_AT_HEADER),
     timestamp: parseOccurrenceMs(readReport(LINEAGE_REPORT_HEADER)) ?? timestamp,
-    isKept: readReport(KEEP_HEADER) !== undefined,
     lineage: parseLineage(readReport(LINEAGE_REPORT_HEADER), timestamp),
     error: {
       name: readReport('dlq.error.name') ?? 'Error',

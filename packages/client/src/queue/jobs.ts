@@ -69,7 +69,7 @@ export interface Schedule<V> {
 
 export interface JobCounts {
   readonly waiting: number
-  /** Jobs that are running, or are in backoff with `keepRetries` or because their retry could not be stored. */
+  /** Jobs that are running, or are in backoff with an id or because their retry could not be stored. */
   readonly active: number
   /** Jobs that are not due yet, including retries in backoff. */
   readonly delayed: number

@@ -332,7 +332,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
       const page = inOrder(inOrder(index.listFailed()).slice(offset, offset + limit))
       const failedRecords = readFailedRecords(this.#context, page, signal)
       return inOrder(
-        await Array.fromAsync(failedRecords, async ({ lineage: _, isKept: __, ...failedRecord }) => ({
+        await Array.fromAsync(failedRecords, async ({ lineage: _, ...failedRecord }) => ({
           ...failedRecord,
           ...(await this.#toListed(failedRecord))
         }))

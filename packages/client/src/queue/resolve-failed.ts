@@ -4,7 +4,14 @@
 // All callers use the same transactional id, and read the topic only after acquiring it, so a caller with a stale view
 // is fenced.
 import { errorText } from '@odradek/base'
-import { DELIVER_AT_HEADER, ErrorCode, JOB_ID_PARTITION, readJobId, toCommandHeaders } from '@odradek/protocol'
+import {
+  DELIVER_AT_HEADER,
+  ErrorCode,
+  JOB_ID_PARTITION,
+  parseJobRefusal,
+  readJobId,
+  toCommandHeaders
+} from '@odradek/protocol'
 import { KafkaError } from '../errors.ts'
 import { isTooLarge } from '../failures/copies.ts'
 import { backoffMs, sleep, unlessAborted } from '../network/retry.ts'
@@ -32,8 +39,6 @@ interface Progress {
   canTrim: boolean
   count: number
   readonly pacing: Pacing
-  /** For each id, the number of failed jobs that were resolved without a run, because a later one has the id. */
-  readonly merged: Map<string, number>
 }
 
 const CLOSE_TIMEOUT_MS = 2000
@@ -46,13 +51,7 @@ export async function resolveFailedJobs(context: QueueContext, resolution: Resol
   const { cluster } = context
   const { selection, signal } = resolution
   const wanted = selection === 'all' ? undefined : new Set(selection)
-  const progress: Progress = {
-    wanted,
-    canTrim: false,
-    count: 0,
-    pacing: new Pacing(cluster.world.clock),
-    merged: new Map()
-  }
+  const progress: Progress = { wanted, canTrim: false, count: 0, pacing: new Pacing(cluster.world.clock) }
 
   for (let failures = 0; ; failures++) {
     try {
@@ -63,8 +62,6 @@ export async function resolveFailedJobs(context: QueueContext, resolution: Resol
       break
     } catch (error) {
       if (!hasErrorCode(error, ...FENCED)) throw error
-    } finally {
-      reportMerged(context, progress.merged)
     }
     await sleep(cluster.world, backoffMs(FENCED_BACKOFF, failures, cluster.world), signal)
   }
@@ -76,33 +73,6 @@ export async function resolveFailedJobs(context: QueueContext, resolution: Resol
 
 function warnOfKeptJobs(context: QueueContext, error: unknown): void {
   warn(context, `Resolved jobs stay on the disk in ${context.layout.failedTopic}: ${errorText(error)}`)
-}
-
-function reportMerged(context: QueueContext, merged: Map<string, number>): void {
-  if (merged.size === 0) return
-
-  const count = merged.values().reduce((sum, each) => sum + each)
-  const example = JSON.stringify(merged.keys().next().value)
-  merged.clear()
-  warn(
-    context,
-    `The handler failed for several jobs with the same id in the queue ${context.layout.name}, such as ${example}. retryFailed adds the last job of each id, which supersedes ${count} in all. To retry every job, pass keepRetries to work()`
-  )
-}
-
-/** The id under which a failed job competes with other jobs, if any. */
-function readContestedId({ headers, isKept }: FailedRecord): string | undefined {
-  return isKept ? undefined : readJobId(headers)
-}
-
-/** Maps each id to its last failed job. */
-async function findLastJobs(failedRecords: Iterable<FailedRecord> | AsyncIterable<FailedRecord>) {
-  const lastJobs = new Map<string | undefined, string>()
-  for await (const failedRecord of failedRecords) {
-    const id = readContestedId(failedRecord)
-    if (id !== undefined) lastJobs.set(id, failedRecord.id)
-  }
-  return lastJobs
 }
 
 /**
@@ -120,17 +90,13 @@ async function resolvePass(
   const { transactionTimeoutMs } = pacing
   const producer = context.clients.producer({ ...ANY_SIZE, transactionalId, transactionTimeoutMs, compressionType })
   const tooLarge: string[] = []
-  let lastJobs: Map<string | undefined, string> | undefined
 
   const commitWhatFits = async (failedRecords: readonly FailedRecord[]): Promise<void> => {
-    const isMerged = (each: FailedRecord) => (lastJobs?.get(readContestedId(each)) ?? each.id) !== each.id
     try {
-      const added = failedRecords.filter((each) => !isMerged(each))
-      await pacing.time(() => commit(context, producer, { resolved: failedRecords, added }, resolution))
+      const write = (holdsIds: boolean) =>
+        pacing.time(() => commit(context, producer, failedRecords, { ...resolution, holdsIds }))
+      await write(true).catch((error) => (cannotHoldIds(error) ? write(false) : Promise.reject(error)))
       progress.count += failedRecords.length
-      for (const id of failedRecords.filter(isMerged).map(readContestedId)) {
-        if (id !== undefined) progress.merged.set(id, (progress.merged.get(id) ?? 0) + 1)
-      }
     } catch (error) {
       if (!isTooLarge(error)) throw error
       if (failedRecords.length === 1) {
@@ -161,13 +127,8 @@ async function resolvePass(
     progress.canTrim ||= !failed.some(({ id, offset }) => !wanted.has(id) && offset === ranges[0].logStartOffset)
     if (resolution.action === 'retry' && entries.length > 0) await resolution.prepareRetrying('retried')
 
-    const read = () => readFailedRecords(context, entries, signal)
     const measure = resolution.action === 'retry' ? measureRecord : () => OVERHEAD_BYTES
-    for await (const chunk of pacing.inChunks(read(), measure)) {
-      // An older job of this chunk would become pending, and supersede a newer one of a later chunk.
-      if (resolution.action === 'retry' && chunk.some(readContestedId)) {
-        lastJobs ??= await findLastJobs(chunk.length === entries.length ? chunk : read())
-      }
+    for await (const chunk of pacing.inChunks(readFailedRecords(context, entries, signal), measure)) {
       await commitWhatFits(chunk)
     }
     if (resolution.action === 'remove') await prepareErasure(context, progress, { producer, ranges, index, signal })
@@ -198,40 +159,47 @@ async function prepareErasure(
   }
 }
 
+/** Apache Kafka has no ids, and a leader of release 0.11 rejects the command. The jobs then run as ordinary records. */
+function cannotHoldIds(error: unknown): boolean {
+  return hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION) || parseJobRefusal(errorText(error))?.kind === 'invalid'
+}
+
 async function commit(
   context: QueueContext,
   producer: Producer,
-  { resolved, added }: Record<'resolved' | 'added', readonly FailedRecord[]>,
-  { action, signal, prepareRetrying }: Resolution
+  resolved: readonly FailedRecord[],
+  { action, signal, prepareRetrying, holdsIds }: Resolution & { readonly holdsIds: boolean }
 ): Promise<void> {
   const { topic, failedTopic } = context.layout
   const timestamp = Math.floor(context.cluster.world.clock.now())
-  const jobs = toRetriedJobs(added, timestamp)
-  if (action === 'retry' && jobs.some((job) => 'partition' in job)) await prepareRetrying('identified')
+  const jobs = action === 'retry' ? toRetriedJobs(resolved, timestamp, holdsIds) : []
+  if (jobs.some((job) => 'partition' in job)) await prepareRetrying('identified')
   const marks = resolved.map(({ id }) => createResolutionRecord(id))
 
   const committing = producer.transaction(
     async (tx) => {
       await explainDenial(context, `Write on the topic ${failedTopic}`, tx.sendBatch(failedTopic, marks, { signal }))
-      if (action === 'retry' && jobs.length > 0)
-        await explainDenial(context, `Write on the topic ${topic}`, tx.sendBatch(topic, jobs, { signal }))
+      // Commands have their own batches, so that the error of a rejected batch is that of a command.
+      for (const batch of Map.groupBy(jobs, (job) => 'partition' in job).values()) {
+        await explainDenial(context, `Write on the topic ${topic}`, tx.sendBatch(topic, batch, { signal }))
+      }
     },
     { signal }
   )
   return unlessAborted(committing, signal)
 }
 
-/** A kept job becomes an ordinary record, which neither waits for its id nor yields to a pending job. */
-function toRetriedJobs(failedRecords: readonly FailedRecord[], timestamp: number) {
+/** A job with an id becomes a kept retry, which waits for the id's running job, and precedes its pending one. */
+function toRetriedJobs(failedRecords: readonly FailedRecord[], timestamp: number, holdsIds: boolean) {
   return failedRecords.map((failedRecord) => {
     const { key, value, headers, lineage } = failedRecord
     const next = lineage && { ...lineage, manualRetries: lineage.manualRetries + 1 }
-    if (readContestedId(failedRecord) === undefined) {
+    if (!holdsIds || readJobId(headers) === undefined) {
       return { key, value, timestamp, headers: [...headers, ...toLineageHeaders(next, timestamp)] }
     }
 
     const atOnce = [...toLineageHeaders(next, 0), { key: DELIVER_AT_HEADER, value: '0' }]
-    const all = [...headers, ...atOnce, ...toCommandHeaders('keep')]
+    const all = [...headers, ...atOnce, ...toCommandHeaders('keep-retry')]
     return { key, value, timestamp, partition: JOB_ID_PARTITION, headers: all }
   })
 }

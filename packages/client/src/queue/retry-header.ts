@@ -20,7 +20,6 @@ export interface RetryState extends JobOrigin {
 interface LeaderFields {
   /** The leader drops the retry if this record has finished elsewhere. */
   readonly failedOffset?: number | undefined
-  readonly isPostponed?: true | undefined
 }
 
 export const RETRY_HEADER = 'queue.retry'

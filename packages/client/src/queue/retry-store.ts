@@ -1,15 +1,14 @@
 // Stores a queue's retries as delayed records in its own topic, and prepares its dead letters.
 // If a retry cannot be stored, for whatever reason, the worker keeps the job locked and waits in memory.
 //
-// With `keepRetries`, the retry of a job with an id is a command, which the leader holds ahead of the id's pending job.
+// The retry of a job with an id is a command, which the leader holds ahead of the id's pending job.
 import { errorText } from '@odradek/base'
 import { ErrorCode, JOB_ID_PARTITION, readJobId, toCommandHeaders, toReleasedHeaders } from '@odradek/protocol'
-import { askLeaders } from '../admin/backlog.ts'
 import { toKafkaError } from '../errors.ts'
 import type { DeadLetterSender } from '../failures/copies.ts'
 import type { DeadLetterDetails } from '../failures/failures.ts'
 import type { AnyRecord } from '../share/share-partition.ts'
-import type { PauseOutcome, QueueStore, Retry, StoredRetry } from '../share/worker/job-store.ts'
+import type { PauseOutcome, QueueStore, Retry } from '../share/worker/job-store.ts'
 import { type QueueContext, warn } from './context.ts'
 import { errorDetailHeaders } from './error-details.ts'
 import { KEEP_HEADER } from './failed-log.ts'
@@ -19,13 +18,10 @@ import { LINEAGE_REPORT_HEADER, readLineage, toLineageHeaders } from './lineage.
 import type { ResultWriter } from './results/writer.ts'
 import { callerHeaders, type RetryState, readRetryState, toRetryHeaders } from './retry-header.ts'
 import type { Setup } from './setup.ts'
-import type { WorkOptions } from './work-options.ts'
 
 /** After a rejection that would affect all jobs, no retry is stored for this long. */
 const SUSPENSION_MS = 30_000
 const ROUNDING_MS_MAX = 100
-/** Short, because the job is acknowledged only after the lookup. */
-const LOOKUP_TIMEOUT_MS = 2000
 /** The retry is stored only after the pause, which must leave time for that within a shutdown. */
 const PAUSE_TIMEOUT_MS = 3000
 
@@ -33,23 +29,16 @@ export class RetryStore implements QueueStore {
   readonly #context: QueueContext
   readonly #setup: Setup
   readonly #results: ResultWriter | undefined
-  readonly #keepsRetries: boolean
   /** Each cause is reported once. Apache Kafka's lack of delays and a shutdown need no report. */
   readonly #reportedCodes = new Set(['UNSUPPORTED_VERSION', 'CLIENT_CLOSED'])
   #suspendedUntilMs = -Infinity
   readonly #reportedPauseCodes = new Set(['CLIENT_CLOSED'])
   #pausing: { readonly forMs: number; readonly done: Promise<PauseOutcome> } | undefined
 
-  constructor(
-    context: QueueContext,
-    setup: Setup,
-    { keepRetries = false }: Pick<WorkOptions, 'keepRetries'>,
-    results: ResultWriter | undefined
-  ) {
+  constructor(context: QueueContext, setup: Setup, results: ResultWriter | undefined) {
     this.#results = results
     this.#context = context
     this.#setup = setup
-    this.#keepsRetries = keepRetries
   }
 
   readId(record: AnyRecord): string {
@@ -60,35 +49,33 @@ export class RetryStore implements QueueStore {
     return readRetryState(record.headers)?.attempts ?? 0
   }
 
-  async storeRetry(retry: Retry, sender: Pick<DeadLetterSender, 'send'>): Promise<StoredRetry | undefined> {
+  async storeRetry(retry: Retry, sender: Pick<DeadLetterSender, 'send'>): Promise<boolean> {
     const { clock } = this.#context.cluster.world
-    const { record, delayMs, isParked, isPostponed } = retry
-    if (clock.monotonicMs() < this.#suspendedUntilMs) return undefined
+    const { record, delayMs, isParked } = retry
+    if (clock.monotonicMs() < this.#suspendedUntilMs) return false
 
     const id = record.partition === JOB_ID_PARTITION ? readJobId(record.headers) : undefined
-    const isKept = id !== undefined && this.#keepsRetries
     const failedAtMs = clock.now()
     try {
       const checked = await this.#setup.prepareAdding('delayed')
-      // The leader counts a parked job as finished, and would drop its retry as late.
-      if (isKept && isParked) return undefined
 
       // A partition holds a limited number of delivery times. Rounding up by at most 1% lets a batch share one.
       const unitMs = Math.max(1, Math.min(ROUNDING_MS_MAX, Math.floor(delayMs / 100)))
       const dueMs = unitMs * Math.ceil((failedAtMs + (retry.clockLeadMs ?? checked.clockLeadMs) + delayMs) / unitMs)
 
-      const state = { ...toNextState(retry, dueMs), isPostponed: (isPostponed && id !== undefined) || undefined }
+      const state = toNextState(retry, dueMs)
       const lineage = toLineageHeaders(readLineage(record), dueMs)
+      // The leader counts a parked job as finished, and would drop a retry with its offset as late.
       const failedOffset = id === undefined || isParked ? undefined : record.offset
       const own = [...callerHeaders(record.headers), ...lineage, ...toRetryHeaders({ ...state, failedOffset })]
-      const headers = isKept ? [...toReleasedHeaders(own), ...toCommandHeaders('keep-retry')] : own
+      const headers = id === undefined ? own : [...toReleasedHeaders(own), ...toCommandHeaders('keep-retry')]
       const { topic, rawKey: key, rawValue: value } = record
       await sender.send({ topic, partition: record.partition, key, value, headers })
     } catch (error) {
       this.#onRefusal(error)
-      return undefined
+      return false
     }
-    return id === undefined || isKept ? {} : await this.#findFate(record, id)
+    return true
   }
 
   /** The handlers that a service refuses at the same time share a request, unless one asks for a longer pause. */
@@ -121,38 +108,6 @@ export class RetryStore implements QueueStore {
     }
   }
 
-  #isKept(record: AnyRecord): boolean {
-    return this.#keepsRetries && readJobId(record.headers) !== undefined
-  }
-
-  /**
-   * A write succeeds even if the leader drops the retry, so this asks for the id's pending job. The leader cannot have
-   * released that job, because the failed record is not acknowledged yet.
-   */
-  async #findFate(record: AnyRecord, id: string): Promise<StoredRetry> {
-    const { cluster } = this.#context
-    const partitions = [{ topic: record.topic, partition: record.partition }]
-    const query = { groupId: '', jobId: id, limit: 1, isQueue: true }
-    const reports = await cluster
-      .within('work()', { timeoutMs: LOOKUP_TIMEOUT_MS }, (signal) =>
-        askLeaders(cluster, partitions, query, { signal })
-      )
-      .catch(() => undefined)
-
-    const report = reports?.values().next().value
-    const pending = report?.delayedRecords.at(0)
-    const name = JSON.stringify(id)
-    if (report !== undefined && report.runningJobs >= 0 && report.delayed === 0) {
-      return { fate: `its retry is dropped, because the job has finished elsewhere or the id ${name} was cancelled` }
-    }
-    if (pending === undefined) return { fate: `it is retried, unless a newer job with the id ${name} supersedes it` }
-
-    const state = readRetryState(pending.headers)
-    if (state !== undefined && jobId(state) === jobId(record)) return {}
-    const fate = `it is superseded by the pending job with the id ${name}, and will not run again. To retry such jobs, pass keepRetries to work()`
-    return { fate, isSuperseded: true }
-  }
-
   async prepareDeadLetter(record: AnyRecord, error: unknown): Promise<DeadLetterDetails> {
     // A write would create a missing topic with the default retention. The periodic check reports a failure here.
     await this.#setup.prepareAdding('failed').catch(() => {})
@@ -160,7 +115,7 @@ export class RetryStore implements QueueStore {
     const { partition, offset, timestamp } = readRetryState(record.headers) ?? record
     const origin = { topic: record.topic, partition, offset, timestamp }
     const lineage = toLineageHeaders(readLineage(record), timestamp, LINEAGE_REPORT_HEADER)
-    const keep = this.#isKept(record) ? [{ key: KEEP_HEADER, value: 'true' }] : []
+    const keep = readJobId(record.headers) !== undefined ? [{ key: KEEP_HEADER, value: 'true' }] : []
     return {
       origin,
       ownHeaders: callerHeaders(record.headers),

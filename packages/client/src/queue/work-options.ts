@@ -46,11 +46,8 @@ export interface WorkOptions {
    * TimeoutError. Default: none.
    */
   readonly timeoutMs?: number
-  /**
-   * If true, a job with an id is retried even if its id has a newer job, which waits for it. Default false: the newer
-   * job supersedes the retry.
-   */
-  readonly keepRetries?: boolean
+  /** Has no effect: a job with an id is always retried, and a newer job of the id waits for it. */
+  readonly keepRetries?: true
   /** Called after each failed attempt with `(error, { id, key, attempt, isFinal })`. */
   readonly onFailure?: (error: unknown, failure: JobFailure) => unknown
   /** Aborting this signal stops the worker without an error. */
@@ -80,7 +77,7 @@ const workNames: NamesOf<WorkOptions> = {
 export function checkWorkOptions(given: WorkOptions): WorkOptions {
   requireOptions('work()', given, workNames, { retry: 'attempts', retries: 'attempts', timeout: 'timeoutMs' })
   const options = withTimeouts('work()', withTimeouts('work()', given), ['graceMs'])
-  const { concurrency, attempts, timeoutMs, onFailure, isOutage, graceMs = 0, keepRetries = false } = options
+  const { concurrency, attempts, timeoutMs, onFailure, isOutage, graceMs = 0, keepRetries = true } = options
 
   const givenBackoff = options.backoff ?? {}
   requireOptions('The backoff of work()', givenBackoff, { initialMs: true, maxMs: true }, { delay: 'initialMs' })
@@ -93,7 +90,11 @@ export function checkWorkOptions(given: WorkOptions): WorkOptions {
   if (attempts !== Infinity) requireCount('attempts', attempts)
   if (timeoutMs !== undefined && timeoutMs <= 0) throw invalidConfig(`timeoutMs must be above 0, not ${timeoutMs}`)
   if (graceMs < 0) throw invalidConfig(`graceMs must be at least 0, not ${graceMs}`)
-  if (typeof keepRetries !== 'boolean') throw invalidConfig(`keepRetries must be a boolean, not ${quoted(keepRetries)}`)
+  if (keepRetries !== true) {
+    throw invalidConfig(
+      `keepRetries cannot be ${quoted(keepRetries)}, because failed jobs were lost that way. Remove the option`
+    )
+  }
   if (onFailure !== undefined && typeof onFailure !== 'function') throw invalidConfig('onFailure must be a function')
   if (isOutage !== undefined && typeof isOutage !== 'function') throw invalidConfig('isOutage must be a function')
   return { ...options, backoff }

@@ -39,7 +39,7 @@ export async function runWorker<V>(host: WorkerHost<V>, handler: JobHandler<V>, 
   const context = host.context
   const { groupId, failedTopic } = context.layout
   const checked = checkWorkOptions(options)
-  const runOptions = toRunOptions<V>(checked, failedTopic, new RetryStore(context, host.setup, checked, host.results))
+  const runOptions = toRunOptions<V>(checked, failedTopic, new RetryStore(context, host.setup, host.results))
   const limited =
     host.results?.wrapHandler(handler, checked.timeoutMs) ??
     withTimeLimit(context.cluster.world, 'job', handler, checked.timeoutMs)

@@ -67,25 +67,20 @@ scenario('RetryLater uses no attempt, is no failure, and survives a deployment',
   assert.deepEqual([warnings, failures, (await queue.counts()).failed], [[], [], 0])
 })
 
-for (const keepRetries of [false, true]) {
-  scenario(`a postponed job meets a newer job as a retry does, with keepRetries ${keepRetries}`, async (scene) => {
-    const { queue, warnings, sleep } = scene
-    const runs: string[] = []
-    await queue.add('old', { id: 'a' })
-    void queue.work(
-      async ({ value }) => {
-        if (runs.push(value) > 1) return
-        await queue.add('new', { id: 'a' })
-        throw new RetryLater({ afterMs: 3000 })
-      },
-      { keepRetries, attempts: 1 }
-    )
-    await sleep(10_000)
-    assert.deepEqual(runs, keepRetries ? ['old', 'old', 'new'] : ['old', 'new'])
-    assert.equal(warnings.length, keepRetries ? 0 : 1)
-    for (const warning of warnings) assert.match(warning, /was postponed, but it is superseded/)
-  })
-}
+scenario('a postponed job runs before a newer job of its id', async ({ queue, warnings, sleep }) => {
+  const runs: string[] = []
+  await queue.add('old', { id: 'a' })
+  void queue.work(
+    async ({ value }) => {
+      if (runs.push(value) > 1) return
+      await queue.add('new', { id: 'a' })
+      throw new RetryLater({ afterMs: 3000 })
+    },
+    { attempts: 1 }
+  )
+  await sleep(10_000)
+  assert.deepEqual([runs, warnings], [['old', 'old', 'new'], []])
+})
 
 scenario('with pauseQueue, no job starts during the delay, not even a prefetched one', async ({ queue, sleep }) => {
   const done = new Set<string>()

@@ -24,16 +24,11 @@ export type ScheduleRule = { readonly cron: string; readonly timeZone: string } 
 /** The first three add a job, and differ in what happens to a pending one. `rule` is a formatted ScheduleRule. */
 export type JobCommand =
   | { readonly action: 'keep' | 'replace' | 'update' | 'cancel'; readonly id: string }
-  /** `failedOffset` is that of the record whose handler threw. Workers before release 0.9 omit it. */
-  | {
-      readonly action: 'retry'
-      readonly id: string
-      readonly failedOffset?: number | undefined
-      /** The handler threw `RetryLater`, which is not a failure. */
-      readonly isPostponed?: boolean
-    }
-  /** A retry that runs before the id's pending job, instead of yielding to it. */
-  | { readonly action: 'keep-retry'; readonly id: string; readonly failedOffset: number }
+  /**
+   * Holds a job ahead of the id's pending one. `failedOffset` is that of the record whose handler threw. It is absent
+   * if that record is finished already, as for a parked job and for `retryFailed`.
+   */
+  | { readonly action: 'retry'; readonly id: string; readonly failedOffset?: number | undefined }
   | { readonly action: 'schedule'; readonly id: string; readonly rule: string }
 
 interface Header {
@@ -81,8 +76,8 @@ export function readJobId(headers: readonly Header[]): string | undefined {
 }
 
 /**
- * Returns undefined for an ordinary record. A retry has no command header, because workers of release 0.7 write none.
- * An id alone is not a command, because those workers may copy it to unrelated jobs.
+ * Returns undefined for an ordinary record. A worker of release 0.11 may write a retry without a command header.
+ * An id alone is not a command, because other clients may copy it to unrelated jobs.
  */
 export function parseJobCommand(headers: readonly Header[]): JobCommand | 'invalid' | undefined {
   const idAt = headers.findLastIndex(({ key }) => key === JOB_ID_HEADER)
@@ -97,9 +92,7 @@ export function parseJobCommand(headers: readonly Header[]): JobCommand | 'inval
     const isRetry = retryAt > idAt && headers[retryAt].value?.[0] === OPENING_BRACE
     if (!isRetry || id === undefined) return undefined
 
-    const state = String(headers[retryAt].value)
-    const isPostponed = state.includes('"isPostponed":true')
-    return { action: 'retry', id, failedOffset: parseFailedOffset(state), ...(isPostponed && { isPostponed }) }
+    return { action: 'retry', id, failedOffset: parseFailedOffset(String(headers[retryAt].value)) }
   }
 
   const { value } = headers[at]
@@ -108,7 +101,7 @@ export function parseJobCommand(headers: readonly Header[]): JobCommand | 'inval
   if (text === 'keep' || text === 'replace' || text === 'update' || text === 'cancel') return { action: text, id }
   if (text === 'keep-retry') {
     const failedOffset = parseFailedOffset(String(headers.findLast(({ key }) => key === RETRY_HEADER)?.value))
-    return failedOffset === undefined ? 'invalid' : { action: text, id, failedOffset }
+    return { action: 'retry', id, failedOffset }
   }
   return parseScheduleRule(text) === undefined ? 'invalid' : { action: 'schedule', id, rule: text }
 }
@@ -160,25 +153,24 @@ export function parseJobRefusal(text: string): { readonly kind: JobRefusal; read
 // A kept retry is stored like the pending job of an id, under a name that is too long to be an id. The control records
 // therefore need no new field: a leader or a restore of release 0.9 keeps the entry, and takes it for another id's job.
 const AHEAD = 'ahead '
-const APART = 'apart '
 
-interface KeptRetry {
-  readonly id: string
-  readonly failedOffset: number
-  /** False if the failed record ran without a release, as after `retryFailed`. Its retry then ignores the id too. */
-  readonly holdsId: boolean
-}
+/** `position` is an offset of the append that holds the retry, which no other entry has. */
+type KeptRetry = { readonly id: string } & ({ readonly failedOffset: number } | { readonly position: number })
 
-/** A record that fails twice, because its acknowledgement was lost, gets the same name. */
-export function nameKeptRetry({ id, failedOffset, holdsId }: KeptRetry): string {
-  return `${holdsId ? AHEAD : APART}${failedOffset}`.padEnd(JOB_ID_BYTES_MAX) + id
+/**
+ * A record that fails twice, because its acknowledgement was lost, gets the same name. The names of an id sort in the
+ * order of their runs: the retry of the job that has begun, and then the others as they were written.
+ */
+export function nameKeptRetry(retry: KeptRetry): string {
+  const label = 'failedOffset' in retry ? retry.failedOffset : `new ${String(retry.position).padStart(16, '0')}`
+  return `${AHEAD}${label}`.padEnd(JOB_ID_BYTES_MAX) + retry.id
 }
 
 export function isKeptRetryName(name: string | undefined): boolean {
   return name !== undefined && name.length > JOB_ID_BYTES_MAX
 }
 
-/** The id that is running while the entry with this name runs. */
+/** The id that is running while the entry with this name runs. Release 0.11 also stored retries that block no id. */
 export function findRunningId(name: string): string {
   return isKeptRetryName(name) && name.startsWith(AHEAD) ? name.slice(JOB_ID_BYTES_MAX) : name
 }

@@ -16,20 +16,20 @@ function fail(): never {
 
 export const failedIds = archived({
   name: 'failed-ids',
-  title: 'a retry stays the pending job of its id, and failed jobs that were kept are not merged',
+  title: 'a retry keeps its attempt, and the failed jobs of an id all run again',
 
   async record() {
     await using node = await startNode({ dataDir: 'data' })
     const index = node.kafka.queue<string>('index', { partitions: 1 })
     const billing = node.kafka.queue<string>('billing', { partitions: 1 })
     await index.add('first', { id: 'page' })
-    const working = [index.work(fail, POLICY), billing.work(fail, { attempts: 1, keepRetries: true })]
+    const working = [index.work(fail, POLICY), billing.work(fail, { attempts: 1 })]
 
     for (const [at, month] of ['January', 'February'].entries()) {
       await billing.add(month, { id: 'ann' })
       await eventually(async () => assertFields(await billing.counts(), { active: 0, failed: at + 1 }), WAIT_MS)
     }
-    await eventually(async () => assertFields(await index.counts(), { waiting: 0, active: 0, delayed: 1 }), WAIT_MS)
+    await eventually(async () => assertFields(await index.counts(), { waiting: 0, active: 1, delayed: 0 }), WAIT_MS)
     await Promise.all([index.close(), billing.close(), ...working])
   },
 
@@ -37,7 +37,6 @@ export const failedIds = archived({
     await using node = await startNode({ dataDir: 'data' })
     const queues = ['index', 'billing'].map((name) => node.kafka.queue<string>(name))
     const [index, billing] = queues
-    await index.add('second', { id: 'page' })
     assert.equal(await billing.retryFailed('all'), 2)
 
     await node.broker.stop()

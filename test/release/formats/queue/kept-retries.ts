@@ -8,7 +8,7 @@ import { startNode } from '../test-node.ts'
 
 const HOUR_MS = 3_600_000
 const WAIT_MS = 60_000
-const POLICY = { keepRetries: true, backoff: { initialMs: HOUR_MS, maxMs: HOUR_MS } }
+const POLICY = { backoff: { initialMs: HOUR_MS, maxMs: HOUR_MS } }
 
 export const keptRetries = archived({
   name: 'kept-retries',

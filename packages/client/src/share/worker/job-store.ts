@@ -39,12 +39,6 @@ export interface Retry {
   readonly isPostponed: boolean
 }
 
-export interface StoredRetry {
-  /** For the log, unless the retry is known to be pending. */
-  readonly fate?: string | undefined
-  readonly isSuperseded?: boolean
-}
-
 /**
  * - `enforced`: no leader hands out jobs.
  * - `stored`: the controller has the pause, but a leader has not confirmed it.
@@ -56,8 +50,8 @@ export type PauseOutcome = 'enforced' | 'stored' | 'refused' | 'unanswered'
 export interface QueueStore {
   readId(record: AnyRecord): string
   readAttempts(record: AnyRecord): number
-  /** Resolves to undefined if the retry is not stored. Never rejects. */
-  storeRetry(retry: Retry, sender: Pick<DeadLetterSender, 'send'>): Promise<StoredRetry | undefined>
+  /** Resolves to false if the retry is not stored. Never rejects. */
+  storeRetry(retry: Retry, sender: Pick<DeadLetterSender, 'send'>): Promise<boolean>
   /** Never rejects. */
   pauseQueue(forMs: number): Promise<PauseOutcome>
   prepareDeadLetter(record: AnyRecord, error: unknown): Promise<DeadLetterDetails>
@@ -197,16 +191,9 @@ export class JobStore {
     if (this.#queue !== undefined) {
       const retry = { record, attempts: job.attempts, crashes: lock.deliveryCount - 1, ...details }
       const send: DeadLetterSender['send'] = (copy) => this.#openFailures().send(copy)
-      const stored = await this.#queue.storeRetry(retry, { send })
-      if (!details.isPostponed) this.#failures.reportRetry({ ...this.#describeFailure(delivery), fate: stored?.fate })
-      else if (stored?.isSuperseded) {
-        this.#cluster.world.logger.log(
-          'WARN',
-          LOGGER,
-          `The job ${this.readId(record)} was postponed, but ${stored.fate}`
-        )
-      }
-      return stored !== undefined
+      const isStored = await this.#queue.storeRetry(retry, { send })
+      if (!details.isPostponed) this.reportRetry(delivery)
+      return isStored
     }
 
     try {

@@ -127,7 +127,7 @@ scenario('jobs with ids alternate with a backlog', async ({ queue, runs, work, s
   assert.deepEqual(await counts(queue), [0, 0, 0, 0])
 })
 
-scenario('a retry keeps the id, and yields to a pending job', async ({ queue, runs, work, sleep }) => {
+scenario('a retry keeps the id, even if the id has a pending job', async ({ queue, runs, work, sleep }) => {
   work(async (value) => {
     if (value === 'old') await queue.add('new', { id: 'b' })
     if (value !== 'new') throw new Error('no')
@@ -136,15 +136,15 @@ scenario('a retry keeps the id, and yields to a pending job', async ({ queue, ru
   await queue.add('old', { id: 'b' })
   await sleep(10_000)
 
-  assert.deepEqual(runs.sort(), ['a:broken', 'a:broken', 'b:new', 'b:old'])
+  assert.deepEqual(runs.sort(), ['a:broken', 'a:broken', 'b:new', 'b:old', 'b:old'])
   const failed = await queue.listFailed()
-  assert.deepEqual(
-    failed.map(({ customId, headers }) => [customId, headers]),
-    [['a', []]]
-  )
+  assert.deepEqual(failed.map(({ customId, headers }) => [customId, headers]).sort(), [
+    ['a', []],
+    ['b', []]
+  ])
 })
 
-scenario('retryFailed yields to a pending job, in a queue with added partitions', async (scene) => {
+scenario('retryFailed runs its jobs before a pending job, in a queue with added partitions', async (scene) => {
   const { kafka, queue, runs, work, sleep } = scene
   let isBroken = true
   work(() => (isBroken ? Promise.reject(new PermanentError('no')) : undefined))
@@ -163,7 +163,7 @@ scenario('retryFailed yields to a pending job, in a queue with added partitions'
   assert.deepEqual(
     [runs, await counts(queue)],
     [
-      ['b:newer', 'a:pending'],
+      ['a:failed', 'b:older', 'b:newer', 'a:pending'],
       [0, 0, 0, 0]
     ]
   )

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import type { Prng } from '@odradek/base'
 import { type Job, type JobContext, Kafka, PermanentError, type Queue, RetryLater } from '@odradek/client'
 import { sweepSeeds } from '@odradek/testkit'
-import { type Logger, sleep } from '@odradek/world'
+import { sleep } from '@odradek/world'
 import type { SimNode, Simulation } from '@odradek/world/sim'
 import { hostOf, PORT, SimCluster } from '../../../../../test/cluster/sim-cluster.ts'
 import { FailureLedger } from './failure-ledger.ts'
@@ -30,7 +30,7 @@ sweepSeeds(
     // Two brokers and a separate controller are the cheapest cluster that can change its leader.
     const brokers = seed % 10 === 0 ? 3 : 2
     const options = { brokers, isCombined: brokers === 3, replicationFactor: 1, settings: brokerSettings(brokers) }
-    await sim.complete(new Scenario(await SimCluster.start(sim, options), { keepRetries: seed % 2 === 1 }).run())
+    await sim.complete(new Scenario(await SimCluster.start(sim, options)).run())
   }
 )
 
@@ -40,7 +40,6 @@ class Scenario {
   readonly #random: Prng
   readonly #model: Model
   readonly #failures: FailureLedger
-  readonly #keepRetries: boolean
   readonly #workers = new Map<SimNode, Kafka>()
   /** The jobs that have thrown `RetryLater`, which each does once, in its last attempt. */
   readonly #postponed = new Set<string>()
@@ -56,10 +55,9 @@ class Scenario {
   /** The job whose first worker loses its network, and the function that receives that worker. */
   #toCutOff: { readonly name: string; readonly onCut: (node: SimNode) => void } | undefined
 
-  constructor(cluster: SimCluster, options: { keepRetries: boolean }) {
-    this.#model = new Model(options)
-    this.#failures = new FailureLedger(options)
-    this.#keepRetries = options.keepRetries
+  constructor(cluster: SimCluster) {
+    this.#model = new Model()
+    this.#failures = new FailureLedger()
     this.#cluster = cluster
     this.#sim = cluster.sim
     this.#random = cluster.sim.prng.fork('ids')
@@ -91,15 +89,7 @@ class Scenario {
 
     await this.#drain()
     assert.deepEqual([...this.#model.listLost(), ...this.#owedOrdinary], [])
-    this.#failures.check(this.#model.hasHadFault ? undefined : this.#readSupersededFailures())
-  }
-
-  #readSupersededFailures(): number {
-    const logs = this.#cluster.brokers.map(({ server }) => server?.replicas.get(TOPIC, 0)?.clientLog ?? {})
-    return logs.reduce<number>(
-      (sum, log) => sum + ('supersededFailures' in log ? Number(log.supersededFailures) : 0),
-      0
-    )
+    this.#failures.check()
   }
 
   /** A night or a month passes. A fault may follow the next write. */
@@ -146,14 +136,13 @@ class Scenario {
     const onResolved = this.#model.beginAdd(added, action)
     await this.#queue.add(added.name, { id, delayMs, ifPending: action })
     onResolved(this.#nowMs)
-    if (action !== 'keep') this.#failures.onDisplaced(id, 'replaced')
     return added
   }
 
   async #cancel(id: string): Promise<void> {
     await this.#queue.cancel(id)
     this.#model.onCancelled(id, this.#nowMs)
-    this.#failures.onDisplaced(id, 'cancelled')
+    this.#failures.onCancelled(id)
   }
 
   get #nowMs(): number {
@@ -171,11 +160,7 @@ class Scenario {
   #connect(): { kafka: Kafka; node: SimNode } {
     const node = this.#sim.node(`client${++this.#machines}`)
     const brokers = this.#cluster.brokers.map(({ id }) => `${hostOf(id)}:${PORT}`)
-    const log: Logger['log'] = (level, name, message, error) => {
-      node.world.logger.log(level, name, message, error)
-      this.#failures.onLog(message)
-    }
-    return { kafka: new Kafka({ brokers, world: { ...node.world, logger: { ...node.world.logger, log } } }), node }
+    return { kafka: new Kafka({ brokers, world: node.world }), node }
   }
 
   async #takeStep(id: string): Promise<void> {
@@ -273,7 +258,6 @@ class Scenario {
     const options = {
       concurrency: this.#random.pick([1, 4]),
       attempts: ATTEMPTS,
-      keepRetries: this.#keepRetries,
       backoff: { initialMs: this.#random.pick([0, 200, 800]) }
     }
     this.#workers.set(node, kafka)

@@ -52,13 +52,8 @@ export class Model {
   hasHadFault = false
   /** A worker behind a split network may start a job whose lock it has lost. */
   hasHadSplit = false
-  readonly #keepsRetries: boolean
   readonly #added = new Map<string, Added>()
   readonly #ids = new Map<string, Id>()
-
-  constructor({ keepRetries }: { keepRetries: boolean }) {
-    this.#keepsRetries = keepRetries
-  }
 
   create(fields: Pick<Added, 'id' | 'kind' | 'notBeforeMs' | 'everyMs'>): Added {
     const added = { ...fields, name: `${fields.kind}${this.#added.size}`, manualRetries: 0, jobs: new Map() }
@@ -97,7 +92,7 @@ export class Model {
     }
   }
 
-  /** A failed job that is retried by hand counts as an `add` that keeps a pending job. */
+  /** A failed job that is retried by hand is owed a run. */
   beginRetry(added: Added): () => void {
     const state = this.#id(added.id)
     const { starts } = state
@@ -152,9 +147,6 @@ export class Model {
     const state = this.#id(added.id)
     state.starts++
     if (state.owed === added || state.owed === 'any') state.owed = undefined
-
-    // With `keepRetries`, `retryFailed` adds a job that does not wait for its id.
-    if (this.#keepsRetries && added.everyMs === undefined && jobs.keys().next().value !== run.jobId) return () => {}
 
     const key = `attempt ${run.attempt}.${run.postponements} of ${name} (${run.jobId})`
     const last = [...state.attempts.values()].at(-1)

@@ -29,37 +29,31 @@ function scenario(name: string, body: (scene: Scene) => Promise<void>): void {
 }
 
 /** The handler for `chained` adds next month's job. Every first attempt throws. Returns the jobs that succeeded. */
-async function failOnce({ queue, sleep }: Scene, keepRetries: boolean): Promise<string[]> {
+async function failOnce({ queue, sleep }: Scene): Promise<string[]> {
   const done: string[] = []
   await queue.addMany(['chained', 'alone'].map((id) => ({ id, value: id })))
-  void queue.work(
-    async ({ value }, { attempt }) => {
-      if (value === 'chained') await queue.add('next', { id: value, delayMs: MONTH_MS })
-      if (attempt === 1) throw new Error('no')
-      done.push(value)
-    },
-    { keepRetries }
-  )
+  void queue.work(async ({ value }, { attempt }) => {
+    if (value === 'chained') await queue.add('next', { id: value, delayMs: MONTH_MS })
+    if (attempt === 1) throw new Error('no')
+    done.push(value)
+  })
   await sleep(8000)
   assert.equal((await queue.get('chained')).pending?.value, 'next')
   return done.sort()
 }
 
 /** Fails three occurrences of a schedule, and retries them. Returns their times, and those of the later runs. */
-async function retryOccurrences({ queue, sleep }: Scene, keepRetries: boolean) {
+async function retryOccurrences({ queue, sleep }: Scene) {
   const failed: number[] = []
   const retried: number[] = []
   let isBroken = true
   await queue.schedule('daily', 'v', { everyMs: 5000 })
-  void queue.work(
-    ({ timestamp, customId }) => {
-      assert.equal(customId, 'daily')
-      if (!isBroken) return retried.push(timestamp)
-      failed.push(timestamp)
-      throw new PermanentError('no')
-    },
-    { keepRetries }
-  )
+  void queue.work(({ timestamp, customId }) => {
+    assert.equal(customId, 'daily')
+    if (!isBroken) return retried.push(timestamp)
+    failed.push(timestamp)
+    throw new PermanentError('no')
+  })
   await sleep(17_000)
   await queue.cancel('daily')
 
@@ -68,13 +62,6 @@ async function retryOccurrences({ queue, sleep }: Scene, keepRetries: boolean) {
   await sleep(2000)
   return { failed, retried }
 }
-
-scenario('the log says whether a failed job is retried or superseded', async (scene) => {
-  assert.deepEqual(await failOnce(scene, false), ['alone'])
-  assert.equal(scene.warnings.length, 2)
-  assert.match(scene.warnings[0], /: it is superseded by the pending job with the id "chained"/)
-  assert.match(scene.warnings[1], /: it is retried(?!,)/)
-})
 
 scenario('a stored retry has the offset of the record that failed', async ({ kafka, queue }) => {
   await queue.add('job', { id: 'a' })
@@ -88,15 +75,14 @@ scenario('a stored retry has the offset of the record that failed', async ({ kaf
   assert.equal(JSON.parse(String(state?.value)).failedOffset, failed.offset)
 })
 
-scenario('keepRetries retries a job although its id has a pending one', async (scene) => {
-  assert.deepEqual(await failOnce(scene, true), ['alone', 'chained'])
+scenario('a job is retried although its id has a pending one', async (scene) => {
+  assert.deepEqual(await failOnce(scene), ['alone', 'chained'])
 })
 
-scenario('with keepRetries, a job that is added during the backoff runs after the retry', async ({ queue, sleep }) => {
+scenario('a job that is added during the backoff runs after the retry', async ({ queue, sleep }) => {
   const runs: string[] = []
   await queue.add('old', { id: 'a' })
   void queue.work(({ value }) => assert.notEqual(runs.push(value), 1), {
-    keepRetries: true,
     concurrency: 2,
     backoff: { initialMs: 5000 }
   })
@@ -114,7 +100,6 @@ scenario('a kept retry keeps its attempts and its backoff through deployments', 
     void worker
       .queue<string>('sync')
       .work(({ value }, { attempt }) => assert.ok(runs.push(`${value} ${attempt}`) > 3), {
-        keepRetries: true,
         attempts: 3,
         backoff: { initialMs: 15_000, maxMs: 15_000 }
       })
@@ -128,13 +113,12 @@ scenario('a kept retry keeps its attempts and its backoff through deployments', 
   assert.equal((await queue.listFailed())[0].attempts, 3)
 })
 
-scenario('a job with a kept retry counts as running, and is not cancelled', async ({ queue, sleep }) => {
+scenario('a job with a kept retry counts as running', async ({ queue, sleep }) => {
   const ids: string[] = []
   await queue.add('old', { id: 'a' })
-  void queue.work(({ id }) => assert.notEqual(ids.push(id), 1), { keepRetries: true, backoff: { initialMs: 9000 } })
+  void queue.work(({ id }) => assert.notEqual(ids.push(id), 1), { backoff: { initialMs: 9000 } })
   while (ids.length === 0) await sleep(500)
   await sleep(1000)
-  await queue.cancel('a')
 
   assert.deepEqual(await queue.get('a'), { isRunning: true })
   assert.deepEqual(await queue.counts(), { waiting: 0, active: 1, delayed: 0, failed: 0, isExact: true })
@@ -154,22 +138,60 @@ scenario('a record with an id that no leader has released is retried', async ({ 
   assert.deepEqual(attempts, [1, 2])
 })
 
-scenario('retryFailed reports the occurrences that it merges, and keeps the time of the last', async (scene) => {
-  const { failed, retried } = await retryOccurrences(scene, false)
-  assert.deepEqual(retried, failed.slice(2))
-  assert.match(scene.warnings.at(-1) ?? '', /such as "daily".* supersedes 2 in all/)
+scenario('cancel removes a job in backoff', async ({ queue, sleep }) => {
+  const runs: string[] = []
+  await queue.add('old', { id: 'a' })
+  void queue.work(({ value }) => assert.notEqual(runs.push(value), 1), { backoff: { initialMs: 9000 } })
+  while (runs.length === 0) await sleep(500)
+  await sleep(1000)
+  await queue.cancel('a')
+  await sleep(15_000)
+  assert.deepEqual([runs, await queue.get('a')], [['old'], { isRunning: false }])
 })
 
-scenario('retryFailed runs every failed occurrence of a worker with keepRetries', async (scene) => {
-  const { failed, retried } = await retryOccurrences(scene, true)
-  assert.deepEqual(retried.sort(), failed)
+scenario('keepRetries can only be true', async ({ queue }) => {
+  await assert.rejects(
+    queue.work(() => {}, { keepRetries: false as never }),
+    { code: 'INVALID_CONFIG' }
+  )
+})
+
+scenario('retryFailed runs every failed occurrence, in order', async (scene) => {
+  const { failed, retried } = await retryOccurrences(scene)
+  assert.deepEqual(retried, failed)
   assert.equal(scene.warnings.length, 3)
 })
 
-scenario('retryFailed adds the last job of an id, even from a later transaction', async ({ kafka, queue }) => {
-  const letter = (value: string) => ({ value: `"${value}"`, headers: { 'odradek.job.id': 'a' } })
+const toLetter = (value: string, id = 'a') => ({ value: `"${value}"`, headers: { 'odradek.job.id': id } })
+
+scenario('the jobs of retryFailed do not overlap, and leave the pending job alone', async ({ kafka, queue, sleep }) => {
+  await queue.add('pending', { id: 'a', delayMs: MONTH_MS })
+  await kafka.producer().sendBatch('sync.jobs.failed', [toLetter('jan'), toLetter('feb')])
+  assert.equal(await queue.retryFailed('all'), 2)
+
+  const events: string[] = []
+  void queue.work(
+    async ({ value }, { attempt }) => {
+      events.push(value)
+      await sleep(500)
+      events.push('end')
+      assert.ok(value !== 'jan' || attempt > 1)
+    },
+    { concurrency: 5 }
+  )
+  await sleep(10_000)
+  assert.deepEqual(events, ['jan', 'end', 'jan', 'end', 'feb', 'end'])
+  assert.equal((await queue.get('a')).pending?.value, 'pending')
+})
+
+scenario('retryFailed runs jobs as ordinary records if the leader rejects their commands', async (scene) => {
+  const { kafka, queue, sleep } = scene
   await queue.setUp()
-  await kafka.producer().sendBatch('sync.jobs.failed', [...Array(1000).fill(letter('old')), letter('new')])
-  assert.equal(await queue.retryFailed('all'), 1001)
-  assert.equal((await queue.get('a')).pending?.value, 'new')
+  await kafka.producer().sendBatch('sync.jobs.failed', [{ value: '"plain"' }, toLetter('long', 'a'.repeat(200))])
+  assert.equal(await queue.retryFailed('all'), 2)
+
+  const runs: string[] = []
+  void queue.work(({ value }) => runs.push(value))
+  await sleep(8000)
+  assert.deepEqual(runs.sort(), ['long', 'plain'])
 })

@@ -38,7 +38,7 @@ const DURATIONS_MS = { quick: 0, slow: 400, long: 18_000, broken: 5, invalid: 5,
 const DATABASE_DOWN = new Error('the database is down')
 const failingCallback = () => Promise.reject(new Error('the error tracker is down'))
 
-/** `keepRetries` affects only jobs with ids, which have their own model. The scenario decides on `isOutage`. */
+/** `keepRetries` has no effect. The scenario decides on `isOutage`. */
 const WORK_CHOICES: Choices<Omit<WorkOptions, 'signal' | 'keepRetries' | 'isOutage'>> = {
   concurrency: [undefined, 3, 10],
   attempts: [undefined, 1, 3],
