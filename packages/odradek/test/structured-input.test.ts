@@ -100,3 +100,10 @@ test('a space after each comma is kept with one warning, and --trim removes it',
   assert.deepEqual(await read(quoted, true), { values: [['1', 'voilà', ' Bonn, DE ']], warnings: [] })
   assert.deepEqual((await read('a\tb\tc\n1\t\t x\n', true)).values, [['1', '', 'x']])
 })
+
+test('the key column of a table is found in any case, unless that is ambiguous', () => {
+  const key = (line: string) => objectReader('id', undefined, { isTable: true })(Buffer.from(line), 1).key
+  assert.equal(key('{"ID":"7"}'), '7')
+  assert.equal(key('{"ID":"7","id":"8"}'), '8')
+  assert.throws(() => key('{"ID":"7","Id":"8"}'), /has no field id/)
+})

@@ -83,7 +83,7 @@ export async function produce(argv: readonly string[], io: CommandIo): Promise<n
     ? createJsonReader(warnTo(io), parseTime)
     : form === 'lines'
       ? lineReader(args)
-      : objectReader(args.text('key-field'), warnTo(io))
+      : objectReader(args.text('key-field'), warnTo(io), { isTable: form === 'csv' })
   const encoder = await recordEncoder(args, io)
   const read: Read =
     encoder === undefined

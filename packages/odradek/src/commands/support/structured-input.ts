@@ -14,11 +14,19 @@ const invalid = (message: string, cause?: unknown) => new OdradekError('INPUT_IN
 /** UTF-16 without a byte order mark can be valid UTF-8, with a NUL beside each letter. */
 const isWide = (bytes: Buffer): boolean => bytes[0] === 0 || bytes[1] === 0
 
-/** Validates each line, and sends it unchanged. */
+/** The name itself, or else the only one that differs from it in case alone. */
+function findColumn(wanted: string, names: readonly string[]): string {
+  const similar = names.filter((name) => name.toLowerCase() === wanted.toLowerCase())
+  return similar.length === 1 ? similar[0] : wanted
+}
+
+/** Validates each line, and sends it unchanged. JSON's field names are case-sensitive, and a table's columns are not. */
 export function objectReader(
   keyField: string | undefined,
-  report: (message: string) => void = () => {}
+  report: (message: string) => void = () => {},
+  { isTable = false } = {}
 ): (line: Buffer, lineNumber: number) => InputRecord {
+  let column: string | undefined
   return (line, lineNumber) => {
     if (!isUtf8(line) || isWide(line)) throw invalid(`Line ${lineNumber}: ${NOT_UTF8}`)
     let fields: Record<string, unknown> | null
@@ -34,13 +42,14 @@ export function objectReader(
         "Line 1 is an array, which is treated as one record; to send each element separately, pipe the input through jq -c '.[]'"
       )
     if (keyField === undefined) return { value: line }
-    if (fields === null || !Object.hasOwn(fields, keyField)) {
+    column ??= isTable ? findColumn(keyField, Object.keys(fields ?? {})) : keyField
+    if (fields === null || !Object.hasOwn(fields, column)) {
       const names = typeof fields === 'object' ? Object.keys(fields ?? {}) : []
       const meant = closest(keyField, names)
       const hint = meant === undefined ? `it has ${names.slice(0, 20).join(', ') || 'none'}` : `did you mean ${meant}?`
       throw invalid(`Record ${lineNumber} has no field ${keyField}: ${hint}`)
     }
-    const key = fields[keyField]
+    const key = fields[column]
     if (typeof key === 'object' && key !== null)
       throw invalid(`Record ${lineNumber}: the key ${keyField} must be a string or a number`)
     return { key: key === null ? null : String(key), value: line }
