@@ -10,6 +10,18 @@ export const clientQueueMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/client/test/queue/queue.sim.ts', title: 'each attempt gets a new value' }
   },
   {
+    name: 'erasure: the log is deleted up to the oldest failed job, although that was moved',
+    breaks: 'a failed job stays until it is retried or removed',
+    file: 'packages/protocol/src/queues/failed-jobs.ts',
+    edits: [
+      [
+        'this.#letters.entries().find(([id]) => !this.#resolutions.has(id))?.[1].offset',
+        'this.listFailed().at(0)?.offset'
+      ]
+    ],
+    killedBy: { file: 'packages/client/test/queue/cleanup.sim.ts', title: 'a removed job is unreadable at once' }
+  },
+  {
     name: 'adding: a call does not wait for its turn',
     breaks: 'calls with an id keep their order',
     file: 'packages/client/src/queue/add.ts',

@@ -45,3 +45,15 @@ test('the console shows errors as text, and discards only the group of the butto
     )
   })
 })
+
+test("a group's id still selects its jobs after the removal of a newer job has moved them", async () => {
+  const shop = await Shop.open([FAILED_JOBS])
+  await shop.run(async () => {
+    await using clients = shop.connect()
+    const { text } = await visit(clients, 'GET /queues/mail?state=errors')
+    const [, errorGroup] = /name="errorGroup" value="(.*?)"/.exec(text) ?? []
+
+    await visit(clients, 'POST /queues/mail/remove', 'id=0-2-0')
+    assert.match((await visit(clients, 'POST /api/queues/mail/retry', { errorGroup })).text, /"count": ?2/)
+  })
+})
