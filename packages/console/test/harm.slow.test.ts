@@ -345,5 +345,5 @@ test('an export is imported again byte for byte, and its CSV has no formulas', a
   assert.deepEqual(await (await post(lines)).json(), { records: 3 })
   assert.equal(await shown.page('/api/topics/target/export'), lines.replaceAll('"source"', '"target"'))
   const csv = await shown.page('/api/topics/source/export?format=csv')
-  assert.match(csv, /,1,0,"\/wA=","'=1\+1","h: "\r\n.*,1,2,"","say ""a,b""\n",""\r\n$/s)
+  assert.match(csv, /,1,0,"\/wA=","'=1\+1","h: ","The key is in base64."\r\n.*,1,2,"","say ""a,b""\n","",""\r\n$/s)
 })

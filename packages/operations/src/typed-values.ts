@@ -6,6 +6,20 @@ import { Refusal } from './refusal.ts'
 export const withoutSeparators = (text: string): string =>
   /^[1-9]\d{0,2}(,\d{3})+(\.\d+)?$/.test(text) ? text.replaceAll(',', '') : text
 
+const NUMBER = /^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/i
+const WITH_DECIMAL_POINT = /^[-+]?[1-9]\d{0,2}([,' \u00a0\u202f])\d{3}(\1\d{3})*(\.\d+)?$/
+const WITH_DECIMAL_COMMA = /^[-+]?(\d+|[1-9]\d{0,2}([.' \u00a0\u202f])\d{3}(\2\d{3})*)(,\d+)?$/
+
+/**
+ * Converts 1,234.5 or 1.234,5 to 1234.5. Undefined if the string is not a number. An ambiguous number is read as the
+ * pages print it: 1,000 is a thousand, and 1.000 is one.
+ */
+export function normalizeNumber(text: string): string | undefined {
+  if (NUMBER.test(text)) return text
+  if (WITH_DECIMAL_POINT.test(text)) return text.replace(/[^\d.-]/g, '')
+  return WITH_DECIMAL_COMMA.test(text) ? text.replace(/[^\d,-]/g, '').replace(',', '.') : undefined
+}
+
 /** Parses an integer from a query or form field. Undefined if the field is empty. */
 export function wholeNumber(
   text: string | null | undefined,

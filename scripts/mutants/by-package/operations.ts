@@ -424,6 +424,13 @@ export const operationsMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'missing answers: an export ends normally during a registry outage',
+    breaks: 'an export is complete, or reports what it could not check',
+    file: 'packages/operations/src/records/transfer.ts',
+    edits: [['if (!hasReport && postponed !== undefined)', 'if (false)']],
+    killedBy: { file: 'packages/operations/test/console/searches.sim.ts', title: 'an export during a registry outage' }
+  },
+  {
     name: 'routes: an export begins before its first read',
     breaks: 'a refusal precedes the response',
     file: 'packages/operations/src/records/transfer.ts',

@@ -47,7 +47,7 @@ export const parseRecordQuery = (topic: string, query: URLSearchParams) => ({
   topic,
   from: parseStartPosition(query.get('from')),
   partition: wholeNumber(query.get('partition'), 'partition'),
-  search: query.get('search') || undefined,
+  search: query.get('search')?.trim() || undefined,
   isCommittedOnly: readFlag(query, 'committed'),
   after: query.get('after') ?? undefined,
   limit: wholeNumber(query.get('limit'), 'limit', { least: 1, most: LIMIT_MAX }) ?? LIMIT
@@ -55,6 +55,7 @@ export const parseRecordQuery = (topic: string, query: URLSearchParams) => ({
 
 export const parseTopicsQuery = (query: URLSearchParams) => ({
   search: query.get('search')?.trim() ?? '',
+  isWholeId: !readFlag(query, 'partial'),
   topics: query.getAll('topics').flatMap((names) => names.match(/[^\s,]+/g) ?? []),
   since: query.get('since') ? parseTime(query.get('since') ?? '', 'since') : undefined,
   isCommittedOnly: readFlag(query, 'committed'),

@@ -15,6 +15,7 @@ export const searchApiRoute = {
   query: {
     search: text('text or conditions, as for the records of one topic'),
     topics: text('names of topics or queues, or prefixes such as shop.*, separated by commas (default: all)'),
+    partial: { type: 'boolean', description: 'true: text also matches inside a longer id or word' },
     since: text('a time (default: the oldest records)'),
     committed: { type: 'boolean', description: 'true: without the records of aborted and open transactions' },
     limit: { type: 'integer', description: `at most ${LIMIT_MAX}` },

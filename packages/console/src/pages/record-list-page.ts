@@ -1,6 +1,7 @@
 // The searchable list of a topic's records, and the actions that apply to all of them.
 
 import {
+  explainMisses,
   type FoundRecords,
   INTERNAL_TOPICS,
   parseStartPosition,
@@ -61,7 +62,7 @@ async function listPage(call: Call): Promise<Page> {
     const found = await readRecords(clients, parseRecordQuery(topic, query), request.signal)
     const backlog = await readDelayed(clients, topic, retentions.get(topic))
     const whenEmpty = backlog?.delayed ? 'No record here is due yet.' : 'There are no records here.'
-    const hint = found.records.length === 0 && found.undecoded === undefined && (await missingFields(call))
+    const hint = found.records.length === 0 && found.undecoded === undefined && (await explainNoMatch(call))
     return {
       title,
       main: html`${head}${toolbar(topic, query, found, clients.findExample !== undefined)}${list(topic, query, found, whenEmpty)}${hint}${delayedTable(backlog)}`
@@ -73,20 +74,22 @@ async function listPage(call: Call): Promise<Page> {
   }
 }
 
-/** Points out fields that no record has, because a mistyped field otherwise looks like a search without matches. */
-async function missingFields({ clients, params, query, request }: Call): Promise<Html | false> {
-  const paths = query.get('search')?.match(/(?<=^| and | or )(key|value|\$)\.[\w.[\]*-]+(?= *[=<>~!])/g)
-  if (!paths || query.has('after')) return false
+/** Compares the conditions of a search with the newest records. */
+async function explainNoMatch({ clients, params, query, request }: Call): Promise<Html[] | false> {
+  const search = query.get('search') ?? ''
+  const hasFields = explainMisses(search, () => []).length > 0
+  if (!hasFields || query.has('after')) return false
   const { records } = await readRecords(
     clients,
     parseRecordQuery(params.topic, only(query, 'partition')),
     request.signal
   )
-  const missing = paths
-    .slice(0, COLUMNS_MAX)
-    .filter((path) => records.length > 0 && !records.some((record) => fieldCell(record, path)))
+  const cells = (field: string) => records.map((record) => fieldCell(record, field)).filter(Boolean)
+  // The fields of a truncated record are unknown.
+  const isKnown = records.length > 0 && !records.some(({ key, value }) => key?.isCut || value?.isCut)
   return (
-    missing.length > 0 && html`<p class="note">None of the newest records has a value in ${missing.join(' or ')}.</p>`
+    isKnown &&
+    explainMisses(search, (field) => cells(field).map(String)).map((note) => html`<p class="note">${note}</p>`)
   )
 }
 
@@ -153,7 +156,7 @@ function list(
   whenEmpty: string
 ): Html {
   const base = address('topics', topic, 'records')
-  const search = query.get('search') || undefined
+  const search = query.get('search')?.trim() || undefined
   const columns = (query.get('columns') ?? '').split(',').filter(Boolean).slice(0, COLUMNS_MAX)
   const titles = columns.map(
     (column) =>

@@ -69,7 +69,7 @@ export const undecodedNote = (undecoded: Undecoded | undefined): Html | false =>
   undecoded !== undefined &&
   html`<p class="note warning" id="undecoded" data-count="${undecoded.count}" data-reason="${undecoded.reason}">${describeUndecoded(undecoded)}</p>`
 
-function headerLine({ headers, omittedHeaders }: RecordView): Html | false {
+export function headerLine({ headers, omittedHeaders }: RecordView): Html | false {
   const text = (value: Content | null) =>
     value?.text?.slice(0, HEADER_LENGTH_MAX) ?? (value === null ? 'null' : `${value.size} bytes`)
   const all = headers.map(({ key, value }) => `${key.slice(0, HEADER_LENGTH_MAX)}: ${text(value)}`)

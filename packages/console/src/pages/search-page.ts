@@ -3,10 +3,11 @@ import { type FoundInTopics, Refusal, searchHint, searchTopics, type TopicRecord
 import { readDeadLetter } from '@odradek/operations/dead-letter'
 import { describeUndecoded } from '@odradek/operations/undecoded'
 import { parseTopicsQuery } from '../api/requests.ts'
+import { readFlag } from '../http.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html, rooted } from './html.ts'
 import { address, counted, number, type Page, timeAt, withQuery } from './page-parts.ts'
-import { outcomeTag, shown, showReason } from './record-row.ts'
+import { headerLine, outcomeTag, shown, showReason } from './record-row.ts'
 
 const TITLE = 'Follow an id'
 
@@ -31,13 +32,14 @@ function searchForm(query: URLSearchParams): Html {
   const value = (name: string): string => query.get(name) ?? ''
   return html`<form class="reading"><label>Id or search<input type="search" name="search" data-search required value="${value('search')}" placeholder="o-17, or value.orderId = 17"></label>
 <label>Topics or queues<input name="topics" value="${value('topics')}" placeholder="all, or orders, shop.*"></label>
-<label>Since<input name="since" value="${value('since')}" placeholder="YYYY-MM-DD HH:MM" data-time></label><button class="main">Search</button></form>
+<label>Since<input name="since" value="${value('since')}" placeholder="YYYY-MM-DD HH:MM" data-time></label>
+<label class="check"><input type="checkbox" name="partial" value="true"${readFlag(query, 'partial') && html` checked`}>Also inside longer ids</label><button class="main">Search</button></form>
 <p class="hint">A topic includes the retry topics, dead letters and failed jobs that are named after it. Leave the topics empty to search all that you may see.</p>`
 }
 
 function results(query: URLSearchParams, found: FoundInTopics): Html {
   const { records, searched, unsearched, topicCount, remainingTopics, nextId } = found
-  const search = query.get('search') ?? ''
+  const search = query.get('search')?.trim() ?? ''
   const hint = searchHint(search)
   const scanned = searched.reduce((sum, one) => sum + one.scanned, 0)
   const remaining = searched.at(-1)?.remaining ?? 0
@@ -67,6 +69,10 @@ function trailRow(record: TopicRecord, search: string): Html {
   const { topic, partition, offset, timestamp, key, value } = record
   const link = html`<a href="${rooted(address('topics', topic, 'records', partition, offset))}">${topic} <small>${partition}:${offset}</small></a>`
   const kind = readDeadLetter(record) && (topic.endsWith('.jobs.failed') ? 'failed job' : 'dead letter')
+  // A dead letter has many headers, so only those that can explain the match are shown.
+  const headers = record.headers.filter(
+    (one) => !kind || search.includes(`.${one.key}`) || `${one.key} ${one.value?.text}`.includes(search)
+  )
   return html`<tr data-timestamp="${timestamp}"><td class="time">${timeAt(timestamp, true)}</td><td>${link} ${outcomeTag(record)}${kind && html`<small class="tag error">${kind}</small>`}</td>
-<td class="key">${shown(key, { knownFormat: value?.decoded?.format, search })}</td><td class="value">${shown(value, { search })}${showReason(record)}</td></tr>`
+<td class="key">${shown(key, { knownFormat: value?.decoded?.format, search })}</td><td class="value">${shown(value, { search })}${showReason(record)}${headerLine({ ...record, headers })}</td></tr>`
 }

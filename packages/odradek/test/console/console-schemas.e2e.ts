@@ -51,7 +51,7 @@ test('a workbook has the keys and values as text', async () => {
   const file = await (await fetch(`${shown.url}/api/topics/notes/export?format=xlsx`)).bytes()
   const sheet = Buffer.from(unzipSync(file)['xl/worksheets/sheet1.xml']).toString()
   const [key, value, headers] = Array.from(sheet.matchAll(/"inlineStr"><is><t.*?>(.*?)</g), ([, text]) => text).slice(
-    -3
+    -4
   )
   assert.deepEqual([key, value, headers.length], ['007', '=1&#60;2;_x005F_x0041_', 32_767])
   assert.match(headers, /truncated/)

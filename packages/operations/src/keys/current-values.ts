@@ -156,8 +156,8 @@ function createKeyTest(
   const { key: typed, layout } = query
   if (typed === undefined) return () => true
 
-  // A string needs no quotes, and the white space of JSON does not count.
-  const forms = new Set([typed, JSON.stringify(typed), compactJson(typed)])
+  // A string needs no quotes, and the white space of JSON does not count. A pasted key may have stray spaces.
+  const forms = new Set([typed, typed.trim()].flatMap((text) => [text, JSON.stringify(text), compactJson(text)]))
   const view = createEntryViewer(clients, query)
   const isShown = ({ key }: RecordView): boolean => {
     const matches = [key?.decoded?.text, key?.text, key?.base64].some((text) => text !== undefined && forms.has(text))

@@ -4,7 +4,7 @@ import { isExactNumber, parseExactly } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import { fieldsAt, parsePath } from '../json-paths.ts'
 import { Refusal } from '../refusal.ts'
-import { parseTime, withoutSeparators } from '../typed-values.ts'
+import { normalizeNumber, parseTime } from '../typed-values.ts'
 import { createFieldPrecheck } from './field-precheck.ts'
 import { CONDITION, parseAlternatives, WRONG_OPERATOR } from './search-syntax.ts'
 
@@ -31,7 +31,8 @@ export type Part = 'key' | 'value'
 /** Returns the reason why a path cannot be read. The path is empty for the whole key or value. */
 type ExplainUnread = (part: Part, path: readonly string[]) => string | undefined
 
-const NUMBER = /^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/i
+/** Resembles a number: `10 €`, `$10`, `5kg` or `1,2,3`. Dates, times and versions do not. */
+const AMOUNT = /^[-+]?(\p{Sc} ?-?\d[\d.,' ]*|\d[\d.,'\s]*(\p{Sc}|[%°\p{L}/]+)|\d[\d.]*[,'\s][\d.,'\s]*)$/u
 /** A double keeps 15 digits. */
 const LONG_NUMBER = /\d[\d.]{15}/
 const BACKSLASH = 92
@@ -41,15 +42,16 @@ const PRECHECKS_MAX = 8
 
 /**
  * An empty search matches every record. A search that does not begin with a condition matches as text in the key, the
- * value or a header.
+ * value or a header. With `isWholeId`, the text must not continue with a letter or digit, so o-17 does not match o-170.
  */
-export function compileFilter(search: string | undefined): Test {
-  if (search === undefined || search.trim() === '') return () => true
+export function compileFilter(typed: string | undefined, { isWholeId = false } = {}): Test {
+  const search = typed?.trim() ?? ''
+  if (search === '') return () => true
   if (search.length > SEARCH_LENGTH_MAX)
     throw new Refusal('USAGE', `A search can have at most ${SEARCH_LENGTH_MAX} characters`)
   const [, quoted] = /^"(.*)"$/.exec(search) ?? []
-  if (quoted !== undefined) return textFilter(quoted)
-  if (!CONDITION.test(search.trim())) return textFilter(search)
+  if (quoted !== undefined) return textFilter(quoted, isWholeId)
+  if (!CONDITION.test(search)) return textFilter(search, isWholeId)
   const parse = parserOfLast()
   const alternatives = parseAlternatives(search)
   const hasPrecheck = alternatives.flat().length <= PRECHECKS_MAX
@@ -58,9 +60,12 @@ export function compileFilter(search: string | undefined): Test {
 }
 
 /** Creates a function that returns a reason if the result of the search depends on something that cannot be read. */
-export function compileUndecidedTest(search = ''): (record: AnyRecord, explain: ExplainUnread) => string | undefined {
+export function compileUndecidedTest(
+  search = '',
+  options: { isWholeId?: boolean } = {}
+): (record: AnyRecord, explain: ExplainUnread) => string | undefined {
   if (!CONDITION.test(search.trim())) {
-    const isFound = compileFilter(search)
+    const isFound = compileFilter(search, options)
     return (record, explain) => {
       const reason = explain('value', []) ?? explain('key', [])
       return reason === undefined || isFound(record) ? undefined : reason
@@ -92,12 +97,39 @@ function parseField(field: string): { readonly part: Part | undefined; readonly 
 /** A search that resembles a condition but is not one would silently find nothing. */
 export function searchHint(search: string | undefined): string | undefined {
   const text = search?.trim() ?? ''
-  const [, open, field, rest] = /^(\(*)\s*([\w.[\]*-]+)\s*((?:[=<>~]|!=).*)$/s.exec(text) ?? []
-  if (field === undefined || CONDITION.test(text)) return undefined
+  const [, open, typed, rest] = /^(\(*)([^=<>~!(){}:,/?&]+)((?:[=<>~]|!=).*)$/s.exec(text) ?? []
+  if (typed === undefined || CONDITION.test(text) || /^".*"$/.test(text)) return undefined
+  const field = typed.trim()
   const lower = field.replace(/^\w+/, (word) => word.toLowerCase())
-  const meant = `${CONDITION.test(`${lower} ${rest}`) ? lower : `value.${field}`} ${open === '' ? rest : rest.replace(/\)+$/, '')}`
+  const [kind, ...steps] = parsePath(/^(key|value|\$)[.[]/.test(lower) ? lower : `value.${field}`)
+  const names = steps.map((step) => step.replace(/^(["'])(.*)\1$/, '$2'))
+  const path = kind + names.map((name) => (/\s/.test(name) ? `["${name}"]` : `.${name}`)).join('')
+  const meant = `${CONDITION.test(`${lower} ${rest}`) ? lower : path} ${open === '' ? rest : rest.replace(/\)+$/, '')}`
   return `This was searched as text${open === '' ? '' : ', because conditions have no parentheses'}. As a condition it is: ${meant}`
 }
+
+/**
+ * Explains why conditions of a search cannot match, because a mistyped field or a field of another type otherwise looks
+ * like a search without matches. `sample` returns a field's values in some records, as the pages show them.
+ */
+export function explainMisses(search: string, sample: (field: string) => readonly string[]): string[] {
+  const conditions = CONDITION.test(search.trim()) ? parseAlternatives(search).flat() : []
+  return conditions.flatMap((condition) => {
+    const [, field = '', operator, given] = CONDITION.exec(condition) ?? []
+    if (parseField(field).path.length === 0 || parseField(field).part === undefined) return []
+    const values = sample(field)
+    if (values.length === 0) return [`None of the newest records has a value in ${field}.`]
+
+    const isNumber = (text: string): boolean => normalizeNumber(text) !== undefined
+    const wanted = unquote(given)
+    if (!/^[<>]/.test(operator) || values.some((value) => isNumber(value) === isNumber(wanted))) return []
+    return [
+      `${field} has values such as ${values[0].slice(0, 40)}, and ${isNumber(wanted) ? 'they are not numbers' : `${wanted} is not a number`}.`
+    ]
+  })
+}
+
+const unquote = (text: string): string => /^(["'])(.*)\1$/s.exec(text)?.[2] ?? text
 
 function parserOfLast(): Parse {
   let last: { readonly bytes: Uint8Array; readonly json: unknown }[] = []
@@ -127,15 +159,20 @@ const unescaped = (bytes: Buffer): string =>
       /^\\[A-Z]/.test(escaped) ? escaped : JSON.parse(`"${escaped}"`)
     )
 
-function textFilter(search: string): Test {
+function textFilter(search: string, isWholeId: boolean): Test {
   const wanted = Buffer.from(search)
+  const whole = new RegExp(
+    `${/^[a-z\d]/i.test(search) ? '(?<![a-zA-Z\\d])' : ''}${search.replace(/[^\w\s]/g, '\\$&')}${/[a-z\d]$/i.test(search) ? '(?![a-zA-Z\\d])' : ''}`
+  )
+  const isIn = (text: string): boolean => (isWholeId ? whole.test(text) : text.includes(search))
   const has = (bytes: Uint8Array | null): boolean => {
     if (bytes === null || bytes.length < wanted.length) return false
     const buffer = toBuffer(bytes)
-    return buffer.includes(wanted) || (buffer.includes(BACKSLASH) && unescaped(buffer).includes(search))
+    if (buffer.includes(wanted) && (!isWholeId || isIn(buffer.toString()))) return true
+    return buffer.includes(BACKSLASH) && isIn(unescaped(buffer))
   }
   return ({ rawKey, rawValue, headers }) =>
-    has(rawValue) || has(rawKey) || headers.some(({ key, value }) => key.includes(search) || has(value))
+    has(rawValue) || has(rawKey) || headers.some(({ key, value }) => isIn(key) || has(value))
 }
 
 function compileCondition(text: string, parse: Parse, hasPrecheck = false): Test {
@@ -148,7 +185,7 @@ function compileCondition(text: string, parse: Parse, hasPrecheck = false): Test
   const wrong = WRONG_OPERATOR.exec(text)?.[3]
   if (wrong !== undefined)
     throw new Refusal('USAGE', `${wrong} is not a comparison: use =, !=, <, <=, >, >=, ~ (contains) or !~`)
-  const wanted = wantedValue(field, /^(["'])(.*)\1$/s.exec(given)?.[2] ?? given)
+  const wanted = wantedValue({ field, operator, given })
   const read = fieldReader(field, parse)
   // A missing field therefore differs from every value.
   const isNegated = operator.startsWith('!')
@@ -166,14 +203,27 @@ function compileCondition(text: string, parse: Parse, hasPrecheck = false): Test
   }
 }
 
-/** Offsets and times may be written as the pages print them. */
-function wantedValue(field: string, text: string): string {
-  if (field === 'timestamp' && !NUMBER.test(text)) return String(parseTime(text, 'timestamp'))
-  return field === 'offset' ? withoutSeparators(text) : text
+/** Refuses a value that is meant as a number and would be compared as text. */
+function wantedValue({ field, operator, given }: Record<'field' | 'operator' | 'given', string>): string {
+  const text = unquote(given)
+  if (normalizeNumber(text) !== undefined) return text
+  if (field === 'timestamp') return String(parseTime(text, 'timestamp'))
+
+  const isOrdering = /^[<>]/.test(operator)
+  if (isOrdering && given === '') throw new Refusal('USAGE', `${field} ${operator} needs a value to compare with`)
+  if ((field === 'offset' || field === 'partition') && !operator.endsWith('~'))
+    throw new Refusal('USAGE', `${field} must be compared with a number, not ${given || 'nothing'}`)
+  if (isOrdering && AMOUNT.test(given))
+    throw new Refusal(
+      'USAGE',
+      `${given} is not a number. Write a number without a unit, such as 1234.5, or put it in quotes to compare text`
+    )
+  return text
 }
 
 function createComparison(operator: string, wanted: string): (found: Found) => boolean {
-  const number = NUMBER.test(wanted) ? parseNumber(wanted) : undefined
+  const wantedDigits = normalizeNumber(wanted)
+  const number = wantedDigits === undefined ? undefined : parseNumber(wantedDigits)
   const isEquality = operator.startsWith('=')
   const accepts = (order: number): boolean =>
     order === 0 ? operator.endsWith('=') : !isEquality && order < 0 === operator.startsWith('<')
@@ -183,15 +233,16 @@ function createComparison(operator: string, wanted: string): (found: Found) => b
 
     const text = typeof shown === 'object' ? JSON.stringify(shown) : String(shown)
     if (operator === '~') return text.includes(wanted)
+    const isJsonNumber = typeof shown === 'number' || isExactNumber(shown)
     if (number === undefined)
-      return isEquality ? text === wanted : shown !== null && accepts(compareValues(text, wanted))
+      return isEquality ? text === wanted : shown !== null && !isJsonNumber && accepts(compareValues(text, wanted))
 
     // Null and non-numeric strings are not ordered relative to a number, and a string equals only the identical digits.
-    const isNumber = digits !== undefined || typeof shown === 'number' || isExactNumber(shown)
-    if (isEquality && !isNumber) return text === wanted
-    if (!NUMBER.test(digits ?? text)) return false
+    if (isEquality && digits === undefined && !isJsonNumber) return text === wanted
+    const found = normalizeNumber(digits ?? text)
+    if (found === undefined) return false
     if (isFloat) return accepts(compareValues(Math.fround(Number(text)), Math.fround(Number(number))))
-    return accepts(compareValues(parseNumber(digits ?? text), number))
+    return accepts(compareValues(parseNumber(found), number))
   }
 }
 

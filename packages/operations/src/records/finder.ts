@@ -26,12 +26,12 @@ const NO_SCHEMA = 'The bytes are not JSON and refer to no schema, so their field
  * searched in their displayed form, and using their schema. The caller awaits each result before the next call.
  */
 export function createFinder(
-  { topic, search }: LiveQuery,
+  { topic, search, isWholeId }: LiveQuery,
   decoder: Decoder | undefined,
   onUndecoded: (reason: string, record: ConsumerRecord, isOutage: boolean) => void
 ): Finder {
-  const isWanted = compileFilter(search)
-  const findObstacle = compileUndecidedTest(search)
+  const isWanted = compileFilter(search, { isWholeId })
+  const findObstacle = compileUndecidedTest(search, { isWholeId })
   const failures = new Map<string, Error>()
   const watchedDecoder: Decoder | undefined =
     decoder &&

@@ -16,6 +16,8 @@ export interface LiveQuery {
   readonly from: StartPosition
   /** Text to find in a key, value or header, or conditions (see filter.ts). */
   readonly search?: string
+  /** A search for text skips the longer ids that contain it. */
+  readonly isWholeId?: boolean
   /** Excludes the records of aborted and open transactions. */
   readonly isCommittedOnly?: boolean
   /** The id of the client's last event or next page, which takes precedence over the position in `from`. */

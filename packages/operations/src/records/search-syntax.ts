@@ -1,12 +1,14 @@
 // The syntax of a record search. The browser also uses this file.
 
-const FIELD = String.raw`(key|value|partition|offset|timestamp|(?:headers?\.|(?:key|value|\$)[.[])[^\s=!<>~]+)`
+/** A name in brackets may contain spaces and operators. */
+const PATH = String.raw`(?:key|value|\$)(?=[.[])(?:[^\s=!<>~[]|\[[^\]]*\])+`
+const FIELD = String.raw`(key|value|partition|offset|timestamp|headers?\.[^\s=!<>~]+|${PATH})`
 const OPERATOR = '(==|=|!=|<=|>=|<|>|~|!~)'
 export const CONDITION = new RegExp(`^${FIELD}\\s*${OPERATOR}\\s*(.*)$`, 's')
 /** `=>` and `<>` would otherwise be read as `=` and `<` with a strange value. */
 export const WRONG_OPERATOR = new RegExp(`^${FIELD}\\s*(?!${OPERATOR}\\s)([=!<>~]+)\\s`)
-/** The first two alternatives skip a quoted value, so that an `and` inside it is not treated as an operator. */
-const LOGICAL_OPERATOR = /[=<>~]\s*"[^"]*"|[=<>~]\s*'[^']*'|\s(and|or|&&|\|\|)\s/gi
+/** The first alternatives skip a quoted value or name, so that an `and` inside it is not treated as an operator. */
+const LOGICAL_OPERATOR = /[=<>~]\s*"[^"]*"|[=<>~]\s*'[^']*'|\["[^"]*"\]|\['[^']*'\]|\s(and|or|&&|\|\|)\s/gi
 const TIME_WITHOUT_ZONE = /^(["']?)\s*(\d{4}-\d\d-\d\d)(?:[ T](\d\d:\d\d[\d:.]*))?\s*\1$/
 
 /** Splits a search into alternatives, each a list of conditions: `and` binds more tightly than `or`. */

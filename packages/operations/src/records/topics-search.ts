@@ -12,7 +12,7 @@ import { parseCursor } from './read.ts'
 import { type RecordQuery, readRecords } from './records.ts'
 import type { Undecoded } from './undecoded.ts'
 
-export interface TopicsQuery extends Pick<RecordQuery, 'after' | 'limit' | 'isCommittedOnly'> {
+export interface TopicsQuery extends Pick<RecordQuery, 'after' | 'limit' | 'isCommittedOnly' | 'isWholeId'> {
   readonly search: string
   /** Names of topics or queues, or prefixes that end with `*`. Empty for all topics that do not start with `_`. */
   readonly topics: readonly string[]

@@ -83,7 +83,7 @@ scenario('pages count each undecoded record once, and a live stream reports them
   }
 })
 
-scenario('an export contains only records, unless a report is requested', [], async (shop, clients) => {
+scenario('an export during a registry outage fails, unless it can end with a report', [], async (shop, clients) => {
   await shop.send('pay', [...createRecords(2, { value: '{"id":1}' }), ...createRecords(3, { value: FRAMED })])
   await shop.send('pay', [{ value: Buffer.of(255, 1, 2) }, { value: '{"id":3}' }])
   const exported = async (format: string, search: string, reportsUndecoded = false) => {
@@ -94,11 +94,13 @@ scenario('an export contains only records, unless a report is requested', [], as
   const report = /4 records could not be decoded.*the registry is down/
 
   for (const format of ['jsonl', 'csv']) {
-    assert.deepEqual(await exported(format, 'value.id = 1'), await exported(format, 'offset < 2'))
+    await assert.rejects(exported(format, 'value.id = 1'), { code: 'CONFLICT', message: /3 records.*is down/ })
     await assert.rejects(exported(format, 'value.id = 2'), { code: 'CONFLICT', message: /3 records.*is down/ })
   }
   assert.equal(String(await exported('jsonl', 'value.id = 2 and offset > 4')), '')
-  const lines = String(await exported('jsonl', 'value.id = 1', true))
+  await assert.rejects(exported('jsonl', 'value.id = 1', true), { code: 'CONFLICT' })
+  assert.match(String(await exported('csv', 'offset = 2')), /The value is not decoded.*the registry is down/)
+  const lines = String(await exported('jsonl', 'offset < 2', true))
   assert.equal(await importRecords(clients, { topic: 'dead', lines, firstLine: 1, keepsPartitions: true }), 2)
 
   assert.match(String(await exported('csv', 'value.id = 1', true)), report)
