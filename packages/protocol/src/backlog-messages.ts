@@ -22,6 +22,16 @@ export interface BacklogQuery {
   /** With `listsSchedules`, asks for those after `afterId`, in the order of their ids. */
   sortsById?: boolean
   afterId?: string
+  /**
+   * Asks only for `startOffset` and the records of `tickets`, as `unfinishedRecords` with the ticket as the key
+   * (docs/internals/queue-results.md).
+   */
+  findsTickets?: boolean
+  tickets?: readonly string[]
+  /** With `findsTickets`, omits the records before this offset. */
+  fromOffset?: number
+  /** Asks only for `commandEffects`. Each offset is the one that the write of the command has returned. */
+  commands?: readonly { id: string; offset: number }[]
 }
 
 export interface BacklogRecord {
@@ -62,6 +72,10 @@ export interface BacklogReport {
   runningJobs: number
   /** Reported if the partition has schedules, which do not count as delayed, and for a query with `sortsById`. */
   schedules: number
+  /** Reported if the leader has searched for `tickets`: the end of the committed records at the start of the search. */
+  ticketsEnd?: number
+  /** One for each of `commands`. `removed` is 0 or 1. It is -1 and `keptTicket` is empty if they are unknown or do not apply. */
+  commandEffects?: readonly { removed: number; keptTicket: string }[]
 }
 
 const field = (name: string, type: string) => ({ name, type, versions: '0+' })
@@ -89,7 +103,11 @@ export const BacklogQuery = extensionCodec<BacklogQuery>('BacklogQuery', [
   tagged(2, 'listsSchedules', 'bool'),
   tagged(3, 'scheduleId', 'string'),
   tagged(4, 'sortsById', 'bool'),
-  tagged(5, 'afterId', 'string')
+  tagged(5, 'afterId', 'string'),
+  tagged(6, 'findsTickets', 'bool'),
+  tagged(7, 'tickets', '[]string'),
+  tagged(8, 'fromOffset', 'int64'),
+  { ...tagged(9, 'commands', '[]Command'), fields: [field('id', 'string'), field('offset', 'int64')] }
 ])
 
 export const BacklogReport = extensionCodec<BacklogReport>('BacklogReport', [
@@ -107,5 +125,7 @@ export const BacklogReport = extensionCodec<BacklogReport>('BacklogReport', [
   optionalCount(2, 'bytesToMove'),
   optionalCount(3, 'failedJobs'),
   optionalCount(4, 'runningJobs'),
-  optionalCount(5, 'schedules')
+  optionalCount(5, 'schedules'),
+  optionalCount(6, 'ticketsEnd'),
+  { ...tagged(7, 'commandEffects', '[]Effect'), fields: [field('removed', 'int8'), field('keptTicket', 'string')] }
 ])

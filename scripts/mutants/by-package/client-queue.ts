@@ -131,7 +131,7 @@ export const clientQueueMutants: readonly Mutant[] = [
     name: 'job results: a job of an open transaction has left the queue',
     breaks: 'a job is removed only if the queue does not have it',
     file: 'packages/client/src/queue/results/departures.ts',
-    edits: [["if (isAhead(placement, jobs)) return 'present'", '']],
+    edits: [["if (isAhead(facts, jobs)) return 'present'", "if (isAhead(facts, jobs)) return 'departed'"]],
     killedBy: {
       file: 'packages/client/test/queue/results/results.sim.ts',
       title: 'a job waits while its transaction is open, and is removed if that aborts'
@@ -140,8 +140,8 @@ export const clientQueueMutants: readonly Mutant[] = [
   {
     name: 'job results: a running job without a report has left the queue',
     breaks: 'a job is removed only if the queue does not have it',
-    file: 'packages/client/src/queue/results/departures.ts',
-    edits: [["if (!isRunning) return 'departed'", "if (!report?.isActive) return 'departed'"]],
+    file: 'packages/broker/src/backlog/ticket-lookups.ts',
+    edits: [[': isRunning(offset, ranges)', ': false']],
     killedBy: {
       file: 'packages/client/test/queue/results/results.sim.ts',
       title: 'a job with an id is not removed while a worker has it and has not reported'
@@ -158,13 +158,23 @@ export const clientQueueMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'job results: the record that has failed counts as a retry',
+    breaks: 'a failure holds until the queue has a later record of the job',
+    file: 'packages/client/src/queue/results/departures.ts',
+    edits: [['offset > failed.offset', 'offset >= failed.offset']],
+    killedBy: {
+      file: 'packages/client/test/queue/results/results.sim.ts',
+      title: 'a job is failed, not waiting, before its worker has acknowledged it'
+    }
+  },
+  {
     name: 'job results: a later outcome replaces the first',
     breaks: 'all callers get the same outcome',
     file: 'packages/client/src/queue/results/records.ts',
     edits: [['offset < (facts.outcome?.offset ?? Infinity)', 'offset >= 0']],
     killedBy: {
       file: 'packages/client/test/queue/results/results.sim.ts',
-      title: 'the first outcome stays, even if the failed job is retried or removed'
+      title: 'the first result stays, even if the job runs again'
     }
   },
   {

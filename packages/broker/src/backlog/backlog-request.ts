@@ -1,5 +1,5 @@
 // Serves the BACKLOG tagged field of a ListOffsets request. The report contains records, so it needs Read permission on
-// the topic.
+// the topic. The effects of commands are for their writer, and need Write instead.
 import {
   BACKLOG_LIMIT_MAX,
   BacklogQuery,
@@ -9,7 +9,7 @@ import {
   extensionField,
   type UnknownTaggedField
 } from '@odradek/protocol'
-import { DESCRIBE, GROUP, READ, TOPIC } from '../access/access.ts'
+import { DESCRIBE, GROUP, READ, TOPIC, WRITE } from '../access/access.ts'
 import { type Authorizing, createGate } from '../access/gate.ts'
 import type { ReadSources } from '../fetch/read-partitions.ts'
 import type { Partition } from '../replica/partition.ts'
@@ -35,7 +35,7 @@ export async function reportBacklog(
   if (query === undefined) return { errorCode: ErrorCode.INVALID_REQUEST }
 
   const gate = createGate(broker, context)
-  const topicRefusal = gate?.codeFor(READ, TOPIC, partition.topic)
+  const topicRefusal = gate?.codeFor(query.commands?.length ? WRITE : READ, TOPIC, partition.topic)
   const groupRefusal = query.groupId === '' ? undefined : gate?.codeFor(DESCRIBE, GROUP, query.groupId)
   const errorCode = topicRefusal || groupRefusal || partition.checkLeader()
   if (errorCode !== ErrorCode.NONE) return { errorCode }
@@ -58,7 +58,8 @@ export async function reportBacklog(
 function parseQuery(field: Buffer): BacklogQuery | undefined {
   try {
     const query = BacklogQuery.decode(field, 0)
-    return query.limit >= 0 && query.limit <= BACKLOG_LIMIT_MAX ? query : undefined
+    const largest = Math.max(query.limit, query.tickets?.length ?? 0, query.commands?.length ?? 0)
+    return query.limit >= 0 && largest <= BACKLOG_LIMIT_MAX ? query : undefined
   } catch {
     return undefined
   }

@@ -2,7 +2,7 @@
 // finished. Both come from the same snapshot, so a record that becomes due during the report is counted once.
 
 import type { ShareStateStore } from '@odradek/coordinator'
-import { type BacklogReport, ErrorCode, FAILED_JOBS_SUFFIX } from '@odradek/protocol'
+import { type BacklogQuery, type BacklogReport, ErrorCode, FAILED_JOBS_SUFFIX } from '@odradek/protocol'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { SHARE_STATE_TOPIC } from '../cluster/internal-topics.ts'
 import { findDelivery } from '../delivery/deliveries.ts'
@@ -16,6 +16,7 @@ import { DelayedRecords, isDecided, listInOrder, listSoonest } from './delayed-r
 import { FailedJobCounter } from './failed-jobs.ts'
 import { EMPTY_REPORT, isRunning, selectSchedules, sortHeld } from './held-jobs.ts'
 import { type ListLimits, type LogView, limitMet, measureBytesBefore, viewLog } from './log-view.ts'
+import { findCommandEffects, TicketLookups } from './ticket-lookups.ts'
 import { type BlockCounts, countUnfinished, hasFinishedLater, listUnfinished } from './unfinished-records.ts'
 
 interface BacklogSources {
@@ -24,7 +25,10 @@ interface BacklogSources {
   readonly store: ShareStateStore
 }
 
-export interface BacklogOptions extends ListLimits, Pick<LogView, 'pause'> {
+export interface BacklogOptions
+  extends ListLimits,
+    Pick<LogView, 'pause'>,
+    Pick<BacklogQuery, 'findsTickets' | 'tickets' | 'fromOffset' | 'commands'> {
   /** Empty for none. */
   readonly groupId: string
   /** See `BacklogQuery`. */
@@ -64,6 +68,7 @@ const NOT_REPORTED = -1
 export class Backlogs {
   readonly failedJobs = new FailedJobCounter()
   readonly #sources: BacklogSources
+  #tickets: TicketLookups | undefined
   readonly #delayed = new DelayedRecords()
   readonly #blocks = new WeakMap<Partition, CountedBlocks>()
 
@@ -81,13 +86,23 @@ export class Backlogs {
       partition.checkLeader(leaderEpoch) === ErrorCode.NONE && partition.logStartOffset === logStartOffset
 
     try {
-      const isLookup = Boolean(options.jobId || options.listsSchedules)
-      const report = await (isLookup ? this.#lookUp(partition, options) : this.#report(partition, options))
+      const report = await this.#respond(partition, options)
       return isUnchanged() ? report : undefined
     } catch (error) {
       if (isUnchanged()) throw error
       return undefined
     }
+  }
+
+  async #respond(partition: Partition, options: BacklogOptions): Promise<BacklogReport | undefined> {
+    // This comes first, because its caller may lack the permission for the others.
+    if (options.commands?.length) return findCommandEffects(partition, options.commands)
+    if (options.jobId || options.listsSchedules) return this.#lookUp(partition, options)
+    if (!options.findsTickets) return this.#report(partition, options)
+
+    const progress = options.groupId === '' ? NO_GROUP : await this.#openProgress(partition, options)
+    this.#tickets ??= new TicketLookups(this.#sources.cluster.world)
+    return progress && this.#tickets.find(partition, { ...options, listUnfinished: progress.listUnfinished })
   }
 
   async #report(partition: Partition, options: BacklogOptions): Promise<BacklogReport | undefined> {

@@ -167,7 +167,7 @@ async function selectDeliverable(
   })
 }
 
-export function decode({ log }: LogView, batch: RecordBatch): KafkaRecord[] {
+export function decode({ log }: Pick<LogView, 'log'>, batch: RecordBatch): KafkaRecord[] {
   return decodeRecords(batch, { outputBytesMax: decompressedBytesMax(log.config) })
 }
 

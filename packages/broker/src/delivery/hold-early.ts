@@ -16,6 +16,7 @@ import {
   rebuildBatch,
   recordPart
 } from '@odradek/protocol'
+import type { CommandEffect } from './command-effects.ts'
 import { headerBytes, jobIdBytes, readDeliverAt, readHeaders } from './deliver-at.ts'
 import { encodeFiller, encodeHeld, type GroupToHold } from './delivery-records.ts'
 import type { HeldGroup } from './held-group.ts'
@@ -39,6 +40,8 @@ export interface Held {
   readonly groups: readonly HeldGroup[]
   /** Defined if the batch has commands: the earlier groups that they replace or cancel. */
   readonly discarded?: readonly HeldGroup[]
+  /** By the offset that the producer gets for the command. */
+  readonly effects?: ReadonlyMap<number, CommandEffect>
 }
 
 interface Sorted {
@@ -132,8 +135,29 @@ function rewrite(checked: ValidatedRecords, source: Buffer, sorted: Sorted, { no
   return {
     records: { ...checked, records, batches, lastOffset: batches[batches.length - 1].lastOffset },
     groups,
+    effects: locateEffects(held, { firstOffset: baseOffset + times.length, originOffset }),
     ...(held.length > 0 && { discarded: earlier })
   }
+}
+
+/** A job that was kept may be from the same batch, and then has no offset in the plan. */
+function locateEffects(
+  held: CommandPlan['held'],
+  { firstOffset, originOffset }: { readonly firstOffset: number; readonly originOffset: number }
+): Map<number, CommandEffect> {
+  const effects = new Map<number, CommandEffect>()
+  let offsets: Map<HeldGroup, number> | undefined
+  for (const { part, effect } of held) {
+    if (effect === undefined) continue
+
+    let { kept } = effect
+    if (kept !== undefined && kept.offset < 0) {
+      offsets ??= new Map(held.map(({ entry }, at) => [entry, firstOffset + at]))
+      kept = { ...kept, offset: offsets.get(kept) ?? -1, originOffset }
+    }
+    effects.set(originOffset + part.offsetDelta, kept === undefined ? effect : { kept })
+  }
+  return effects
 }
 
 /** The batch's message is the error of the records that have none of their own. */

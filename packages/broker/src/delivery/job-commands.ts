@@ -10,6 +10,7 @@ import {
   type RecordPart,
   withoutJobCommand
 } from '@odradek/protocol'
+import type { CommandEffect } from './command-effects.ts'
 import { findDeliverAt } from './deliver-at.ts'
 import { classifyRetry, decideCommand, type IdEntries, type JobEntry, type JobTable } from './job-table.ts'
 import { findNextRun } from './schedule-times.ts'
@@ -37,7 +38,8 @@ const DROP = { record: 'drop', discarded: [] as readonly JobEntry[] } as const
 
 export class CommandPlan {
   /** One for each command, in order. Their offsets are not known yet. */
-  readonly held: { readonly entry: JobEntry; readonly part: RecordPart }[] = []
+  readonly held: { readonly entry: JobEntry; readonly part: RecordPart; readonly effect: CommandEffect | undefined }[] =
+    []
   /** Entries of the table, and of `held`. */
   readonly discarded = new Set<JobEntry>()
   readonly #options: PlanOptions
@@ -86,7 +88,9 @@ export class CommandPlan {
 
     const rule = command.action === 'schedule' ? command.rule : undefined
     const entry = { offset: -1, dueMs, originOffset: -1, producerId, id, rule }
-    this.held.push({ entry, part: record.part })
+    const kept = command.action === 'keep' && fate === 'drop' ? before.job : undefined
+    const effect = command.action === 'cancel' ? { hasRemoved: discarded.length > 0 } : kept && { kept }
+    this.held.push({ entry, part: record.part, effect })
     for (const each of fate === 'drop' ? [...discarded, entry] : discarded) this.discarded.add(each)
 
     if (command.action === 'retry') {

@@ -16,6 +16,7 @@ import {
 import { type AppendOptions, type AppendResult, decompressedBytesMax, localRetention } from '@odradek/storage'
 import { sleep, type TimerHandle, type World } from '@odradek/world'
 import type { Partition } from '../replica/partition.ts'
+import { CommandEffects } from './command-effects.ts'
 import { deliveryOptions } from './deliver-at.ts'
 import type { HeldGroup } from './held-group.ts'
 import { APPEND_BYTES, APPEND_GROUPS, HeldRecords } from './held-records.ts'
@@ -38,6 +39,7 @@ export class PartitionDelivery {
   readonly releases: JobReleases | undefined
   /** The latest view of the queue's share group. A former one is safe to use, because finished records stay finished. */
   workers: { readonly isLoaded: boolean; isFinished(offset: number): boolean } | undefined
+  readonly effects = new CommandEffects()
   readonly #world: World
   readonly #partition: Partition
   readonly #groupsMax: number
@@ -113,6 +115,7 @@ export class PartitionDelivery {
     if (outcome === undefined || result.errorCode !== ErrorCode.NONE || result.duplicate) return result
 
     const { groups, discarded = [] } = outcome
+    for (const [offset, effect] of outcome.effects ?? []) this.effects.add(offset, effect)
     held.remove(discarded)
     for (const group of groups) held.add(group)
     if (groups.length > 0 && held.state === 'loaded') {
@@ -144,6 +147,11 @@ export class PartitionDelivery {
   get jobs(): Pick<JobTable, 'find' | 'running' | 'isEmpty' | 'nextJobMs' | 'hasKeptRetry'> | undefined {
     this.#forgetDeletedJobs()
     return this.#loadedJobs
+  }
+
+  /** True if the control record at this offset has records that are still pending. */
+  isHeld(offset: number): boolean {
+    return this.#held.open.has(offset) && offset >= this.#partition.log.logStartOffset
   }
 
   /** Undefined while the state is being loaded. */

@@ -1,6 +1,6 @@
 // Implements `add`, `addMany`, `schedule` and `cancel`: interceptors, serialization, the queue's setup, and the write.
 
-import { ErrorCode } from '@odradek/protocol'
+import { ErrorCode, TICKET_HEADER } from '@odradek/protocol'
 import { endsWithin, unlessAborted } from '@odradek/world'
 import { KafkaError, withOutcome, writeError } from '../errors.ts'
 import { invalidConfig } from '../options.ts'
@@ -15,7 +15,7 @@ import { hasErrorCode, type QueueContext } from './context.ts'
 import { type JobRecord, toDueTime, toRecord, withDueTime } from './new-jobs.ts'
 import type { NewJob } from './options.ts'
 import type { QueuePool } from './pool.ts'
-import { type Placement, TICKET_HEADER } from './results/records.ts'
+import type { Placement } from './results/records.ts'
 import { sendJobs } from './send-jobs.ts'
 import type { Setup } from './setup.ts'
 
@@ -142,6 +142,7 @@ async function write<In>(
   }
   turn?.pass()
   const results = await written
+  call.command?.onWritten?.(results[0].offset)
 
   const topicId = producer.topicId(context.layout.topic)
   await unlessAborted(setup.confirmTopic(topicId), signal)

@@ -27,6 +27,7 @@ export interface Command {
   readonly id: string
   /** The value of the command header. */
   readonly text: string
+  readonly onWritten?: (offset: number) => void
 }
 
 export interface AddProgress {

@@ -158,6 +158,13 @@ async function* readRecords(
   }
 }
 
+export function readError(readReport: (name: string) => string | undefined) {
+  return {
+    name: readReport('dlq.error.name') ?? 'Error',
+    message: readReport('dlq.error.message') ?? 'The dead letter has no error'
+  }
+}
+
 function parseFailedRecord(record: ConsumerRecord): FailedRecord {
   const { id, timestamp, headers, readReport } = parseFailedJob(record)
   const stack = readReport(STACK_HEADER)
@@ -171,8 +178,7 @@ function parseFailedRecord(record: ConsumerRecord): FailedRecord {
     timestamp: parseOccurrenceMs(readReport(LINEAGE_REPORT_HEADER)) ?? timestamp,
     lineage: parseLineage(readReport(LINEAGE_REPORT_HEADER), timestamp),
     error: {
-      name: readReport('dlq.error.name') ?? 'Error',
-      message: readReport('dlq.error.message') ?? 'The dead letter has no error',
+      ...readError(readReport),
       ...(stack !== undefined && { stack }),
       ...(cause !== undefined && { cause })
     },

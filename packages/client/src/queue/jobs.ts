@@ -1,8 +1,8 @@
 // The public job types, and the conversion from records to jobs.
 import { isUtf8 } from 'node:buffer'
-import { JOB_ID_HEADER, parseOccurrenceMs, type RecordHeader, readJobId } from '@odradek/protocol'
+import { JOB_ID_HEADER, parseOccurrenceMs, type RecordHeader, readJobId, TICKET_HEADER } from '@odradek/protocol'
 import type { Deserializer } from '../serdes/serde.ts'
-import { readTicket, TICKET_HEADER } from './results/records.ts'
+import { readTicket } from './results/records.ts'
 import { type JobOrigin, RETRY_HEADER, readRetryState, withoutRetryHeader } from './retry-header.ts'
 
 export interface Job<V> {

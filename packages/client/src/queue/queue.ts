@@ -84,6 +84,7 @@ import { readParkedJobs } from './parked-jobs.ts'
 import type { QueueConnections, QueuePool } from './pool.ts'
 import { readBacklog, readProgress, trimFinishedJobs } from './progress.ts'
 import { type Resolution, resolveFailedJobs } from './resolve-failed.ts'
+import { readEffect } from './results/effects.ts'
 import type { ResultWriter } from './results/writer.ts'
 import { readRetryState } from './retry-header.ts'
 import { Setup } from './setup.ts'
@@ -184,13 +185,26 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     await this.#add(call, readJobs, () => toScheduleCommand(id, options))
   }
 
-  /** Removes the pending job and the schedule with this id, if they exist. A running job continues. */
-  cancel(id: string, options: CallOptions = {}): Promise<void> {
+  /**
+   * Removes the pending job and the schedule with this id. A running job continues. Resolves to true if it has removed
+   * either, to false if there was none, and to undefined if the leader cannot tell, for example after a failover.
+   */
+  async cancel(id: string, options: CallOptions = {}): Promise<boolean | undefined> {
     const readJobs = () => {
       checkCallOptions('cancel()', options)
       return [{ value: undefined as In }]
     }
-    return this.#add(options, readJobs, () => ({ id: checkId(id), text: 'cancel' }))
+    const written = { id, offset: -1 }
+    const onWritten = (offset: number) => {
+      written.offset = offset
+    }
+    await this.#add(options, readJobs, () => ({ id: checkId(id), text: 'cancel', onWritten }))
+
+    // The cancellation has taken effect, so a timeout or a signal ends only the lookup.
+    const asking = this.#within('cancel()', options, (signal) =>
+      unlessAborted(readEffect(this.#context, written), signal)
+    )
+    return (await asking.catch(() => undefined))?.hasRemoved
   }
 
   /** Reports the pending job with this id, and whether one is running. */

@@ -8,7 +8,7 @@ const scenario = scenariosOn({ settings: { 'share.coordinator.state.topic.num.pa
 const JOBS = { type: 'TOPIC', name: 'mail.jobs' } as const
 const DELAYS = 'odradek.deliver.at.enable'
 const HOUR_MS = 3_600_000
-const [PRODUCE, DESCRIBE_CONFIGS] = [0, 32]
+const [PRODUCE, LIST_OFFSETS, DESCRIBE_CONFIGS] = [0, 2, 32]
 
 async function readSetting({ cluster }: Application, name: string) {
   const [{ entries }] = (await cluster.admin.describeConfigs([JOBS])).values()
@@ -73,9 +73,12 @@ scenario('a sequential call with an id makes one request', async (application) =
     await queue.add('v', { id: 'a' })
     await queue.add('v', { id: 'b', at: application.machine.world.clock.now() + HOUR_MS, timeoutMs: 5000 })
     await queue.schedule('c', 'v', { everyMs: HOUR_MS })
-    await queue.cancel('a')
   })
-  assert.deepEqual(requests, Array(4).fill(PRODUCE))
+  assert.deepEqual(requests, Array(3).fill(PRODUCE))
+
+  // A cancellation also asks for its effect.
+  await queue.cancel('b')
+  assert.deepEqual(await listRequests(application, () => queue.cancel('a')), [PRODUCE, LIST_OFFSETS])
 
   // A delay starts at the broker's time, which a test may have advanced.
   const delayed = await listRequests(application, () => queue.add('v', { id: 'd', delayMs: HOUR_MS }))

@@ -1,17 +1,19 @@
 // Asks the brokers whether the queue still has a job, because some endings store no outcome. The table of facts is in
 // docs/internals/queue-results.md.
 import { BACKLOG_LIMIT_MAX, ErrorCode, type RecordHeader } from '@odradek/protocol'
+import { askLeaders } from '../../admin/backlog.ts'
 import { listOffsets } from '../../admin/offsets.ts'
+import { describeTopics } from '../../admin/topics.ts'
 import { partitionKey, type TopicPartition } from '../../types.ts'
-import { hasErrorCode, type QueueContext } from '../context.ts'
-import { readDeadLetters } from '../failed-log.ts'
+import { explainDenial, hasErrorCode, type QueueContext } from '../context.ts'
+import { readDeadLetters, readError } from '../failed-log.ts'
 import { askForJob } from '../lookups.ts'
 import { readParkedJobs } from '../parked-jobs.ts'
 import { readBacklog, readLogRanges, readProgress } from '../progress.ts'
-import { readTopicId, shareCalls } from './log.ts'
-import { type Facts, type JobError, type Placement, readTicket, type Ticket } from './records.ts'
+import { batchCalls, findTickets, readTopicId, shareCalls } from './log.ts'
+import { type Facts, hasFailedLast, type JobError, type Placement, readTicket, type Ticket } from './records.ts'
 
-/** `undecided` means that the queue has too many jobs to list. */
+/** `undecided` means that a leader cannot search by ticket, and its lists do not settle the question. */
 export type Presence = 'present' | 'departed' | 'undecided'
 
 interface JobsTopic {
@@ -26,9 +28,21 @@ function isInTopic({ topicId }: Placement, jobs: JobsTopic): boolean {
 }
 
 /** The leader may hold a job with an id at any offset, so only a leader that lacks its record cannot report it. */
-function isAhead(placement: Placement | undefined, jobs: JobsTopic): boolean {
-  if (placement === undefined || !isInTopic(placement, jobs)) return false
+function isAhead({ placement, failure }: Facts, jobs: JobsTopic): boolean {
+  if (placement === undefined || failure !== undefined || !isInTopic(placement, jobs)) return false
   return placement.offset >= ((placement.id === undefined ? jobs.starts : jobs.ends).get(placement.partition) ?? 0)
+}
+
+/** Where a leader has a ticket's job, held or unfinished. */
+interface Position {
+  readonly partition: number
+  readonly offset: number
+}
+
+/** A worker stores a failure before it acknowledges the job, so the record that has failed does not count. */
+function isToRun({ partition, offset }: Position, facts: Facts): boolean {
+  const failed = hasFailedLast(facts) ? facts.failure?.record : undefined
+  return partition !== failed?.partition || offset > failed.offset
 }
 
 export class Departures {
@@ -36,20 +50,34 @@ export class Departures {
   readonly #signal: AbortSignal
   readonly #readOffsets = shareCalls(() => this.#readJobsTopic())
   readonly #list = shareCalls(() => this.#listTickets())
-  readonly #readErrors = shareCalls(() => this.#scanDeadLetters())
-  /** The tickets that the next scan of the dead letters looks for. */
-  #wanted = new Set<string>()
+  readonly #findPositions = batchCalls((tickets: string[]) => this.#readPositions(tickets))
+  /** The error in the last dead letter with a ticket, if there is one. */
+  readonly findError = batchCalls((tickets: string[]) => this.#readErrors(tickets))
 
   constructor(context: QueueContext, signal: AbortSignal) {
     this.#context = context
     this.#signal = signal
   }
 
-  async findPresence(ticket: Ticket, { placement, report }: Facts): Promise<Presence> {
+  async findPresence(ticket: Ticket, facts: Facts): Promise<Presence> {
     const jobs = await this.#readOffsets()
     if (jobs === undefined) return 'departed'
 
-    if (isAhead(placement, jobs)) return 'present'
+    if (isAhead(facts, jobs)) return 'present'
+
+    const positions = await this.#findPositions(ticket.text)
+    if (positions === undefined) return this.#inferPresence(ticket, facts, jobs)
+    return positions.some((position) => isToRun(position, facts)) ? 'present' : 'departed'
+  }
+
+  /** For leaders that cannot search by ticket. */
+  async #inferPresence(ticket: Ticket, facts: Facts, jobs: JobsTopic): Promise<Presence> {
+    const { placement, report, failure } = facts
+    if (hasFailedLast(facts)) return 'departed'
+
+    // `retryFailed` has written the job at an unknown offset.
+    const hasBacklog = jobs.ends.entries().some(([partition, end]) => (jobs.starts.get(partition) ?? 0) < end)
+    if (failure !== undefined && hasBacklog) return 'undecided'
 
     if (placement?.id !== undefined && isInTopic(placement, jobs)) {
       const { pending, isRunning } = await askForJob({ context: this.#context, signal: this.#signal }, placement.id)
@@ -66,13 +94,20 @@ export class Departures {
   /** Omits the jobs that the offsets alone show to be in the queue. */
   async selectDoubtful<Job extends { readonly facts: Facts }>(all: readonly Job[]): Promise<Job[]> {
     const jobs = await this.#readOffsets()
-    return all.filter(({ facts }) => jobs === undefined || !isAhead(facts.placement, jobs))
+    return all.filter(({ facts }) => jobs === undefined || !isAhead(facts, jobs))
   }
 
-  /** The error in the job's first dead letter, if it has one. */
-  async findError(ticket: Ticket): Promise<JobError | undefined> {
-    this.#wanted.add(ticket.text)
-    return (await this.#readErrors()).get(ticket.text)
+  /** Undefined for each ticket if a leader cannot search. */
+  async #readPositions(tickets: string[]): Promise<(Position[] | undefined)[]> {
+    const { cluster, layout } = this.#context
+    const query = { groupId: layout.groupId, tickets }
+    const reports = await this.#explain(findTickets(cluster, await this.#listPartitions(layout.topic), query))
+
+    const found = reports?.flatMap(({ partition, unfinishedRecords }) =>
+      unfinishedRecords.map(({ key, offset }) => ({ ticket: String(key), partition, offset }))
+    )
+    const byTicket = found && Map.groupBy(found, ({ ticket }) => ticket)
+    return tickets.map((ticket) => byTicket && (byTicket.get(ticket) ?? []))
   }
 
   async #readJobsTopic(): Promise<JobsTopic | undefined> {
@@ -81,15 +116,29 @@ export class Departures {
     const topicId = await readTopicId(cluster, layout.topic)
     if (topicId === undefined) return undefined
 
-    const { partitions, isExact } = await readProgress(this.#context, options)
+    const query = { groupId: layout.groupId, limit: 0, isQueue: true, findsTickets: true }
+    const asking = askLeaders(cluster, await this.#listPartitions(layout.topic), query, options)
+    const reports = await this.#explain(asking).catch((error) => {
+      if (!hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION)) throw error
+    })
     const ranges = await readLogRanges(this.#context, layout.topic, options)
     return {
       topicId,
-      starts: isExact
-        ? new Map(partitions.map(({ partition, startOffset }) => [partition, startOffset]))
+      starts: reports
+        ? new Map(reports.values().map(({ partition, startOffset }) => [partition, startOffset]))
         : await this.#readApacheStarts(ranges),
       ends: new Map(ranges.map(({ partition, endOffset }) => [partition, endOffset]))
     }
+  }
+
+  async #listPartitions(topic: string): Promise<TopicPartition[]> {
+    const [{ partitions }] = (await describeTopics(this.#context.cluster, [topic], { signal: this.#signal })).values()
+    return partitions.map(({ partition }) => ({ topic, partition }))
+  }
+
+  #explain<T>(call: Promise<T>): Promise<T> {
+    const { topic, groupId } = this.#context.layout
+    return explainDenial(this.#context, `Read on the topic ${topic}, and Describe on the group ${groupId}`, call)
   }
 
   /** Apache Kafka reports a start offset that is behind the last acknowledgement, but then reports no lag. */
@@ -124,17 +173,24 @@ export class Departures {
     }
   }
 
-  async #scanDeadLetters(): Promise<Map<string, JobError>> {
-    const wanted = this.#wanted
-    this.#wanted = new Set()
+  async #readErrors(tickets: string[]): Promise<(JobError | undefined)[]> {
+    const { cluster, layout } = this.#context
+    if ((await readTopicId(cluster, layout.failedTopic)) === undefined) return tickets.map(() => undefined)
 
-    const errors = new Map<string, JobError>()
-    if ((await readTopicId(this.#context.cluster, this.#context.layout.failedTopic)) === undefined) return errors
-
-    for await (const { headers, error } of readDeadLetters(this.#context, this.#signal)) {
-      const text = readTicket(headers)?.text
-      if (text !== undefined && wanted.delete(text)) errors.set(text, { name: error.name, message: error.message })
+    const finding = findTickets(cluster, await this.#listPartitions(layout.failedTopic), { groupId: '', tickets })
+    const reports = await explainDenial(this.#context, `Read on the topic ${layout.failedTopic}`, finding)
+    const errors = new Map<string | undefined, JobError | undefined>(tickets.map((ticket) => [ticket, undefined]))
+    for (const { key, headers } of reports?.flatMap((report) => report.unfinishedRecords) ?? []) {
+      errors.set(
+        String(key),
+        readError((name) => headers.findLast((header) => header.key === name)?.value?.toString())
+      )
     }
-    return errors
+
+    for await (const { headers, error } of reports === undefined ? readDeadLetters(this.#context, this.#signal) : []) {
+      const text = readTicket(headers)?.text
+      if (errors.has(text)) errors.set(text, { name: error.name, message: error.message })
+    }
+    return tickets.map((ticket) => errors.get(ticket))
   }
 }

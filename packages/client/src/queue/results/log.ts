@@ -1,6 +1,8 @@
 // Reads the results topic page by page. A consumer would prefetch, and a seek would wait for its long poll.
 import type { BufferPool } from '@odradek/base'
 import {
+  BACKLOG_LIMIT_MAX,
+  type BacklogQuery,
   BatchLayout,
   decodeRecord,
   decodeRecords,
@@ -12,11 +14,13 @@ import {
   type RecordBatch,
   RecordReader
 } from '@odradek/protocol'
+import { askLeaders } from '../../admin/backlog.ts'
 import { drive, leaderRetries, toLeaders } from '../../admin/driver.ts'
 import { listOffsets } from '../../admin/offsets.ts'
 import { describeTopics } from '../../admin/topics.ts'
 import { errorForCode } from '../../errors.ts'
 import type { Cluster } from '../../network/cluster.ts'
+import type { TopicPartition } from '../../types.ts'
 import { hasErrorCode, REQUEST_BYTES_MAX } from '../context.ts'
 import { readTicketOffset } from './records.ts'
 
@@ -61,6 +65,22 @@ export async function readTopicId(cluster: Cluster, topic: string): Promise<stri
 export async function readLogEnd(cluster: Cluster, topic: string): Promise<LogEnd | undefined> {
   const topicId = await readTopicId(cluster, topic)
   return topicId === undefined ? undefined : { topicId, offset: await readOffset(cluster, topic, 'latest') }
+}
+
+/** Undefined unless all leaders search by ticket. Apache Kafka and 0.11 do not, nor does a leader without its index. */
+export async function findTickets(
+  cluster: Cluster,
+  partitions: readonly TopicPartition[],
+  query: Pick<BacklogQuery, 'groupId' | 'tickets' | 'fromOffset'>
+) {
+  try {
+    const isQueue = query.groupId !== ''
+    const reports = await askLeaders(cluster, partitions, { ...query, limit: 0, isQueue, findsTickets: true }, {})
+    return reports.values().every(({ ticketsEnd = -1 }) => ticketsEnd >= 0) ? [...reports.values()] : undefined
+  } catch (error) {
+    if (hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION)) return undefined
+    throw error
+  }
 }
 
 /** Undefined if the offset is outside the log. */
@@ -126,6 +146,24 @@ function decodeWanted(batch: RecordBatch, isWanted: PageQuery['isWanted']): Kafk
     if (isWanted(ticketOffset ?? batch.baseOffset + reader.offsetDelta)) records.push(decodeRecord(batch, reader))
   }
   return records
+}
+
+/** Concurrent callers share calls of `read`, which returns a value for each key. */
+export function batchCalls<K, V>(read: (keys: K[]) => Promise<readonly V[]>): (key: K) => Promise<V> {
+  let keys: K[] = []
+  const readAll = shareCalls(async () => {
+    const own = keys
+    keys = []
+    const values: V[] = []
+    for (let at = 0; at < own.length; at += BACKLOG_LIMIT_MAX) {
+      values.push(...(await read(own.slice(at, at + BACKLOG_LIMIT_MAX))))
+    }
+    return values
+  })
+  return async (key) => {
+    const at = keys.push(key) - 1
+    return (await readAll())[at]
+  }
 }
 
 /** Concurrent callers share a call of `read`, which always starts after theirs. */

@@ -3,7 +3,7 @@
 // Three loops run on demand: lookups read the topic up to its end, one long poll follows that end for the waiters, and
 // a periodic check finds the jobs that have left without an outcome.
 import { BufferPool, Lru, parseLossless } from '@odradek/base'
-import { resultsTopic } from '@odradek/protocol'
+import { resultsTopic, toRecordTicket } from '@odradek/protocol'
 import { onAbort, type TimerHandle } from '@odradek/world'
 import { closedError, timedOut, toKafkaError } from '../../errors.ts'
 import type { Waiter } from '../../health/waits.ts'
@@ -11,8 +11,8 @@ import type { Cluster } from '../../network/cluster.ts'
 import { sleep, unlessAborted } from '../../network/retry.ts'
 import { explainDenial, type QueueContext } from '../context.ts'
 import { Departures } from './departures.ts'
-import { fetchPage, type LogEnd, type Page, readLogEnd, readOffset, shareCalls } from './log.ts'
-import { addRecord, type Ending, type Facts, parseTicket, type Ticket, toRecordTicket } from './records.ts'
+import { fetchPage, findTickets, type LogEnd, type Page, readLogEnd, readOffset, shareCalls } from './log.ts'
+import { addRecord, type Ending, type Facts, hasFailedLast, parseTicket, type Ticket } from './records.ts'
 
 /** How far the records of a ticket have been read. */
 interface Cursor {
@@ -33,6 +33,8 @@ interface Wait extends PromiseWithResolvers<Ending> {
   progress: string | undefined
   /** True once the wait has read up to the long poll. */
   isFollowing: boolean
+  /** The offset of a failure from before that, which `retryFailed` may have resolved. */
+  oldFailure: number | undefined
 }
 
 /** One call of `status` or `result`. */
@@ -135,7 +137,8 @@ export class ResultReader {
       timer: undefined,
       unlisten: [],
       progress: undefined,
-      isFollowing: false
+      isFollowing: false,
+      oldFailure: undefined
     }
     const watch = this.#open(ticket, wait)
     if (timeoutMs !== Infinity) {
@@ -216,7 +219,9 @@ export class ResultReader {
 
     const progress = facts.report?.progress
     if (facts.outcome !== undefined) this.#end(watch, facts.outcome.ending)
-    else if (wait.onProgress != null && progress !== undefined && progress !== wait.progress) {
+    else if (facts.failure !== undefined && facts.failure.offset > (wait.oldFailure ?? -1)) {
+      this.#end(watch, { state: 'failed', error: facts.failure.error })
+    } else if (wait.onProgress != null && progress !== undefined && progress !== wait.progress) {
       wait.progress = progress
       const call = async () => wait.onProgress?.(parseLossless(progress))
       call().catch((error) => this.#fail(watch, error))
@@ -255,8 +260,13 @@ export class ResultReader {
       this.#join(watch)
       return
     }
+    const isNew = !watch.wait.isFollowing
+    if (isNew) watch.wait.oldFailure = watch.facts.failure?.offset
     watch.wait.isFollowing = true
     this.#notify(watch)
+    if (isNew && watch.isOpen && hasFailedLast(watch.facts)) {
+      this.#check(watch).catch((cause) => this.#onError(watch, cause))
+    }
     if (watch.isOpen && this.#findTail(watch) === undefined) void this.#follow(watch)
   }
 
@@ -272,17 +282,35 @@ export class ResultReader {
     await this.#catchUp(watch)
     if (watch.ending !== undefined) return
 
-    if (watch.hasGap) return this.#end(watch, { state: 'expired' })
+    const { failure } = watch.facts
+    if (watch.hasGap && failure === undefined) return this.#end(watch, { state: 'expired' })
 
-    const error = await this.#departures.findError(watch.ticket)
+    const error = failure?.error ?? (await this.#departures.findError(watch.ticket.text))
     this.#end(watch, error === undefined ? { state: 'removed' } : { state: 'failed', error })
   }
 
   async #catchUp(watch: Watch): Promise<void> {
     const end = await this.#readEnd()
+    const isBehind = end !== undefined && (watch.topicId ?? end.topicId) === end.topicId && watch.offset < end.offset
+    if (isBehind && watch.wait === undefined) await this.#askLeader(watch)
     return new Promise((resolve, reject) =>
       this.#lookUp(watch, end, (_, error) => (error === undefined ? resolve() : reject(error)))
     )
+  }
+
+  /** Gets only the ticket's records, if the leader can search for them. Waits share their pages instead. */
+  async #askLeader(watch: Watch): Promise<void> {
+    const query = { groupId: '', tickets: [watch.ticket.text], fromOffset: watch.offset }
+    const finding = findTickets(this.#context.cluster, [{ topic: this.#topic, partition: 0 }], query)
+    const report = (await this.#explain(finding))?.at(0)
+    if (report === undefined) return
+
+    if (report.logStartOffset > watch.offset) {
+      watch.hasGap = true
+      watch.facts = { isGenuine: false, outcome: watch.facts.outcome }
+    }
+    watch.facts = report.unfinishedRecords.reduce(addRecord, watch.facts)
+    watch.offset = Math.max(watch.offset, report.ticketsEnd ?? 0)
   }
 
   /** Reads the ticket's records up to its outcome, or up to `end`. */

@@ -1,9 +1,13 @@
 // The formats of tickets and of the results topic, and what the records of a ticket say about its job
 // (docs/internals/queue-results.md).
-import type { KafkaRecord, RecordHeader } from '@odradek/protocol'
+import {
+  type KafkaRecord,
+  RESULT_KIND_HEADER,
+  type RecordHeader,
+  readResultKind,
+  readTicketText
+} from '@odradek/protocol'
 
-export const TICKET_HEADER = 'odradek.job.ticket'
-const KIND_HEADER = 'queue.result'
 /** The length of `t1.TOKEN.`. */
 const OFFSET_START = 26
 const DIGIT_ZERO = 0x30
@@ -35,6 +39,13 @@ export type Ending =
   | { readonly state: 'failed'; readonly error: JobError }
   | { readonly state: 'removed' | 'expired' | 'unknown' }
 
+interface Failure {
+  readonly offset: number
+  readonly error: JobError
+  /** The job's record that has failed. Workers of 0.11 omit it. */
+  readonly record: { readonly partition: number; readonly offset: number } | undefined
+}
+
 /** Records may arrive twice and out of order, because a lookup and the long poll read concurrently. */
 export interface Facts {
   /** True if any record or job is known to carry the ticket. */
@@ -42,12 +53,15 @@ export interface Facts {
   readonly placement?: Placement | undefined
   /** The last report of a worker. `progress` is JSON. */
   readonly report?: { readonly offset: number; readonly isActive: boolean; readonly progress: string | undefined }
-  /** The first outcome. */
+  /** The last failure. It is not final, because `retryFailed` keeps the ticket. */
+  readonly failure?: Failure | undefined
+  /** The first result. */
   readonly outcome?: { readonly offset: number; readonly ending: Ending } | undefined
 }
 
-export function formatTicket(token: string, offset: number): string {
-  return `t1.${token}.${offset}`
+/** True if no worker has reported on the job since its last failure. */
+export function hasFailedLast({ failure, report }: Facts): boolean {
+  return failure !== undefined && failure.offset === report?.offset
 }
 
 export function parseTicket(text: unknown): Ticket | undefined {
@@ -56,12 +70,7 @@ export function parseTicket(text: unknown): Ticket | undefined {
 }
 
 export function readTicket(headers: readonly RecordHeader[]): Ticket | undefined {
-  return parseTicket(headers.find(({ key }) => key === TICKET_HEADER)?.value?.toString())
-}
-
-/** The key of a ticket's first record is only its token, because the offset is not known before the write. */
-export function toRecordTicket(key: string, offset: number): string {
-  return key.includes('.') ? key : formatTicket(key, offset)
+  return parseTicket(readTicketText(headers))
 }
 
 /** The offset in a record's key. Undefined for the key of a ticket's first record. */
@@ -74,11 +83,14 @@ export function readTicketOffset(bytes: Buffer, keyStart: number, keyLength: num
 }
 
 export function toResultRecord(key: string, kind: RecordKind, value: Uint8Array | string | null = null) {
-  return { partition: 0, key, value, headers: { [KIND_HEADER]: kind } }
+  return { partition: 0, key, value, headers: { [RESULT_KIND_HEADER]: kind } }
 }
 
-export function addRecord(facts: Facts, { offset, value, headers }: KafkaRecord): Facts {
-  const kind = headers.find(({ key }) => key === KIND_HEADER)?.value?.toString()
+export function addRecord(
+  facts: Facts,
+  { offset, value, headers }: Pick<KafkaRecord, 'offset' | 'value' | 'headers'>
+): Facts {
+  const kind = readResultKind(headers)
   const known = { ...facts, isGenuine: true }
   const withOutcome = (ending: Ending): Facts =>
     offset < (facts.outcome?.offset ?? Infinity) ? { ...known, outcome: { offset, ending } } : known
@@ -95,8 +107,13 @@ export function addRecord(facts: Facts, { offset, value, headers }: KafkaRecord)
     case 'completed-null':
       return withOutcome({ state: 'completed', value: null })
     case 'failed': {
-      const { name = 'Error', message = '' } = parseObject(value) ?? {}
-      return withOutcome({ state: 'failed', error: { name: String(name), message: String(message) } })
+      if (offset <= (facts.failure?.offset ?? -1)) return known
+
+      const { name = 'Error', message = '', ...at } = parseObject(value) ?? {}
+      const record = typeof at.offset === 'number' ? { partition: Number(at.partition), offset: at.offset } : undefined
+      const failure = { offset, error: { name: String(name), message: String(message) }, record }
+      if (offset <= (facts.report?.offset ?? -1)) return { ...known, failure }
+      return { ...known, failure, report: { offset, isActive: false, progress: undefined } }
     }
     default:
       return known

@@ -11,6 +11,7 @@ import { type AddOptions, addNames, jobHints, requireNoThird, requireOptions } f
 import type { QueuePool } from '../pool.ts'
 import { INTERNALS, Queue } from '../queue.ts'
 import type { WorkOptions } from '../work-options.ts'
+import { readEffect } from './effects.ts'
 import {
   checkResultsOptions,
   checkWaitOptions,
@@ -40,7 +41,10 @@ export class ResultQueue<V = unknown, R = unknown, In = V, Out = R> extends Queu
     this.#pool = pool
   }
 
-  /** Adds a job as `add` does, and resolves to its ticket: a URL-safe string for `status` and `result` in any process. */
+  /**
+   * Adds a job as `add` does, and resolves to its ticket: a URL-safe string for `status` and `result` in any process. If
+   * the pending job of its id is kept instead, the ticket is that job's.
+   */
   async submit(value: In, options: AddOptions = {}, ...further: never[]): Promise<string> {
     let ticket = ''
     const readJobs = () => {
@@ -53,7 +57,15 @@ export class ResultQueue<V = unknown, R = unknown, In = V, Out = R> extends Queu
         ticket = await this.#writer.createTicket()
         return ticket
       },
-      onAdded: (placement) => this.#writer.storePlacement(ticket, placement)
+      onAdded: async (placement) => {
+        const { id, offset } = placement
+        const mayBeDropped = id !== undefined && (options.ifPending ?? 'keep') === 'keep'
+        const [effect] = await Promise.all([
+          mayBeDropped ? readEffect(this[INTERNALS].context, { id, offset }) : undefined,
+          this.#writer.storePlacement(ticket, placement)
+        ])
+        ticket = effect?.keptTicket ?? ticket
+      }
     }
     await this[INTERNALS].add(options, readJobs, ticketing)
     return ticket

@@ -1,6 +1,6 @@
 // Writes the results topic: the records of `submit`, and a worker's progress and outcomes.
 import { errorText, stringifyLossless } from '@odradek/base'
-import { resultsTopic } from '@odradek/protocol'
+import { formatTicket, resultsTopic } from '@odradek/protocol'
 import { toKafkaError } from '../../errors.ts'
 import { describeFailure, isTooLarge } from '../../failures/copies.ts'
 import { PermanentError } from '../../failures/failures.ts'
@@ -18,7 +18,7 @@ import type { Job } from '../jobs.ts'
 import type { Setup } from '../setup.ts'
 import type { JobContext, JobHandler } from '../work-options.ts'
 import { readOffset } from './log.ts'
-import { formatTicket, type Placement, type RecordKind, readTicket, toResultRecord } from './records.ts'
+import { type Placement, type RecordKind, readTicket, toResultRecord } from './records.ts'
 
 interface WriterHost {
   readonly context: QueueContext
@@ -100,7 +100,8 @@ export class ResultWriter {
     if (ticket === undefined) return
 
     try {
-      await this.#send(ticket.text, 'failed', JSON.stringify(describeFailure(error)))
+      const { partition, offset } = record
+      await this.#send(ticket.text, 'failed', JSON.stringify({ ...describeFailure(error), partition, offset }))
     } catch (cause) {
       warn(this.#host.context, `A job's failure could not be written to ${this.#topic}: ${errorText(cause)}`)
     }

@@ -22,6 +22,7 @@ const WEEK_MS = 7 * 24 * 3_600_000
 interface ModelJob {
   readonly plan: (typeof PLANS)[number]
   readonly id: string | undefined
+  /** Empty if it was dropped for the pending job of its id. */
   ticket: string
   runs: number
   /** The endings that its handlers have caused. */
@@ -38,8 +39,8 @@ class Scenario {
   readonly #jobs: ModelJob[] = []
   readonly #waits: Promise<void>[] = []
   readonly #seen = new Map<ModelJob, Set<string>>()
-  /** How often each id was given a job or cancelled. */
-  readonly #commands = new Map<string | undefined, number>()
+  /** For each id, the number of jobs before the last command that may have replaced or cancelled one. */
+  readonly #removals = new Map<string | undefined, number>()
   readonly #hasPlainWorkers: boolean
   #state: number
 
@@ -83,6 +84,11 @@ class Scenario {
 
     const late = this.#openWaiter()
     for (const job of this.#jobs) {
+      if (job.ticket === '') {
+        assert.equal(job.runs, 0, 'a job whose caller got the ticket of another does not run')
+        continue
+      }
+
       const status = await late.status(job.ticket)
       const ending = status.state === 'completed' ? status.result : status.state
       // A worker without results stores no outcome, so a redelivery to another worker can still add one.
@@ -97,19 +103,23 @@ class Scenario {
     const job: ModelJob = { plan: PLANS[this.#below(PLANS.length)], id, ticket: '', runs: 0, endings: new Set() }
     const ifPending = (['keep', 'replace', 'update'] as const)[this.#below(3)]
     const delayMs = [0, 0, 1500, 8000][this.#below(4)]
-    this.#commands.set(id, (this.#commands.get(id) ?? 0) + 1)
-    job.ticket = await this.#queue.submit(this.#jobs.push(job) - 1, { delayMs, ...(id && { id, ifPending }) })
-    this.#wait(job)
+    if (ifPending !== 'keep') this.#removals.set(id, this.#jobs.length)
+    const ticket = await this.#queue.submit(this.#jobs.push(job) - 1, { delayMs, ...(id && { id, ifPending }) })
+    const kept = this.#jobs.find((each) => each.ticket === ticket)
+    if (kept === undefined) job.ticket = ticket
+    else assert.ok(id !== undefined && kept.id === id && ifPending === 'keep', 'only a duplicate shares a ticket')
+    this.#wait(kept ?? job)
   }
 
   async #cancel(): Promise<void> {
     const id = `id-${this.#below(6)}`
-    this.#commands.set(id, (this.#commands.get(id) ?? 0) + 1)
-    await this.#waiters[0].cancel(id)
+    const before = this.#removals.get(id) ?? 0
+    this.#removals.set(id, this.#jobs.length)
+    if ((await this.#waiters[0].cancel(id)) === false) this.#removals.set(id, before)
   }
 
   #wait(job: ModelJob | undefined): void {
-    if (job === undefined) return
+    if (!job?.ticket) return
 
     const endings: Record<string, string> = { JOB_FAILED: 'failed', JOB_REMOVED: 'removed' }
     const waiting = this.#waiters[this.#below(2)].result(job.ticket, { timeoutMs: 10 * WEEK_MS })
@@ -125,7 +135,7 @@ class Scenario {
   }
 
   #checkEnding(job: ModelJob, ending: string): void {
-    const isContested = job.id !== undefined && (this.#commands.get(job.id) ?? 0) > 1
+    const isContested = job.id !== undefined && this.#jobs.indexOf(job) < (this.#removals.get(job.id) ?? 0)
     const mayBeDisplaced = ending === 'removed' && isContested && job.endings.size === 0
     assert.ok(job.endings.has(ending) || mayBeDisplaced, `${job.ticket} ended as ${ending}, not as ${[...job.endings]}`)
   }

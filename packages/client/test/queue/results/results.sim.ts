@@ -60,7 +60,7 @@ scenario('null, undefined and the words of share consumers are results', async (
 scenario('a result that is too large or cannot be serialized fails the job after one run', async (cluster) => {
   const queue = open(cluster)
   let runs = 0
-  void queue.work(({ value }) => [++runs && 'x'.repeat(2_000_000), 1n][value])
+  void queue.work(({ value }) => [++runs && 'x'.repeat(2_000_000), { toJSON: () => assert.fail('no JSON') }][value])
 
   await assert.rejects(queue.result(await queue.submit(0)), {
     reason: 'JOB_FAILED',
@@ -82,21 +82,109 @@ scenario('a failure is found even if the results topic rejects it', async (clust
   await assert.rejects(queue.result(ticket), { reason: 'JOB_FAILED' })
 })
 
-scenario('the first outcome stays, even if the failed job is retried or removed', async (cluster) => {
+scenario('a ticket follows retryFailed, and reports the last failure until then', async (cluster) => {
   const queue = open(cluster)
-  let runs = 0
-  void queue.work(() => {
-    if (++runs === 1) throw new PermanentError('no disk')
+  const runs = [0, 0]
+  void queue.work(async ({ value }) => {
+    await cluster.sleep(3000)
+    if (++runs[value] < 3) throw new PermanentError(`no disk ${runs[value]}`)
     return 'done'
   })
-  const ticket = await queue.submit(1)
-  const error = { name: 'PermanentError', message: 'no disk' }
-  await assert.rejects(queue.result(ticket), { code: 'JOB_NOT_COMPLETED', details: { queue: 'exports', error } })
 
-  assert.equal(await queue.retryFailed('all'), 1)
-  await cluster.sleep(5000)
-  assert.equal(runs, 2)
-  assert.deepEqual(await open(cluster).status(ticket), { state: 'failed', error })
+  for (const [value, options] of [{}, { id: 'a' }].entries()) {
+    const ticket = await queue.submit(value, options)
+    for (const run of [1, 2]) {
+      const error = { name: 'PermanentError', message: `no disk ${run}` }
+      await assert.rejects(queue.result(ticket), { code: 'JOB_NOT_COMPLETED', details: { queue: 'exports', error } })
+      for (const reader of [queue, open(cluster)]) {
+        assert.deepEqual(await reader.status(ticket), { state: 'failed', error })
+        await assert.rejects(reader.result(ticket, { timeoutMs: 500 }), { reason: 'JOB_FAILED' })
+      }
+
+      await queue.pause()
+      assert.equal(await queue.retryFailed('all'), 1)
+      assert.deepEqual(await queue.status(ticket), { state: 'waiting' })
+      await queue.resume()
+    }
+    assert.equal(await queue.result(ticket), 'done')
+    assert.deepEqual(await open(cluster).status(ticket), { state: 'completed', result: 'done' })
+  }
+})
+
+scenario('a job is failed, not waiting, before its worker has acknowledged it', async (cluster) => {
+  const queue = open(cluster)
+  const ticket = await queue.submit(1)
+  const value = JSON.stringify({ name: 'Error', message: 'no disk', partition: 0, offset: 0 })
+  await cluster
+    .kafka()
+    .producer()
+    .send(TOPIC, { key: ticket, value, headers: { 'queue.result': 'failed' } })
+  assert.deepEqual(await queue.status(ticket), { state: 'failed', error: { name: 'Error', message: 'no disk' } })
+})
+
+scenario('the first result stays, even if the job runs again', async (cluster) => {
+  const queue = open(cluster)
+  void queue.work(() => 1)
+  const ticket = await queue.submit(1)
+  await queue.result(ticket)
+  const producer = cluster.kafka().producer()
+  for (const kind of ['completed', 'completed-null', 'failed']) {
+    await producer.send(TOPIC, { key: ticket, value: '2', headers: { 'queue.result': kind } })
+  }
+  assert.deepEqual(await open(cluster).status(ticket), { state: 'completed', result: 1 })
+  assert.equal(await open(cluster).result(ticket), 1)
+})
+
+scenario('all callers of a deduplicated job get its result', async (cluster) => {
+  const [queue, other] = [open(cluster), open(cluster)]
+  await queue.setUp()
+  const tickets = await Promise.all([1, 2, 3].map((value) => queue.submit(value, { id: 'a' })))
+  tickets.push(await other.submit(4, { id: 'a' }))
+  let runs = 0
+  void queue.work(({ value }) => ++runs && value)
+  assert.deepEqual(await Promise.all(tickets.map((ticket) => other.result(ticket))), [1, 1, 1, 1])
+  assert.equal(runs, 1)
+
+  // The job that was kept may be released before its other callers have asked for its ticket.
+  for (let round = 0; round < 10; round++) {
+    const racing = await Promise.all([queue, other, queue].map((each) => each.submit(5, { id: 'a' })))
+    assert.deepEqual(await Promise.all(racing.map((ticket) => other.result(ticket))), [5, 5, 5])
+  }
+})
+
+scenario('cancel reports whether it was in time', async (cluster) => {
+  const queue = open(cluster)
+  await queue.add(1, { id: 'pending' })
+  await queue.schedule('daily', 1, { everyMs: DAY_MS })
+  const ids = ['unknown', 'pending', 'pending', 'daily']
+  assert.deepEqual(await Promise.all(ids.map((id) => queue.cancel(id))), [false, true, false, true])
+
+  const ran = new Set<number>()
+  void queue.work(({ value }) => cluster.sleep(50).then(() => ran.add(value).size))
+  await cluster.sleep(8000)
+  const answers = []
+  for (let value = 0; value < 20; value++) {
+    await queue.add(value, { id: 'a', delayMs: 100 })
+    await cluster.sleep(85 + value)
+    const wasInTime = await queue.cancel('a')
+    await cluster.sleep(1000)
+    assert.equal(wasInTime, !ran.has(value))
+    answers.push(wasInTime)
+  }
+  assert.deepEqual(new Set(answers), new Set([true, false]))
+})
+
+scenario('a job is found, and its removal is noticed, beyond the length of any list', async (cluster) => {
+  const queue = open(cluster)
+  await queue.addMany(Array.from({ length: 10_500 }, (_, value) => ({ value, delayMs: DAY_MS })))
+  const delayed = await queue.submit(1, { delayMs: 2 * DAY_MS })
+  const withoutResult = await queue.submit(2)
+  const worker = cluster.kafka({ logger: {} }).queue('exports')
+  void worker.work(() => {})
+  await assert.rejects(queue.result(withoutResult, { timeoutMs: 30_000 }), { reason: 'JOB_REMOVED' })
+
+  await deleteResults(cluster)
+  assert.deepEqual(await open(cluster).status(delayed), { state: 'waiting' })
 })
 
 scenario('a job that finishes during a call of status is not reported as removed', async (cluster) => {
