@@ -258,8 +258,13 @@ export class Store {
     const keyText = JSON.stringify(key)
     if (value === null) return [...(this.#spellings.get(keyText) ?? []), keyText].map((key) => ({ key, value }))
     const text = JSON.stringify(value)
-    if (Buffer.byteLength(text) > RECORD_BYTES_MAX)
-      refuse(Code.SCHEMA_TOO_LARGE, `The record would be larger than ${RECORD_BYTES_MAX} bytes`)
+    const size = Buffer.byteLength(text)
+    if (size > RECORD_BYTES_MAX) {
+      refuse(
+        Code.SCHEMA_TOO_LARGE,
+        `The record would have ${size} bytes, and the limit is ${RECORD_BYTES_MAX}. A schema is stored as a JSON string, so each quote counts twice. Move some of its types to referenced schemas`
+      )
+    }
     return [{ key: keyText, value: text, headers: key.keytype === 'CONFIG' ? { [OWN_HEADER]: '' } : undefined }]
   }
 

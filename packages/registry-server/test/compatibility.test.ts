@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Ajv } from 'ajv'
+import * as avro from '../src/formats/avro.ts'
 import type { FormatOptions } from '../src/formats/format.ts'
 import * as json from '../src/formats/json-schema.ts'
 import * as protobuf from '../src/formats/protobuf.ts'
@@ -52,6 +53,30 @@ test('a oneOf may keep an overlap, and gain branches that are not known to overl
     [dates[0], { oneOf: dates }]
   ])
     assert.equal(jsonVerdict(writer, reader), undefined, JSON.stringify(reader))
+})
+
+test('a long list of codes can be extended and reordered, but cannot lose or repeat a code', () => {
+  const codes = Array.from({ length: 2000 }, (_, at) => ({ const: `C${at}`, title: `Code ${at}` }))
+  const verdict = (reader: object) => jsonVerdict({ oneOf: codes }, reader)
+  assert.equal(verdict({ oneOf: [{ const: 'new' }, ...codes.toReversed()] }), undefined)
+  assert.equal(verdict({ enum: codes.map((code) => code.const) }), undefined)
+  assert.equal(verdict({ oneOf: codes.slice(0, -1) }), 'SUM_TYPE_NARROWED')
+  assert.equal(verdict({ oneOf: codes.slice(1000) }), 'SUM_TYPE_NARROWED')
+  assert.equal(verdict({ oneOf: [...codes, { const: 'C1999' }] }), 'ONE_OF_OVERLAPS')
+
+  const events = codes.map((kind) => closed({ kind }))
+  assert.equal(jsonVerdict({ oneOf: events }, { oneOf: [closed({ kind: { const: 'new' } }), ...events] }), undefined)
+})
+
+test('a long Avro union can gain and rename a record, but cannot lose one', () => {
+  const record = (name: string, more = {}) => ({ type: 'record', name, namespace: 'shop', fields: [], ...more })
+  const records = Array.from({ length: 2000 }, (_, at) => record(`R${at}`))
+  const verdict = (reader: unknown[]) =>
+    avro.parse(JSON.stringify(reader), []).reasonsNotToRead(avro.parse(JSON.stringify(['int', ...records]), []))[0]
+      ?.errorType
+  assert.equal(verdict([record('New'), ...records.toReversed(), 'long']), undefined)
+  assert.equal(verdict(['int', record('New', { aliases: ['R0'] }), ...records.slice(1)]), undefined)
+  assert.equal(verdict(['int', ...records.slice(1)]), 'MISSING_UNION_BRANCH')
 })
 
 test('the search for overlaps does not make a wide oneOf too complex', () => {

@@ -75,7 +75,7 @@ function compare(reader: AvroType, writer: AvroType, path: string, pairs: Pairs<
   return pairs.compare({ reader, writer }, () => {
     if (writer.kind === 'union') return writer.inner.flatMap((branch) => compare(reader, branch, path, pairs))
     if (reader.kind === 'union') {
-      const canRead = reader.inner.some((branch) => compare(branch, writer, path, pairs).length === 0)
+      const canRead = findCandidates(reader, writer).some((branch) => compare(branch, writer, path, pairs).length === 0)
       return canRead ? [] : reason('MISSING_UNION_BRANCH', `no branch of the reader's union reads ${written}`)
     }
     if (reader.kind !== writer.kind)
@@ -99,6 +99,29 @@ function compare(reader: AvroType, writer: AvroType, path: string, pairs: Pairs<
     const step = reader.kind === 'map' ? 'values' : 'items'
     return reader.inner.flatMap((child) => compare(child, writer.inner[0], `${path}/${step}`, pairs))
   })
+}
+
+const branchesByUnion = new WeakMap<AvroType, ReadonlyMap<string, readonly AvroType[]>>()
+
+/** The branches that may read the writer: those with its name or alias, and those without a name. */
+function findCandidates(union: AvroType, { fullName }: AvroType): AvroType[] {
+  const byName = branchesByUnion.get(union) ?? indexBranches(union)
+  branchesByUnion.set(union, byName)
+  const names = fullName === undefined ? [''] : [shortName(fullName), fullName, '']
+  return names.flatMap((name) => byName.get(name) ?? [])
+}
+
+function indexBranches(union: AvroType): Map<string, AvroType[]> {
+  const byName = new Map<string, AvroType[]>()
+  for (const branch of union.inner) {
+    const names = branch.fullName === undefined ? [''] : [shortName(branch.fullName), ...aliases(branch)]
+    for (const name of names) {
+      const branches = byName.get(name) ?? []
+      branches.push(branch)
+      byName.set(name, branches)
+    }
+  }
+  return byName
 }
 
 function compareFields(reader: AvroType, writer: AvroType, path: string, pairs: Pairs<AvroType>): Reason[] {

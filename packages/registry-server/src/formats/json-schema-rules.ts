@@ -3,8 +3,9 @@
 // `format` is an annotation, a property with a default may become required, and the branches of a `oneOf` count as
 // distinct unless they provably overlap.
 import { RE2JS } from 're2js'
-import { isObject, isSameJson, type JsonObject, sortKeys } from '../json.ts'
-import { type FormatOptions, Pairs, type Reason } from './format.ts'
+import { isObject, isSameJson, type JsonObject } from '../json.ts'
+import { type FormatOptions, Pairs, REASONS_MAX, type Reason } from './format.ts'
+import { Branches, valueKey } from './json-branches.ts'
 
 /** Lookarounds, atomic groups, backreferences and possessive loops. */
 const BEYOND_RE2 = /\(\?(<?[=!]|>)|\\[1-9k]|[*+?]\+/
@@ -58,6 +59,8 @@ function typeName(value: unknown): string {
 const allowedValues = (schema: JsonObject): unknown[] | undefined =>
   'const' in schema ? [schema.const] : Array.isArray(schema.enum) ? schema.enum : undefined
 
+const isConstant = (schema: unknown): schema is JsonObject => isObject(schema) && 'const' in schema
+
 function allowedTypes(schema: JsonObject): string[] {
   if (schema.type !== undefined) return [schema.type].flat().map(String)
   return [...new Set(allowedValues(schema)?.map(typeName) ?? TYPES)]
@@ -67,6 +70,8 @@ class Comparison {
   readonly #pairs: Pairs<unknown>
   readonly #options: Options
   readonly #patterns = new Map<string, RE2JS>()
+  readonly #branches = new Map<unknown[], Branches>()
+  readonly #valueKeys = new Map<JsonObject, ReadonlySet<string>>()
   /** Has its own limit on work, so that a search for overlaps cannot make schemas too complex to compare. */
   #proof: Comparison | undefined
 
@@ -103,11 +108,17 @@ class Comparison {
     const oneOfs = (schema: unknown) =>
       this.#parts(schema).flatMap((part) => (isObject(part) && Array.isArray(part.oneOf) ? [part.oneOf] : []))
     const fitsTwice = (lists: unknown[][], sample: unknown) =>
-      lists.some((branches) => branches.filter((branch) => fits(branch, sample)).length > 1)
+      lists.some((branches) => {
+        const candidates = isConstant(sample) ? this.#index(branches).candidates(sample.const) : branches
+        return candidates.filter((branch) => fits(branch, sample)).length > 1
+      })
     const read = oneOfs(reader)
     if (read.length === 0) return false
     const written = [...this.#samples(writer)].flatMap(oneOfs)
-    return [...this.#samples(reader, this.#samples(writer))].some(
+
+    // Constants are cheap to try, so they come first, before the limit on work is reached.
+    const samples = [...this.#samples(reader, this.#samples(writer))]
+    return [...samples.filter(isConstant), ...samples.filter((sample) => !isConstant(sample))].some(
       (sample) => fitsTwice(read, sample) && fits(writer, sample) && !fitsTwice(written, sample)
     )
   }
@@ -155,15 +166,7 @@ class Comparison {
   #part(reader: Part, writer: Part, path: string): Reason[] {
     this.#pairs.step()
     if (Array.isArray(writer))
-      return this.#pairs.compare({ reader, writer }, () =>
-        writer.flatMap((branch) => {
-          const reasons = this.#anyWriterPart(reader, this.#parts(branch), path)
-          // A branch with allOf or $ref has several parts, and the reader's branch may need them all.
-          const isRead =
-            reasons.length > 0 && asList(reader).some((each) => this.schemas(each, branch, path).length === 0)
-          return isRead ? [] : reasons
-        })
-      )
+      return this.#pairs.compare({ reader, writer }, () => this.#everyBranch(reader, writer, path))
     const isUntypedObject = this.#options.hasConfluentJsonRules && writer.type === undefined && 'properties' in writer
     const types = isUntypedObject && allowedValues(writer) === undefined ? ['object'] : allowedTypes(writer)
     if (!Array.isArray(reader)) return this.#keywords({ reader, writer }, types, path)
@@ -175,10 +178,34 @@ class Comparison {
     })
   }
 
+  #everyBranch(reader: Part, branches: unknown[], path: string): Reason[] {
+    const found: Reason[] = []
+    for (const branch of branches) {
+      const reasons = this.#anyWriterPart(reader, this.#parts(branch), path)
+      // A branch with allOf or $ref has several parts, and the reader's branch may need them all.
+      const isRead =
+        reasons.length === 0 || asList(reader).some((each) => this.schemas(each, branch, path).length === 0)
+      if (!isRead) found.push(...reasons)
+      if (found.length >= REASONS_MAX) break
+    }
+    return found
+  }
+
+  #index(branches: unknown[]): Branches {
+    const listValues = (branch: unknown) => {
+      const values = this.#parts(branch).filter(isObject).map(allowedValues).find(Boolean)
+      this.#pairs.step(values?.length ?? 0)
+      return values
+    }
+    const index = this.#branches.get(branches) ?? new Branches(branches, listValues)
+    this.#branches.set(branches, index)
+    return index
+  }
+
   #anyBranch(branches: unknown[], writer: JsonObject, type: string, path: string, seen = new Set<unknown>()): boolean {
     if (seen.has(branches)) return false
     const inner = new Set(seen).add(branches)
-    return branches.some((branch) =>
+    return this.#index(branches).some(allowedValues(writer), (branch) =>
       this.#parts(branch).every((reader) =>
         Array.isArray(reader)
           ? this.#anyBranch(reader, writer, type, path, inner)
@@ -227,10 +254,10 @@ class Comparison {
     const written = allowedValues(writer)
     if (read === undefined) return []
     if (written === undefined) return reason('ENUM_ADDED', path, 'only the reader has a list of values')
-    this.#pairs.step(read.length + written.length)
-    const text = (value: unknown) => JSON.stringify(sortKeys(value))
-    const texts = new Set(read.map(text))
-    const missing = written.map(text).filter((each) => !texts.has(each))
+    this.#pairs.step(written.length + (this.#valueKeys.has(reader) ? 0 : read.length))
+    const texts = this.#valueKeys.get(reader) ?? new Set(read.map(valueKey))
+    this.#valueKeys.set(reader, texts)
+    const missing = written.map(valueKey).filter((each) => !texts.has(each))
     return missing.length === 0
       ? []
       : reason('ENUM_ARRAY_NARROWED', path, `the reader lacks ${missing.slice(0, 10).join(', ')}`)
