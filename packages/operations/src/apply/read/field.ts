@@ -3,6 +3,7 @@
 import { closest } from '@odradek/base'
 import { type Document, isAlias, isMap, isNode, isScalar, isSeq, type LineCounter, visit } from 'yaml'
 import type { Place, Problem } from '../declarations.ts'
+import { countExpanded, resolveAlias } from './anchors.ts'
 import { exactInteger, keepsDigits } from './values.ts'
 
 export interface Origin {
@@ -19,6 +20,8 @@ interface Position {
 
 /** An anchor may be merged into itself. */
 const MERGES_MAX = 100
+/** A schema with more values does not fit into the registry. */
+const JSON_VALUES_MAX = 500_000
 const COUNT_MAX = 2 ** 31 - 1
 /** The tags that do not transform a value, unlike `!!binary` and `!!set`. */
 const PLAIN_TAG = /^(!|tag:yaml\.org,2002:(str|int|float|bool|null|map|seq|merge))$/
@@ -31,7 +34,7 @@ export class Field {
   constructor(origin: Origin, node: unknown, position: Position) {
     this.#origin = origin
     this.#position = position
-    this.#node = isAlias(node) ? node.resolve(origin.document) : node
+    this.#node = isAlias(node) ? resolveAlias(node, origin.document) : node
     if (isAlias(node) && this.#node === undefined) this.refuse('begins with * and has no anchor: put it in quotes')
 
     const tag = isNode(this.#node) ? this.#node.tag : undefined
@@ -221,7 +224,7 @@ export class Field {
     for (const root of roots) {
       if (!isNode(root)) continue
       visit(root, {
-        Alias: (_, alias) => void roots.add(alias.resolve(document)),
+        Alias: (_, alias) => void roots.add(resolveAlias(alias, document)),
         Scalar(_, { value, range }) {
           if (typeof value === 'string')
             found.push({ value, place: { file, line: lineCounter.linePos(range?.[0] ?? 0).line } })
@@ -236,12 +239,12 @@ export class Field {
     if (!isMap(this.#node) && !isSeq(this.#node)) return this.text()
 
     try {
-      // This throws for a recursive anchor, and for aliases that expand without bounds.
-      JSON.stringify(this.#node.toJS(this.#origin.document))
+      if (countExpanded(this.#node, this.#origin.document) <= JSON_VALUES_MAX) return JSON.stringify(this.#toJson())
     } catch (error) {
-      return this.refuse(`must be given as text, after a |: ${(error as Error).message}`)
+      // A long chain of aliases overflows the stack.
+      if (!(error instanceof RangeError)) throw error
     }
-    return JSON.stringify(this.#toJson())
+    return this.refuse('must be given as text, after a |: it contains itself, or its aliases make it too large')
   }
 
   #toJson(): unknown {
