@@ -228,6 +228,17 @@ test('a request for more than 10,000 partitions is refused as a whole', () => {
   )
 })
 
+test('a topic with too many partitions is refused with the limit', () => {
+  const controller = new TestController({ brokers: [1] })
+  for (const partitions of [10_000, 20_000]) {
+    const request = { topics: [newTopic('a', { partitions })], timeoutMs: 1000, validateOnly: true }
+    assert.match(
+      controller.call('createTopics', request).topics[0].errorMessage ?? '',
+      /can create 10000 topics, partitions/
+    )
+  }
+})
+
 test('a request for more than 10,000 additional partitions is refused as a whole, before any of them is placed', () => {
   const controller = new TestController({ brokers: [1] })
   for (const name of ['a', 'b', 'c']) controller.createTopic(name)
