@@ -1,32 +1,68 @@
 // Adapts the handler and options of `work` to a share consumer's `run`, which implements the worker loop.
 import { errorText } from '@odradek/base'
 import { type ConsumerRecord, copyRecord, decodeValue } from '../consumer/record.ts'
+import type { RetryPolicy } from '../consumer/run/run-options.ts'
 import { backoff } from '../consumer/run/run.ts'
 import { PermanentError } from '../failures/failures.ts'
 import { linkJob } from '../failures/identity.ts'
 import type { ShareHandler } from '../share/options.ts'
-import { GRACE_MS, IS_OUTAGE, QUEUE_STORE, type QueueStore, type WorkerRunOptions } from '../share/worker/job-store.ts'
+import {
+  GRACE_MS,
+  IS_OUTAGE,
+  JOB_RETRY,
+  QUEUE_STORE,
+  type QueueStore,
+  type WorkerRunOptions
+} from '../share/worker/job-store.ts'
 import { type Job, jobId, readTimestamp, toKeyText, withCustomId, withTicket } from './jobs.ts'
 import { callerHeaders, readRetryState } from './retry-header.ts'
-import type { JobHandler, WorkOptions } from './work-options.ts'
+import { checkAttempts, checkBackoff, type JobHandler, type WorkOptions } from './work-options.ts'
 
 const DEFAULT_ATTEMPTS = 5
 const DEFAULT_BACKOFF = { initialMs: 1000, maxMs: 60_000 }
 
 export function toRunOptions<V>(
-  options: WorkOptions,
+  options: WorkOptions<V>,
   failedTopic: string,
-  store: QueueStore
+  store: QueueStore,
+  reading: Reading & { readonly warn: (message: string) => void }
 ): WorkerRunOptions<string, V> {
-  const { concurrency, signal, endTimeoutMs, attempts = DEFAULT_ATTEMPTS, onFailure } = options
-  const { initialMs = DEFAULT_BACKOFF.initialMs, maxMs = Math.max(DEFAULT_BACKOFF.maxMs, initialMs) } =
-    options.backoff ?? {}
+  const { concurrency, signal, endTimeoutMs, attempts, onFailure } = options
+  const dependsOnJob = typeof attempts === 'function' || typeof options.backoff === 'function'
+
+  const chooseRetry = (record: ConsumerRecord<string, V>): RetryPolicy => {
+    const choose = <T>(name: string, read: (job: Job<V>) => T): T | undefined => {
+      try {
+        // The copy has the stored value, even if the handler has changed its own.
+        return read(readJob(copyRecord(record), reading))
+      } catch (error) {
+        if (!(error instanceof PermanentError)) {
+          reading.warn(
+            `The job ${jobId(record)} gets the default for ${name}, because that function failed: ${errorText(error)}`
+          )
+        }
+        return undefined
+      }
+    }
+    const { backoff: delays } = options
+    return toRetryPolicy(
+      typeof attempts === 'function'
+        ? choose('attempts', (job) => checkAttempts(attempts(job) ?? undefined))
+        : attempts,
+      typeof delays === 'function' ? choose('backoff', (job) => checkBackoff(requireResult(delays(job)) ?? {})) : delays
+    )
+  }
 
   return {
     concurrency,
     signal,
     endTimeoutMs,
-    retry: backoff(attempts - 1, { initialMs, maxMs }),
+    // Until a job has been read, its limit is unknown, but finite.
+    retry: toRetryPolicy(
+      typeof attempts === 'function' ? Number.MAX_SAFE_INTEGER : attempts,
+      typeof options.backoff === 'function' ? {} : options.backoff
+    ),
+    [JOB_RETRY]: dependsOnJob ? chooseRetry : undefined,
     deadLetter: failedTopic,
     [QUEUE_STORE]: store,
     [GRACE_MS]: options.graceMs,
@@ -38,12 +74,26 @@ export function toRunOptions<V>(
   }
 }
 
-interface Hooks {
+function toRetryPolicy(attempts = DEFAULT_ATTEMPTS, delays: Partial<typeof DEFAULT_BACKOFF> = {}): RetryPolicy {
+  const { initialMs = DEFAULT_BACKOFF.initialMs, maxMs = Math.max(DEFAULT_BACKOFF.maxMs, initialMs) } = delays
+  return backoff(attempts - 1, { initialMs, maxMs })
+}
+
+/** A promise would pass for an object without options. */
+function requireResult<T>(result: T): T {
+  if (result instanceof Promise) throw new Error('it must not be async')
+  return result
+}
+
+interface Reading {
   readonly queue: string
   /** False for a serde that loads schemas, because a failed deserialization may then succeed in the next attempt. */
   readonly isReadingPure: boolean
   /** True for the built-in JSON serde, which neither changes nor returns the bytes that it reads. */
   readonly isJson: boolean
+}
+
+interface Hooks extends Reading {
   readonly onFirstJob: () => void
   readonly markResolved: (id: string) => Promise<void>
 }
@@ -67,7 +117,7 @@ export function toShareHandler<V>(handler: JobHandler<V>, hooks: Hooks): ShareHa
 }
 
 /** Throws a PermanentError for a record that is not a job of this queue. */
-function readJob<V>(original: ConsumerRecord<string, V>, { queue, isReadingPure, isJson }: Hooks): Job<V> {
+function readJob<V>(original: ConsumerRecord<string, V>, { queue, isReadingPure, isJson }: Reading): Job<V> {
   // A handler that writes to a buffer of its job must not change the retry or the dead letter.
   const exposesBytes = !isJson || original.serializedKeySize >= 0 || original.headers.length > 0
   const record = exposesBytes ? copyRecord(original) : original

@@ -231,11 +231,11 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   }
 
   /** Runs `handler` for each job, at least once. Resolves when the signal aborts or the queue is closed. */
-  work(handler: JobHandler<V>, options: WorkOptions = {}, ...further: never[]): Promise<void> {
+  work(handler: JobHandler<V>, options: WorkOptions<V> = {}, ...further: never[]): Promise<void> {
     return this.#work(handler, options, further, undefined)
   }
 
-  async #work(handler: JobHandler<V>, options: WorkOptions, further: never[], results: ResultWriter | undefined) {
+  async #work(handler: JobHandler<V>, options: WorkOptions<V>, further: never[], results: ResultWriter | undefined) {
     requireNoThird('work()', further)
     const host = { context: this.#context, setup: this.#setup, topic: this.#topic, workers: this.#workers, results }
     this.#throwIfClosed()

@@ -24,16 +24,24 @@ export interface JobFailure {
   readonly isFinal: boolean
 }
 
-export interface WorkOptions {
+interface Backoff {
+  readonly initialMs?: number
+  readonly maxMs?: number
+}
+
+export interface WorkOptions<V = unknown> {
   /** The maximum number of jobs that run concurrently. Default 1. */
   readonly concurrency?: number
   /**
    * The maximum number of attempts before a job is stored as failed. A `PermanentError` fails the job immediately.
-   * Default 5.
+   * Default 5. It can be a function of the job, which returns undefined for the default.
    */
-  readonly attempts?: number
-  /** `{ initialMs, maxMs }`: the exponential backoff after a failed attempt. Default: from 1 s to 60 s. */
-  readonly backoff?: { readonly initialMs?: number; readonly maxMs?: number }
+  readonly attempts?: number | ((job: Job<V>) => number | undefined)
+  /**
+   * `{ initialMs, maxMs }`: the exponential backoff after a failed attempt. Default: from 1 s to 60 s. It can be a
+   * function of the job, which returns undefined for the default.
+   */
+  readonly backoff?: Backoff | ((job: Job<V>) => Backoff | undefined)
   /**
    * Returns true if a handler's error means that a dependency is down. The job then stays active and is tried again,
    * with a backoff of up to 5 s, for as long as the outage lasts. That uses no attempt, and `onFailure` is not called.
@@ -74,20 +82,14 @@ const workNames: NamesOf<WorkOptions> = {
   graceMs: true
 }
 
-export function checkWorkOptions(given: WorkOptions): WorkOptions {
+export function checkWorkOptions<V>(given: WorkOptions<V>): WorkOptions<V> {
   requireOptions('work()', given, workNames, { retry: 'attempts', retries: 'attempts', timeout: 'timeoutMs' })
   const options = withTimeouts('work()', withTimeouts('work()', given), ['graceMs'])
   const { concurrency, attempts, timeoutMs, onFailure, isOutage, graceMs = 0, keepRetries = true } = options
 
-  const givenBackoff = options.backoff ?? {}
-  requireOptions('The backoff of work()', givenBackoff, { initialMs: true, maxMs: true }, { delay: 'initialMs' })
-  const backoff = withTimeouts('The backoff of work()', givenBackoff, ['initialMs', 'maxMs'])
-  for (const [name, ms = 0] of Object.entries(backoff)) {
-    if (!(ms >= 0)) throw invalidConfig(`${name} of backoff must be a number of ms of at least 0, not ${quoted(ms)}`)
-  }
-
+  const backoff = typeof options.backoff === 'function' ? options.backoff : checkBackoff(options.backoff ?? {})
   requireCount('concurrency', concurrency)
-  if (attempts !== Infinity) requireCount('attempts', attempts)
+  if (typeof attempts !== 'function') checkAttempts(attempts)
   if (timeoutMs !== undefined && timeoutMs <= 0) throw invalidConfig(`timeoutMs must be above 0, not ${timeoutMs}`)
   if (graceMs < 0) throw invalidConfig(`graceMs must be at least 0, not ${graceMs}`)
   if (keepRetries !== true) {
@@ -98,4 +100,18 @@ export function checkWorkOptions(given: WorkOptions): WorkOptions {
   if (onFailure !== undefined && typeof onFailure !== 'function') throw invalidConfig('onFailure must be a function')
   if (isOutage !== undefined && typeof isOutage !== 'function') throw invalidConfig('isOutage must be a function')
   return { ...options, backoff }
+}
+
+export function checkAttempts(attempts: number | undefined): number | undefined {
+  if (attempts !== Infinity) requireCount('attempts', attempts)
+  return attempts
+}
+
+export function checkBackoff(given: Backoff): Backoff {
+  requireOptions('The backoff of work()', given, { initialMs: true, maxMs: true }, { delay: 'initialMs' })
+  const backoff = withTimeouts('The backoff of work()', given, ['initialMs', 'maxMs'])
+  for (const [name, ms = 0] of Object.entries(backoff)) {
+    if (!(ms >= 0)) throw invalidConfig(`${name} of backoff must be a number of ms of at least 0, not ${quoted(ms)}`)
+  }
+  return backoff
 }

@@ -34,20 +34,28 @@ interface WorkerHost<V> {
 /** The longest wait of an idle worker's fetch. A new job ends the wait immediately. */
 const LONG_POLL_MS = 10_000
 
-export async function runWorker<V>(host: WorkerHost<V>, handler: JobHandler<V>, options: WorkOptions): Promise<void> {
+export async function runWorker<V>(
+  host: WorkerHost<V>,
+  handler: JobHandler<V>,
+  options: WorkOptions<V>
+): Promise<void> {
   if (typeof handler !== 'function') throw invalidConfig(`work() takes a function, not ${describeType(handler)}`)
   const context = host.context
   const { groupId, failedTopic } = context.layout
   const checked = checkWorkOptions(options)
-  const runOptions = toRunOptions<V>(checked, failedTopic, new RetryStore(context, host.setup, host.results))
+  const reading = {
+    queue: context.layout.name,
+    isReadingPure: host.topic.value.load === undefined,
+    isJson: jsonDetails(host.topic.value) !== undefined
+  }
+  const store = new RetryStore(context, host.setup, host.results)
+  const runOptions = toRunOptions(checked, failedTopic, store, { ...reading, warn: (text) => warn(context, text) })
   const limited =
     host.results?.wrapHandler(handler, checked.timeoutMs) ??
     withTimeLimit(context.cluster.world, 'job', handler, checked.timeoutMs)
   const firstJob = Promise.withResolvers<void>()
   const shareHandler = toShareHandler(limited, {
-    queue: context.layout.name,
-    isReadingPure: host.topic.value.load === undefined,
-    isJson: jsonDetails(host.topic.value) !== undefined,
+    ...reading,
     onFirstJob: firstJob.resolve,
     markResolved: (id) => markResolved(host, id)
   })

@@ -125,3 +125,21 @@ test('pauseQueue stops other workers before the place of the job is freed', () =
     await sleep(5000)
     assert.deepEqual(runs.sort(), ['a', 'a', 'b', 'c'])
   }))
+
+scenario('attempts and backoff can depend on the job, and a faulty function means the default', async (scene) => {
+  const { queue, warnings, sleep } = scene
+  const times: Record<string, number[]> = { once: [], slow: [], unset: [], invalid: [], throws: [] }
+  const limits: Record<string, number> = { once: 1, slow: 7, invalid: 0 }
+  let seconds = 0
+  await queue.addMany(Object.keys(times).map((value) => ({ value })))
+  void queue.work(({ value }) => assert.fail(String(times[value].push(seconds))), {
+    attempts: ({ value }) => (value === 'throws' ? assert.fail('a bug') : limits[value]),
+    backoff: ({ value }) => (value === 'slow' ? { initialMs: 6000, maxMs: 6000 } : undefined)
+  })
+  for (; seconds < 50; seconds++) await sleep(1000)
+
+  const failed = Object.fromEntries((await queue.listFailed()).map(({ value, attempts }) => [value, attempts]))
+  assert.deepEqual(failed, { once: 1, slow: 7, unset: 5, invalid: 5, throws: 5 })
+  assert.ok(times.slow[1] - times.slow[0] >= 6 && times.unset[1] - times.unset[0] <= 2, JSON.stringify(times))
+  assert.ok(warnings.some((text) => /the default for attempts.*a bug/.test(text)))
+})

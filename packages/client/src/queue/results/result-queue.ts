@@ -72,8 +72,8 @@ export class ResultQueue<V = unknown, R = unknown, In = V, Out = R> extends Queu
   }
 
   /** Like `work` of any queue. The handler can also report progress, and its return value is the job's result. */
-  override work(handler: ResultHandler<V, Out>, options: WorkOptions = {}, ...further: never[]): Promise<void> {
-    return this[INTERNALS].work(handler as never, options, further, this.#writer)
+  override work(handler: ResultHandler<V, Out>, options: WorkOptions<V> = {}, ...further: never[]): Promise<void> {
+    return this[INTERNALS].work(handler as never, options as never, further, this.#writer)
   }
 
   /** Reports the state of a ticket's job, with its progress, result or error. Any other string is `unknown`. */

@@ -14,7 +14,7 @@ import { Cancellation, type Deliveries, type Delivery, type JobBackend, LOGGER, 
 import type { Drain } from './drain.ts'
 import type { WorkerRules } from './group-rules.ts'
 import type { WorkerHistory } from './history.ts'
-import { hasHandler, type JobEffect, type JobEvent, type JobPolicy, type Offer, step } from './job.ts'
+import { hasHandler, type JobEffect, type JobEvent, type JobPolicy, type Offer, step, usesRetryPolicy } from './job.ts'
 import type { JobStore } from './job-store.ts'
 import type { JobRunner, Outcome } from './runner.ts'
 
@@ -145,7 +145,9 @@ export class JobExecutor {
   }
 
   #apply(delivery: Delivery, event: JobEvent): HandlerWork {
-    const { job, effects } = step(delivery.job, event, this.#options.rules())
+    const { store, rules } = this.#options
+    const own = usesRetryPolicy(event) ? store.readOwnPolicy(delivery) : undefined
+    const { job, effects } = step(delivery.job, event, own === undefined ? rules() : { ...rules(), ...own })
     if (job === delivery.job) return undefined
 
     delivery.job = job

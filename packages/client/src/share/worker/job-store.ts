@@ -3,8 +3,9 @@
 // A retry goes to the queue's own topic or to a retry topic. The topic of a plain share consumer never gets a copy,
 // because other groups may read it. A failed job goes to the dead letter topic, or to `TOPIC.unfinished` without one.
 import { ErrorCode } from '@odradek/protocol'
-import { copyRecord, overrideFields } from '../../consumer/record.ts'
+import { type ConsumerRecord, copyRecord, overrideFields } from '../../consumer/record.ts'
 import { isRetryTopics, type RetryTopicsRun } from '../../consumer/run/retry-topics.ts'
+import type { RetryPolicy } from '../../consumer/run/run-options.ts'
 import { backoff } from '../../consumer/run/run.ts'
 import { closedError, KafkaError, toKafkaError } from '../../errors.ts'
 import type { DeadLetterSender } from '../../failures/copies.ts'
@@ -24,6 +25,7 @@ import type { JobPolicy } from './job.ts'
 export const QUEUE_STORE = Symbol('queueStore')
 export const GRACE_MS = Symbol('graceMs')
 export const IS_OUTAGE = Symbol('isOutage')
+export const JOB_RETRY = Symbol('jobRetry')
 
 export interface Retry {
   readonly record: AnyRecord
@@ -63,7 +65,11 @@ export interface WorkerRunOptions<K = unknown, V = unknown> extends ShareRunOpti
   readonly [QUEUE_STORE]?: QueueStore
   readonly [GRACE_MS]?: number | undefined
   readonly [IS_OUTAGE]?: ((error: unknown) => boolean) | undefined
+  /** Chooses the retry policy of one job, in place of `retry`. It never throws. */
+  readonly [JOB_RETRY]?: JobRetry<K, V> | undefined
 }
+
+type JobRetry<K, V> = { choose(record: ConsumerRecord<K, V>): RetryPolicy }['choose']
 
 interface JobStoreInit {
   readonly cluster: Cluster
@@ -80,6 +86,7 @@ export class JobStore {
   readonly #cluster: Cluster
   readonly #failures: Failures
   readonly #isOutage: (error: unknown) => boolean
+  readonly #chooseRetry: JobRetry<unknown, unknown> | undefined
   readonly #retries: RetryTopicsRun | undefined
   readonly #queue: QueueStore | undefined
   readonly #deadLetterTopic: string | undefined
@@ -105,6 +112,7 @@ export class JobStore {
     this.#failures = new Failures({ ...options, ...init, retry, world: cluster.world, loggerName: LOGGER })
     this.#isOutage = createOutageTest({ world: cluster.world, loggerName: LOGGER, isOutage: options[IS_OUTAGE] })
     this.#queue = options[QUEUE_STORE]
+    this.#chooseRetry = options[JOB_RETRY]
     this.#retries = this.#queue === undefined ? init.retries : undefined
     this.#deadLetterTopic = deadLetter === undefined ? undefined : toTopicName(deadLetter)
     this.policy = {
@@ -113,6 +121,12 @@ export class JobStore {
       storesRetries: this.#queue !== undefined || isRetryTopics(retry),
       hasDeadLetterTopic: deadLetter !== undefined
     }
+  }
+
+  /** The part of the policy that depends on the job, if any does. */
+  readOwnPolicy({ record }: Delivery): Pick<JobPolicy, 'attemptsMax' | 'backoffMs'> | undefined {
+    const retry = this.#chooseRetry?.(record)
+    return retry && { attemptsMax: 1 + retry.retries, backoffMs: (attempts) => retry.delayMs(attempts + 1) }
   }
 
   /** Identifies a job across its stored retries. */

@@ -119,6 +119,13 @@ export function hasHandler({ state }: Job): boolean {
   return state === 'running' || state === 'lost' || state === 'cancelled'
 }
 
+/** True for the events after a failure whose effect depends on `attemptsMax` or `backoffMs`. */
+export function usesRetryPolicy(event: JobEvent): boolean {
+  return (
+    event.type === 'threw' || event.type === 'copyFailed' || (event.type === 'scheduled' && event.mayBeWorkersFault)
+  )
+}
+
 export function isAwaitingRetry({ state }: Job): boolean {
   return state === 'backoff' || state === 'due'
 }
