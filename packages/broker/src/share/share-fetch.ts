@@ -107,7 +107,8 @@ export class ShareFetch {
     this.#session = session
     this.#options = options
     this.#context = context
-    this.#end = shareSettings(broker, session.groupId).isCommitted ? 'lastStableOffset' : 'highWatermark'
+    const settings = shareSettings(broker, session.groupId)
+    this.#end = (this.#isWorker ? settings.ofWorkers : settings).isCommitted ? 'lastStableOffset' : 'highWatermark'
     this.#deadlineMs = broker.world.clock.monotonicMs() + Math.max(0, options.maxWaitMs)
     this.#rateDeadlineMs = broker.world.clock.monotonicMs() + RATE_WAIT_MS
     this.#readBytesMin = this.#isWorker ? READ_BYTES_MIN.worker : READ_BYTES_MIN.other

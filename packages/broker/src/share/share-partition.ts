@@ -292,13 +292,15 @@ export class SharePartition implements FetchSource, WorkerProgress {
         return
       }
       this.#stateEpoch = state.stateEpoch
-      const reset = state.startOffset === UNKNOWN_OFFSET ? settings().autoOffsetReset : undefined
+      const { autoOffsetReset } = this.#options.workerStartMs === undefined ? settings() : settings().ofWorkers
+      const reset = state.startOffset === UNKNOWN_OFFSET ? autoOffsetReset : undefined
       const records = new SharedRecords(
         reset === undefined ? state.startOffset : await this.#firstOffset(reset),
         state.batches
       )
       // The next load would find a later end of the log, and skip the records in between.
-      const failure = reset === undefined || reset === 'earliest' ? ErrorCode.NONE : await this.#store(records, [])
+      const isRepeatable = reset === undefined || settings().autoOffsetReset === 'earliest'
+      const failure = isRepeatable ? ErrorCode.NONE : await this.#store(records, [])
       if (failure === ErrorCode.NONE) this.#records = records
       else this.#fail(failure)
       if (reclaimMs > 0 && !this.#isClosed) this.#beginReclaimPeriod(records, reclaimMs)

@@ -11,6 +11,8 @@ export interface ShareSettings {
   /** The start position of a group in a new partition: `earliest`, `latest` or `by_duration:PT…`. */
   readonly autoOffsetReset: string
   readonly isCommitted: boolean
+  /** The same two for Odradek's workers, whose defaults skip no record, and deliver no aborted one. */
+  readonly ofWorkers: { readonly autoOffsetReset: string; readonly isCommitted: boolean }
   readonly canRenew: boolean
   readonly hasDeadLetterTopic: boolean
 }
@@ -20,12 +22,18 @@ export function shareSettings(
   groupId: string
 ): ShareSettings {
   const own = image.configs(CONFIG_RESOURCE_GROUP, groupId)
+  const autoOffsetReset = resolveGroupConfig(config, own, 'share.auto.offset.reset')
+  const isCommitted = resolveGroupConfig(config, own, 'share.isolation.level') === 'read_committed'
   return {
     lockDurationMs: resolveGroupConfig(config, own, 'share.record.lock.duration.ms'),
     deliveriesMax: resolveGroupConfig(config, own, 'share.delivery.count.limit'),
     recordsMax: resolveGroupConfig(config, own, 'share.partition.max.record.locks'),
-    autoOffsetReset: resolveGroupConfig(config, own, 'share.auto.offset.reset'),
-    isCommitted: resolveGroupConfig(config, own, 'share.isolation.level') === 'read_committed',
+    autoOffsetReset,
+    isCommitted,
+    ofWorkers: {
+      autoOffsetReset: own.get('share.auto.offset.reset') === undefined ? 'earliest' : autoOffsetReset,
+      isCommitted: own.get('share.isolation.level') === undefined || isCommitted
+    },
     canRenew: resolveGroupConfig(config, own, 'share.renew.acknowledge.enable'),
     hasDeadLetterTopic: resolveGroupConfig(config, own, 'errors.deadletterqueue.topic.name') !== ''
   }

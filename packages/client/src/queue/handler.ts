@@ -1,8 +1,8 @@
 // Adapts the handler and options of `work` to a share consumer's `run`, which implements the worker loop.
 import { errorText } from '@odradek/base'
 import { type ConsumerRecord, copyRecord, decodeValue } from '../consumer/record.ts'
-import type { RetryPolicy } from '../consumer/run/run-options.ts'
 import { backoff } from '../consumer/run/run.ts'
+import type { RetryPolicy } from '../consumer/run/run-options.ts'
 import { PermanentError } from '../failures/failures.ts'
 import { linkJob } from '../failures/identity.ts'
 import type { ShareHandler } from '../share/options.ts'

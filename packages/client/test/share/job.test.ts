@@ -44,6 +44,22 @@ const TABLE: [JobState, attempts: number, crashes: number, JobEvent, expected: s
   ['running', 0, 0, { type: 'kept' }, 'held 0 0'],
   ['running', 0, 0, released, 'releasing 0 0 wait 5'],
   ['running', 0, 0, { ...released, isLastDelivery: true }, 'storingFailure 0 0 storeFailure'],
+  [
+    'running',
+    0,
+    0,
+    { ...released, isLastDelivery: true },
+    'storingFailure 0 0 storeFailure',
+    { hasDeadLetterTopic: false }
+  ],
+  [
+    'running',
+    0,
+    0,
+    { ...released, isLastDelivery: true },
+    'gone 0 0 release',
+    { hasDeadLetterTopic: false, hasBrokerDeadLetters: true }
+  ],
   ['running', 0, 0, { type: 'abandoned', isLastDelivery: false }, 'gone 0 0 release'],
   ['lost', 2, 0, threw, 'due 2 0 enqueue'],
   ['lost', 0, 0, { type: 'settled', verdict: 'accept' }, 'gone 0 0 acknowledge accept'],

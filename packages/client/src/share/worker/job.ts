@@ -48,6 +48,8 @@ export interface JobPolicy {
   readonly backoffMs: (attempts: number) => number
   readonly storesRetries: boolean
   readonly hasDeadLetterTopic: boolean
+  /** True if the broker writes a dead letter for a job that is released in its last delivery. */
+  readonly hasBrokerDeadLetters?: boolean
   /** From this many crashes on, a job runs alone. */
   readonly crashesToIsolate: number
   /** At this many crashes, a job fails without another run. */
@@ -156,7 +158,9 @@ function decide(job: Job, event: JobEvent, policy: JobPolicy): Transition | unde
     case 'released':
       if (isStoring(job)) return undefined
       if (!event.isLastDelivery) return to(job, 'releasing', { type: 'wait', delayMs: event.delayMs })
-      return policy.hasDeadLetterTopic ? fail(job) : to(job, 'gone', { type: 'release' })
+      return policy.hasBrokerDeadLetters && !policy.hasDeadLetterTopic
+        ? to(job, 'gone', { type: 'release' })
+        : fail(job)
     case 'abandoned':
       return event.isLastDelivery ? fail(job) : to(job, 'gone', { type: 'release' })
     case 'kept':

@@ -199,7 +199,9 @@ export const scenarios: Readonly<Record<string, (place: Workplace) => Promise<vo
       { onError: () => 'release' }
     )
 
-    await place.until('the drop is reported', () => place.warnings.some((line) => line.includes('the broker drops it')))
+    await place.until('the job is stored', () =>
+      place.warnings.some((line) => line.includes(`is in ${place.name}.unfinished`))
+    )
     assert.ok(times.released[4] - times.released[0] > 3000)
     assert.equal(times.rejected.length, 1)
   },
