@@ -76,7 +76,7 @@ export const clientQueueMutants: readonly Mutant[] = [
     edits: [['occurrenceMs ?? (', '(']],
     killedBy: {
       file: 'packages/client/test/queue/ids/retries.sim.ts',
-      title: 'retryFailed reports the occurrences that it merges'
+      title: 'retryFailed runs every failed occurrence'
     }
   },
   {

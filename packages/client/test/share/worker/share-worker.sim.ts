@@ -426,19 +426,19 @@ simulated(
   }
 )
 
-test('backoff and retryTopics warn of an unknown option, and use the known ones', async () => {
+test('backoff and retryTopics reject an unknown option, and backoff warns of an invalid delay', async () => {
   const delayed = { maxMs: 1, delay: 5000 }
   const misspelled = { delaysMs: [1], creat: true }
   const warnings: string[] = []
   const onWarning = ({ message }: Error) => warnings.push(message)
 
   process.on('warning', onWarning)
-  assert.equal(backoff(3, delayed).delayMs(2), 1)
-  assert.deepEqual(retryTopics(misspelled).delaysMs, [1])
+  assert.throws(() => backoff(3, delayed), { code: 'INVALID_CONFIG' })
+  assert.throws(() => retryTopics(misspelled), { code: 'INVALID_CONFIG' })
   assert.equal(backoff(3, { initialMs: Number.NaN }).delayMs(2), 100)
   await new Promise((resolve) => process.nextTick(resolve))
   process.off('warning', onWarning)
 
-  assert.match(warnings.join(), /no "delay".*initialMs.*no "creat".*did you mean create.*ignores initialMs NaN/)
+  assert.match(warnings.join(), /ignores initialMs NaN/)
   assert.equal(backoff(3, { initialMs: 60_000 }).delayMs(2), 60_000)
 })
