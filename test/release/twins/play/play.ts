@@ -21,6 +21,16 @@ import type { Stage } from './stage.ts'
 import { Traffic } from './traffic.ts'
 import { useVirtualGlobals } from './virtual-globals.ts'
 
+/** The defaults of a share worker, which release 0.11 has only with these settings. */
+const SHARE_DEFAULTS = {
+  type: 'GROUP' as const,
+  name: GROUP_ID,
+  ops: [
+    { name: 'share.auto.offset.reset', value: 'earliest' },
+    { name: 'share.isolation.level', value: 'read_committed' }
+  ]
+}
+
 const LIMITS = { maxVirtualMs: 4 * 3_600_000, maxEvents: 500_000 }
 
 export interface PlayOptions {
@@ -79,6 +89,7 @@ async function setUp(options: PlayOptions, { sim, recorder }: Pick<Stage, 'sim' 
   await admin.createTopics(['out', 'dead'].map((name) => ({ name, configs: { 'retention.ms': -1 } })))
   if (fetchBytesPerSecond !== undefined) await setQuota({ admin, schedule }, 'consumer_byte_rate', fetchBytesPerSecond)
   await prepareOtherWork(program, kafka)
+  if (program.kind === 'share' && release.isOld) await admin.incrementalAlterConfigs([SHARE_DEFAULTS])
   for (const [name, { backlog = 0 }] of Object.entries(topics)) {
     await traffic.createTopic(name)
     await traffic.write(name, 'backlog', range(backlog))
