@@ -37,6 +37,10 @@ async function showExample(link: HTMLAnchorElement): Promise<void> {
 }
 
 export function sendForms(show: Show): void {
+  // The second click of a double click may land on the same button, or on one of the next page.
+  document.addEventListener('click', (event) => {
+    if (event.detail > 1 && (event.target as Element).closest('form[method=post] button')) event.preventDefault()
+  })
   document.addEventListener('submit', (event) => {
     const form = event.target as HTMLFormElement
     const isPost = form.getAttribute('method') === 'post'
@@ -59,7 +63,11 @@ async function send(form: HTMLFormElement, body: URLSearchParams, show: Show): P
   const isPost = form.getAttribute('method') === 'post'
   const path = form.getAttribute('action') ?? location.pathname
   const response = await (isPost ? fetch(path, { method: 'POST', body }) : fetch(`${path}?${body}`))
-  if (response.redirected || (response.ok && !isPost)) return location.assign(response.url)
+  if (response.redirected || (response.ok && !isPost)) {
+    location.assign(response.url)
+    // This page can be used until the next one has loaded, so the form stays busy.
+    return new Promise((resolve) => addEventListener('pagehide', () => resolve(), { once: true }))
+  }
   const page = await parsePage(response)
   const failure = page.querySelector('[data-failure]')
   const main = page.querySelector('main')

@@ -40,7 +40,8 @@ export function acceptTimes(root: ParentNode): void {
   }
   for (const input of all<HTMLInputElement>('[data-time]', root))
     input.form?.addEventListener('submit', () => {
-      const [, day, time = '00:00'] = /^@?(\d{4}-\d\d-\d\d)(?:[ T](\d\d:[\d:.]+))?$/.exec(input.value.trim()) ?? []
+      const [, day, typed = '00:00'] = /^@?(\d{4}-\d\d-\d\d)(?:[ T](\d\d?:[\d:.]+))?$/.exec(input.value.trim()) ?? []
+      const time = typed.replace(/^\d:/, '0$&')
       const date = new Date(`${day}T${time}`)
       if (!Number.isNaN(date.getTime())) input.value = `${day} ${time}${zoneAt(date)}`
     })

@@ -1,7 +1,7 @@
 // A console for an Odradek or Apache Kafka cluster: web pages and an HTTP API. It handles the requests that an HTTP
 // server passes to it. All data comes from the cluster, with the permissions of the given clients.
 
-import { Shares } from '@odradek/base'
+import { SerialQueue, Shares } from '@odradek/base'
 import { parseBasicCredentials, Router } from '@odradek/http'
 import type { Clients, LiveEvent } from '@odradek/operations'
 import { apiRoutes } from './api/api.ts'
@@ -19,6 +19,7 @@ import {
 import { type Frame, framed, LOGGED_OUT } from './pages/frame.ts'
 import type { Page, Redirect } from './pages/page-parts.ts'
 import { pageRoutes } from './pages/pages.ts'
+import { SHOWN_FIELD } from './previews.ts'
 import { type Call, findRoute } from './router.ts'
 
 export type { ConsoleRequest, ConsoleResponse, Credentials } from './http.ts'
@@ -78,6 +79,7 @@ export class Console {
   readonly #options: ConsoleOptions
   readonly #readers: Shares
   readonly #streams: Shares
+  readonly #confirmations = new SerialQueue()
 
   constructor(options: ConsoleOptions) {
     this.#options = options
@@ -110,10 +112,10 @@ export class Console {
       const isSend = request.method === 'POST' && SENDS_RECORDS.test(path)
       clients = await this.#clientsFor(request, isChange && !isSend ? 0 : undefined)
       if (this.#options.isReadOnly && isChange) throw new HttpError(403, 'This console is read-only')
-      const call = { clients, query: parseQuery(request), request }
-      return await this.#withinLimits(call, path, () =>
-        isApi ? serveApi(call, path) : servePage(call, { ...this.#options, path, clients })
-      )
+      const call = { clients, query: parseQuery(request), request, isReadOnly: this.#options.isReadOnly }
+      const serve = () => (isApi ? serveApi(call, path) : servePage(call, { ...this.#options, path, clients }))
+      const isConfirmation = !isApi && new URLSearchParams(request.body).has(SHOWN_FIELD)
+      return await this.#withinLimits(call, path, isConfirmation ? () => this.#confirmations.run(serve, path) : serve)
     } catch (thrown) {
       let failure = describeFailure(thrown)
       if (clients !== undefined && failure.code === 'SASL_AUTHENTICATION_FAILED') {

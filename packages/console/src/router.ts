@@ -8,6 +8,7 @@ export interface Call {
   readonly params: Readonly<Record<string, string>>
   readonly query: URLSearchParams
   readonly request: ConsoleRequest
+  readonly isReadOnly?: boolean | undefined
 }
 
 export interface Route<T> {

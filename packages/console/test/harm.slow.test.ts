@@ -227,7 +227,7 @@ test('a topic that another program seems to own is changed only after a confirma
     assert.match(await shown.submit(`/topics/${name}/delete`, { name }), content)
     assert.equal((await client.admin().describeTopics([name])).get(name)?.partitions.length, 1)
   }
-  assert.match(await shown.submit('/topics/etl/empty', {}), /probably holds/)
+  assert.match(await shown.submit('/topics/sales-sold-changelog/empty', {}), /probably holds/)
   assert.match(await shown.submit('/selected-topics', { selected: 'etl' }), /probably holds/)
   await send('sales-sold-changelog', [{ value: '1', timestamp: Date.now() - 60_000 }])
   const shorter = { name: 'retention.ms', value: '1' }

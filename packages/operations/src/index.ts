@@ -25,10 +25,12 @@ export {
 } from './cluster/access.ts'
 export {
   contentBytes,
+  parseResetPosition,
   parseStartPosition,
   planReset,
   type RecordToSend,
   type Reset,
+  requireNoMembers,
   reset,
   type SentRecord,
   sendCopy,
@@ -62,7 +64,7 @@ export { busiestTopics, readSeries, type Series } from './cluster/history.ts'
 export { type GroupLag, LagWatch } from './cluster/lags.ts'
 export { listMinIsrWarnings } from './cluster/min-isr.ts'
 export { findObstacles, findShareObstacles, OBSTACLES_MAX, type Obstacle } from './cluster/obstacles.ts'
-export { readPartitions } from './cluster/partitions.ts'
+export { readPartitions, readTopicId } from './cluster/partitions.ts'
 export { untilPropagated } from './cluster/propagation.ts'
 export { listReassignments, parseBrokers, type Reassignment } from './cluster/reassignments.ts'
 export { type Rebalance, type Rebalances, readRebalances } from './cluster/rebalances.ts'

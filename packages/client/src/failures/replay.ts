@@ -82,17 +82,19 @@ export function planReplay(
   return { kind: 'send', copy: createReplayCopy(content, { topic, partition, offset, timestamp, groupId }) }
 }
 
+/** `endsMax` has an offset for each partition, from which on the dead letters are left for the next replay. */
 export async function replayDeadLetters(
   clients: ReplayClients,
   topic: string,
-  options: ReplayOptions
+  options: ReplayOptions,
+  endsMax?: readonly number[]
 ): Promise<ReplayResult> {
   requireNames('replayDeadLetters()', options, { groupId: true, dryRun: true, signal: true })
   if (typeof options.groupId !== 'string' || options.groupId === '')
     throw invalidConfig('replayDeadLetters() needs the groupId of the group that failed the records')
 
   await using consumer = openReader(clients, topic, options)
-  return await new Replay(clients, consumer, options).run(topic)
+  return await new Replay(clients, consumer, options).run(topic, endsMax)
 }
 
 function openReader(clients: ReplayClients, topic: string, { groupId }: ReplayOptions): Consumer {
@@ -155,9 +157,9 @@ class Replay {
     this.#options = options
   }
 
-  async run(topic: string): Promise<ReplayResult> {
+  async run(topic: string, endsMax: readonly number[] | undefined): Promise<ReplayResult> {
     const { dryRun, signal } = this.#options
-    const ranges = await this.#readRanges(topic)
+    const ranges = await this.#readRanges(topic, endsMax)
     if (!dryRun) await this.#requireWritePermissions(topic, ranges)
 
     // Idle partitions are committed too, so that missing progress never means that a partition was merely empty, and
@@ -175,7 +177,7 @@ class Replay {
     return this.#result
   }
 
-  async #readRanges(topic: string): Promise<Range[]> {
+  async #readRanges(topic: string, endsMax: readonly number[] | undefined): Promise<Range[]> {
     const call = { signal: this.#options.signal }
     const [described] = (await this.#clients.admin.describeTopics([topic], call)).values()
     const partitions = described.partitions.map(({ partition }) => ({ topic, partition }))
@@ -192,7 +194,8 @@ class Replay {
     for (const partition of partitions) {
       const key = partitionKey(topic, partition.partition)
       const saved = progress.get(key)
-      const range = { partition, offset: saved?.offset ?? starts.get(key) ?? 0, end: ends.get(key) ?? 0 }
+      const end = Math.min(ends.get(key) ?? 0, endsMax === undefined ? Infinity : (endsMax[partition.partition] ?? 0))
+      const range = { partition, offset: saved?.offset ?? starts.get(key) ?? 0, end }
       const isUnknown = saved?.offset === undefined && range.offset < range.end
       const doubtEnd = isUnknown ? await this.#findDoubtEnd(letters, range, earlier) : Number(saved?.metadata) || 0
       ranges.push({ ...range, doubtEnd })

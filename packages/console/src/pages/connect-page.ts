@@ -1,4 +1,5 @@
 // The connector pages. A connector's form is generated from the setting definitions of its class.
+
 import { parseRecordSuffix } from '@odradek/base'
 import {
   type ConnectorRow,
@@ -13,6 +14,7 @@ import {
   saveConnector
 } from '../connect-worker.ts'
 import { HttpError } from '../http.ts'
+import { requireAsShown, SHOWN_FIELD, shownInput } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html, ROOT, rooted } from './html.ts'
 import { address, confirmButton, counted, type Page, parseForm, type Redirect, stateTag, table } from './page-parts.ts'
@@ -39,12 +41,9 @@ export const connectRoutes: readonly Route<Page | Redirect>[] = [
     method: 'GET',
     path: '/connectors/{name}',
     permission: 'connect worker',
-    run: async ({ clients, params }) => {
+    run: async ({ clients, params, isReadOnly }) => {
       const connector = await readConnector(clients, params.name)
-      return connectorPage(
-        connector,
-        withoutSecrets(await connectorSettings(clients, connector.className, connector.config), connector.config)
-      )
+      return connectorPage(connector, await readShownSettings(clients, connector.config), isReadOnly)
     }
   },
   {
@@ -67,11 +66,23 @@ export const connectRoutes: readonly Route<Page | Redirect>[] = [
   }
 ]
 
+/** The stored settings, with a placeholder for each password. */
+const readShownSettings = async (clients: Call['clients'], config: ConnectorRow['config']) =>
+  withoutSecrets(await connectorSettings(clients, config['connector.class'] ?? '', config), config)
+
+const listValues = (settings: readonly ConnectorSetting[]): string[][] =>
+  settings.flatMap(({ name, value }) => (value === '' ? [] : [[name, value]])).sort()
+
 /** An edit has the connector's name in its path. Creating a connector never replaces an existing one. */
 async function save({ clients, params, request }: Call): Promise<Page | Redirect> {
   const isNew = params.name === undefined
   const old = isNew ? {} : (await readConnector(clients, params.name)).config
-  const { [EXTRA_SETTINGS_FIELD]: further = '', ...fields } = Object.fromEntries(parseForm(request.body))
+  const form = parseForm(request.body)
+  const readState = async () => listValues(await readShownSettings(clients, old))
+  await requireAsShown(form, "the connector's settings have changed", readState)
+  form.delete(SHOWN_FIELD)
+
+  const { [EXTRA_SETTINGS_FIELD]: further = '', ...fields } = Object.fromEntries(form)
   const config: Record<string, string> = {}
   for (const [name, value] of Object.entries(fields)) {
     if (value === PASSWORD_PLACEHOLDER && Object.hasOwn(old, name)) config[name] = old[name]
@@ -86,7 +97,10 @@ async function save({ clients, params, request }: Call): Promise<Page | Redirect
   if (name === '') throw new HttpError(400, 'The connector has no name')
   const settings = await connectorSettings(clients, className, config)
   if (settings.some(({ errors }) => errors.length > 0))
-    return formPage({ name, className, isNew }, withoutSecrets(settings, old))
+    return formPage(
+      { name, className, isNew, stored: isNew ? undefined : await readState() },
+      withoutSecrets(settings, old)
+    )
   await (isNew ? createConnector(clients, name, config) : saveConnector(clients, params.name, config))
   return { location: address('connectors', name) }
 }
@@ -128,7 +142,7 @@ function listPage(connectors: readonly ConnectorRow[], classes: readonly string[
     title: 'Connectors',
     main: html`<h1>Connectors</h1>
 <div data-refresh>${table(['Connector', 'Kind', 'Class', 'State', 'Tasks'], rows, 'The worker has no connectors.')}</div>
-<form action="${ROOT}/new-connector"><label>New connector<select name="class">${classes.map((name) => html`<option value="${name}">${classLabel(name, classes)}</option>`)}</select></label>
+<form class="changing" action="${ROOT}/new-connector"><label>New connector<select name="class">${classes.map((name) => html`<option value="${name}">${classLabel(name, classes)}</option>`)}</select></label>
 <button class="main">Continue</button></form>`
   }
 }
@@ -157,13 +171,15 @@ interface Subject {
   readonly name: string
   readonly className: string
   readonly isNew: boolean
+  /** The settings that saving the form would replace. */
+  readonly stored?: readonly string[][] | undefined
 }
 
-function settingsForm({ name, className, isNew }: Subject, settings: readonly ConnectorSetting[]): Html {
+function settingsForm({ name, className, isNew, stored }: Subject, settings: readonly ConnectorSetting[]): Html {
   const others = settings.filter((one) => one.name !== 'name' && one.name !== 'connector.class')
   const isFirst = ({ isRequired, isImportant, value, errors }: ConnectorSetting): boolean =>
     isRequired || isImportant || value !== '' || errors.length > 0
-  return html`<form method="post" action="${rooted(isNew ? '/connectors' : address('connectors', name))}" class="settings"><input type="hidden" name="connector.class" value="${className}">
+  return html`<form method="post" action="${rooted(isNew ? '/connectors' : address('connectors', name))}" class="settings">${stored && shownInput(stored)}<input type="hidden" name="connector.class" value="${className}">
 <label><code>name *</code><input name="name" value="${name}" required${!isNew && html` readonly`}></label>
 ${others.filter(isFirst).map(settingField)}
 <details class="wide"><summary>More settings</summary><div class="settings">${others.filter((one) => !isFirst(one)).map(settingField)}
@@ -178,9 +194,9 @@ function formPage(of: Subject, settings: readonly ConnectorSetting[]): Page {
   return { title: 'New connector', main: html`${head}${refusal}${settingsForm(of, settings)}` }
 }
 
-const connectorPage = (connector: ConnectorRow, settings: readonly ConnectorSetting[]): Page => ({
+const connectorPage = (connector: ConnectorRow, settings: readonly ConnectorSetting[], isReadOnly = false): Page => ({
   title: connector.name,
-  main: html`${statusPart(connector)}<h2>Settings</h2>${settingsForm({ ...connector, isNew: false }, settings)}`
+  main: html`${statusPart(connector)}<h2>Settings</h2>${isReadOnly ? table(['Setting', 'Value'], listValues(settings)) : settingsForm({ ...connector, isNew: false, stored: listValues(settings) }, settings)}`
 })
 
 /** The states in which each action has an effect. */

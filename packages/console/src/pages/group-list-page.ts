@@ -2,6 +2,7 @@
 
 import {
   describeGroup,
+  type Group,
   type GroupLag,
   paginate,
   requireGroupPermission,
@@ -11,6 +12,7 @@ import {
 import { requireNoQueueGroups } from '@odradek/operations/queues'
 import { HttpError } from '../http.ts'
 import { withGroupGap } from '../list-gaps.ts'
+import { requireAsShown } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html, type Part, ROOT, rooted } from './html.ts'
 import {
@@ -44,6 +46,10 @@ const STATES: Readonly<Record<string, (group: GroupLag) => boolean>> = {
   behind: ({ lag = 0 }) => lag > 0,
   stuck: ({ stuck }) => stuck.length > 0
 }
+
+/** The state that a reset or a deletion of the group would replace. */
+export const listPositions = ({ offsets }: Pick<Group, 'offsets'>): string[] =>
+  offsets.map(({ topic, partition, offset }) => `${topic}-${partition}:${offset}`).sort()
 
 export const groupLink = ({ groupId }: GroupLag): Html =>
   html`<a href="${rooted(address('groups', groupId))}">${groupId || '(without a name)'}</a>`
@@ -127,7 +133,11 @@ async function deleteSelected({ clients, request }: Call): Promise<Page | Redire
   const form = parseForm(request.body)
   const names = form.getAll('selected')
   if (names.length === 0) throw new HttpError(400, 'Select the groups first')
+  // The deletion itself reports a group that is missing, or that this user may not see.
+  const readState = () =>
+    Promise.all(names.map((name) => describeGroup(clients.admin, name).then(listPositions, () => null)))
   if (form.has('confirmed')) {
+    await requireAsShown(form, 'the offsets of a selected group have changed', readState)
     await requireNoQueueGroups(clients.admin, names)
     await requireGroupPermission(clients.admin, 'DELETE', names)
     await clients.admin.deleteConsumerGroups(names)
@@ -150,6 +160,7 @@ async function deleteSelected({ clients, request }: Call): Promise<Page | Redire
     label,
     path: '/selected-groups',
     fields: form,
+    shown: await readState(),
     cancel: '/groups'
   })
 }

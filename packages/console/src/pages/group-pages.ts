@@ -20,8 +20,10 @@ import {
 } from '@odradek/operations'
 import { findQueueOfGroup, requireNoQueueGroups } from '@odradek/operations/queues'
 import { topicGapHint } from '../list-gaps.ts'
+import { requireAsShown } from '../previews.ts'
 import type { Route } from '../router.ts'
 import { chart, rangeLinks } from './chart.ts'
+import { listPositions } from './group-list-page.ts'
 import { html, type Part, rooted } from './html.ts'
 import {
   action,
@@ -32,6 +34,7 @@ import {
   heading,
   number,
   type Page,
+  parseForm,
   type Redirect,
   table,
   tiles,
@@ -96,7 +99,10 @@ export const groupRoutes: readonly Route<Page | Redirect>[] = [
     method: 'POST',
     path: '/groups/{group}/delete',
     permission: 'broker: Delete group',
-    run: async ({ clients, params }) => {
+    run: async ({ clients, params, request }) => {
+      await requireAsShown(parseForm(request.body), `the offsets of ${params.group} have changed`, async () =>
+        listPositions(await describeGroup(clients.admin, params.group))
+      )
       await requireNoQueueGroups(clients.admin, [params.group])
       await clients.admin.deleteConsumerGroups([params.group])
       return { location: '/groups' }
@@ -140,7 +146,7 @@ interface GroupDetails {
 
 function groupPage(
   name: string,
-  { kind, type, state, members, subtopologies }: Group,
+  { kind, type, state, members, subtopologies, offsets }: Group,
   { partitions, lags, late, hasOnlyMarkers, waitingCount, queue, gap, stores, query, nowMs }: GroupDetails
 ): Page {
   const lag = totalLag(partitions)
@@ -168,7 +174,8 @@ function groupPage(
   const forgets = type === 'share' ? ' It forgets which records it has finished.' : ''
   const remove = confirmButton('Delete this group', {
     path: address('groups', name, 'delete'),
-    question: `Delete ${name} and its offsets in ${counted(partitions.length, 'partition')}?${forgets}`
+    question: `Delete ${name} and its offsets in ${counted(partitions.length, 'partition')}?${forgets}`,
+    shown: listPositions({ offsets })
   })
   const deletedCount = (lag ?? 0) - waitingCount
   const isCaughtUp = hasOnlyMarkers && lag !== undefined && deletedCount === 0

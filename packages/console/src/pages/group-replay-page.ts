@@ -1,21 +1,55 @@
-// Replays the dead letters of one group to that group alone, after a confirmation.
+// Replays dead letters after a confirmation: those of one group to that group alone, or all to their original topics.
 
-import { replayToGroup } from '@odradek/operations'
+import { readPartitions, readTopicId, replayAll, replayToGroup, resetTargets, wholeNumber } from '@odradek/operations'
+import { requireAsShown } from '../previews.ts'
 import type { Call } from '../router.ts'
 import { type Html, html, rooted } from './html.ts'
 import { address, confirmationPage, counted, number, type Page, parseForm } from './page-parts.ts'
 
 const LINKS_MAX = 100
 
-export const REPLAY_ORDER_WARNING =
-  'A replayed record arrives after newer records of its key, so it can overwrite newer data.'
+const REPLAY_ORDER_WARNING = 'A replayed record arrives after newer records of its key, so it can overwrite newer data.'
 
 export const groupReplayButton = ({ topic, groupId }: { readonly topic: string; readonly groupId: string }): Html =>
   html`<form method="post" action="${rooted(address('topics', topic, 'replay', groupId))}"><button>Replay the dead letters of ${groupId}…</button></form>`
 
-export async function groupReplayPage({ clients, params: { topic, group: groupId }, request }: Call): Promise<Page> {
-  const isDryRun = !parseForm(request.body).has('confirmed')
-  const { replayed, mayRepeat, tooLarge } = await replayToGroup(clients, { topic, groupId, isDryRun }, request.signal)
+type Scope = Pick<Parameters<typeof replayAll>[1], 'topic' | 'isDryRun' | 'ends'>
+
+/**
+ * Previews a replay, or runs a confirmed one. The confirmation carries the end offsets, so that dead letters that arrive
+ * in the meantime stay, and is refused if another replay has sent some of the counted letters.
+ */
+async function previewOrReplay<T>(
+  { clients: { admin }, params: { topic }, request }: Call,
+  run: (scope: Scope) => Promise<T>,
+  count: (result: T) => number
+) {
+  const form = parseForm(request.body)
+  if (form.has('confirmed')) {
+    const ends = form.has('end') ? form.getAll('end').map((text) => wholeNumber(text, 'end') ?? 0) : undefined
+    await requireAsShown(form, 'some of these dead letters were replayed or deleted', async () => [
+      await readTopicId(admin, topic),
+      count(await run({ topic, isDryRun: true, ends }))
+    ])
+    return { result: await run({ topic, isDryRun: false, ends }) }
+  }
+
+  const topicId = await readTopicId(admin, topic)
+  const targets = await resetTargets(admin, await readPartitions(admin, topic), 'end')
+  const ends = targets.sort((a, b) => a.partition - b.partition).map(({ end }) => end)
+  const result = await run({ topic, isDryRun: true, ends })
+  const fields = ends.map((end) => ['end', String(end)] as const)
+  return { result, preview: { fields, shown: [topicId, count(result)] } }
+}
+
+export async function groupReplayPage(call: Call): Promise<Page> {
+  const { topic, group: groupId } = call.params
+  const { result: found, preview } = await previewOrReplay(
+    call,
+    (scope) => replayToGroup(call.clients, { ...scope, groupId }, call.request.signal),
+    ({ replayed }) => replayed
+  )
+  const { replayed, mayRepeat, tooLarge } = found
   const title = `Dead letters of ${groupId}`
   const cancel = address('topics', topic, 'records')
 
@@ -30,15 +64,51 @@ export async function groupReplayPage({ clients, params: { topic, group: groupId
   const more = html`${links('An earlier replay may already have sent these', mayRepeat)}${links('These are too large to replay, so resend them from their own pages', tooLarge)}`
 
   const letters = counted(replayed, 'dead letter')
-  if (isDryRun && replayed > 0) {
+  if (preview && replayed > 0) {
     const effect = html`${letters} would return to ${groupId}, and to no other group. ${REPLAY_ORDER_WARNING}`
     const path = address('topics', topic, 'replay', groupId)
-    return confirmationPage({ title, effect, label: `Replay ${number(replayed)}`, path, fields: [], cancel, more })
+    return confirmationPage({ title, effect, label: `Replay ${number(replayed)}`, path, ...preview, cancel, more })
   }
 
   const result = replayed === 0 ? 'No dead letter is left to replay.' : `Replayed ${letters} to ${groupId}.`
   return {
     title,
     main: html`<h1>${title}</h1><p class="note good">${result}</p>${more}<p><a href="${rooted(cancel)}">Back to the records</a></p>`
+  }
+}
+
+export async function replayPage(call: Call): Promise<Page> {
+  const { topic } = call.params
+  let repeats = 0
+  const { result: found, preview } = await previewOrReplay(
+    call,
+    (scope) => replayAll(call.clients, { ...scope, onRepeat: () => repeats++ }, call.request.signal),
+    ({ letters }) => letters
+  )
+  const { letters, others, topics } = found
+  const cancel = address('topics', topic, 'records')
+  const title = `Dead letters of ${topic}`
+  const stay = others > 0 && ` ${counted(others, 'other record')} will not be sent.`
+  if (preview && letters > 0) {
+    const effect = html`${counted(letters, 'dead letter')} would return to ${topics.join(', ')}, where every group reads them again. ${REPLAY_ORDER_WARNING} Those that this button has sent back before are skipped, but Apache Kafka forgets them after offsets.retention.minutes (7 days by default).${stay}`
+    return confirmationPage({
+      title,
+      effect,
+      label: `Send ${number(letters)} back`,
+      path: address('topics', topic, 'replay'),
+      ...preview,
+      more:
+        repeats > 0 &&
+        html`<p class="note error">Already replayed to their own group, which would handle them again: ${counted(repeats, 'dead letter')}.</p>`,
+      cancel
+    })
+  }
+  const result =
+    letters === 0
+      ? 'No dead letter is left to send back.'
+      : `Sent back ${counted(letters, 'dead letter')} to ${topics.join(', ')}.`
+  return {
+    title,
+    main: html`<h1>${title}</h1><p class="note good">${result}</p><p><a href="${rooted(cancel)}">Back to the records</a></p>`
   }
 }

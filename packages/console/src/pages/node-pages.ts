@@ -1,4 +1,5 @@
 // The pages for nodes and administrative tasks. GET shows the plan of a task, and POST to the same path runs it.
+
 import { isLocalOnly, splitAddress, topicPartitionKey } from '@odradek/base'
 import { type Clients, type RoutePermission, wholeNumber } from '@odradek/operations'
 import {
@@ -14,6 +15,7 @@ import {
   type Task
 } from '@odradek/operations/tasks'
 import { HttpError } from '../http.ts'
+import { requireAsShown, shownInput } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
 import { html, ROOT } from './html.ts'
 import { action, byteSize, confirmButton, type Page, parseForm, type Redirect, table } from './page-parts.ts'
@@ -71,6 +73,9 @@ const planners: Readonly<Record<string, Planner>> = {
   }
 }
 
+/** Without the destinations, which may depend on sizes that change all the time. */
+const listMoved = ({ moves }: Task): string[] => moves.map((move) => `${topicPartitionKey(move)} ${move.from}`).sort()
+
 /** For the plans that read settings too. */
 const PLAN_PERMISSIONS: Readonly<Record<string, RoutePermission>> = {
   replicas: 'broker: DescribeConfigs topic',
@@ -107,6 +112,7 @@ export const nodeRoutes: readonly Route<Page | Redirect>[] = [
         if (throttle === 0) throw new HttpError(400, 'The throttle must be at least 1, or empty for no limit')
         const [title, task] = await plan(clients, form)
         await requireTaskPermission(clients, task)
+        await requireAsShown(form, 'the partitions to move have changed', () => listMoved(task))
         clients.task.start(title, task, throttle)
         return { location: '/nodes/task' }
       }
@@ -163,13 +169,15 @@ function planPage(name: string, query: URLSearchParams, [title, task]: Awaited<R
 ${task.note !== undefined && html`<p class="note">${task.note}</p>`}`
   if (task.steps.length === 0) return { title, main: html`${head}<p class="note good">${task.result}</p>` }
   const fields = Array.from(query, ([key, value]) => html`<input type="hidden" name="${key}" value="${value}">`)
+  // A balance follows the measured load, so no two of its plans need be the same.
+  const shown = name !== 'balance' && shownInput(listMoved(task))
   const rows = task.moves
     .slice(0, ROWS_MAX)
     .map((move) => [topicPartitionKey(move), move.from.join(', '), move.to.join(', '), byteSize(move.bytes)])
   return {
     title,
     main: html`${head}<p class="note">Nothing has changed yet.</p><ol>${task.steps.map(({ text }) => html`<li>${text}</li>`)}</ol>
-<form method="post" action="${ROOT}/nodes/${name}">${THROTTLE_FIELD}${fields}<button class="main">Start</button></form>
+<form method="post" action="${ROOT}/nodes/${name}">${THROTTLE_FIELD}${shown}${fields}<button class="main">Start</button></form>
 ${table(['Partition', 'From', 'To', '#To copy'], rows, 'No partition moves.')}`
   }
 }

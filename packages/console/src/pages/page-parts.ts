@@ -1,5 +1,7 @@
 // Common parts of the pages.
+
 import { type Finding, namedExamples, type Paging } from '@odradek/operations'
+import { SHOWN_FIELD, shownInput } from '../previews.ts'
 import { type Html, html, type Part, rooted, timeAt } from './html.ts'
 
 export { timeAt }
@@ -82,13 +84,22 @@ interface Confirmation {
   readonly fields: Iterable<readonly [string, string]>
   readonly cancel: string
   readonly more?: Part
+  /** The state for `requireAsShown`. Default: that of the form whose fields are resubmitted. */
+  readonly shown?: unknown
+}
+
+function hiddenFields(fields: Iterable<readonly [string, string]>, shown: unknown): Html {
+  const inputs = Array.from(fields)
+    .filter(([name]) => shown === undefined || name !== SHOWN_FIELD)
+    .map(([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`)
+  return html`${inputs}${shown !== undefined && shownInput(shown)}`
 }
 
 /** A confirmation page for a destructive form. It describes the effect, and resubmits the fields with `confirmed`. */
-export const confirmationPage = ({ title, effect, label, path, fields, cancel, more }: Confirmation): Page => ({
+export const confirmationPage = ({ title, effect, label, path, fields, cancel, more, shown }: Confirmation): Page => ({
   title,
   main: html`<h1>${title}</h1><p class="note warning">Nothing has changed yet. ${effect}</p>${more}
-<form method="post" action="${rooted(path)}">${Array.from(fields, ([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`)}
+<form method="post" action="${rooted(path)}">${hiddenFields(fields, shown)}
 <button class="main bad" name="confirmed" value="true">${label}</button><a class="button" href="${rooted(cancel)}">Cancel</a></form>`
 })
 
@@ -99,15 +110,15 @@ export const action = (label: string, form: Html, tone?: 'bad'): Html =>
   html`<details class="action"><summary class="${tone}">${label}</summary>${form}</details>`
 
 /** A button for an irreversible action. The browser asks for confirmation first. */
-export const confirmButton = (label: string, { path, question, fields = {} }: ConfirmOptions): Html =>
-  html`<form method="post" action="${rooted(path)}" data-confirm="${question}">${Object.entries(fields).map(
-    ([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`
-  )}<button class="bad">${label}</button></form>`
+export const confirmButton = (label: string, { path, question, fields = {}, shown }: ConfirmOptions): Html =>
+  html`<form method="post" action="${rooted(path)}" data-confirm="${question}">${hiddenFields(Object.entries(fields), shown)}<button class="bad">${label}</button></form>`
 
 interface ConfirmOptions {
   readonly path: string
   readonly question: string
   readonly fields?: Readonly<Record<string, string>>
+  /** The state for `requireAsShown`. */
+  readonly shown?: unknown
 }
 
 const tones = {

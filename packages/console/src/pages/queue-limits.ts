@@ -1,7 +1,9 @@
 // A queue's pause and limits, and the forms that change them.
+
 import type { Queue } from '@odradek/client'
 import { controlQueue, describeRate, parseLimits, parsePauseMs, type QueueRow } from '@odradek/operations/queues'
 import { HttpError } from '../http.ts'
+import { requireAsShown, shownInput } from '../previews.ts'
 import type { Route } from '../router.ts'
 import { type Html, html, type Part, rooted } from './html.ts'
 import { action, address, number, parseForm, type Redirect, timeAt } from './page-parts.ts'
@@ -19,13 +21,22 @@ export const queueLimitRoutes: readonly Route<Redirect>[] = [
   })
 ]
 
+/** The state that a form replaces: Save sets both limits, and the other forms set the pause. */
+const replacedBy = (step: string, { pause, concurrency, rate }: Pick<QueueRow, 'pause' | 'concurrency' | 'rate'>) =>
+  step === 'limits' ? [concurrency, rate?.jobs, rate?.perMs] : [pause?.since, pause?.until]
+
 function createRoute(step: string, change: (queue: Queue, form: URLSearchParams) => Promise<void>): Route<Redirect> {
   return {
     method: 'POST',
     path: `/queues/{queue}/${step}`,
     permission: 'broker: AlterConfigs topic',
     async run({ clients, params, request }) {
-      await controlQueue(clients, params.queue, (queue) => change(queue, parseForm(request.body)))
+      const form = parseForm(request.body)
+      const changed = step === 'limits' ? 'the limits have changed' : 'the pause has changed'
+      await controlQueue(clients, params.queue, async (queue) => {
+        await requireAsShown(form, changed, async () => replacedBy(step, await queue.limits()))
+        await change(queue, form)
+      })
       return { location: address('queues', params.queue) }
     }
   }
@@ -42,12 +53,13 @@ export function limitTags({ pause, concurrency, rate, heldBy }: QueueRow): Html 
 
 export function limitSection(row: QueueRow): Html {
   const { name, pause, concurrency, rate, limitsProblem } = row
-  const path = (step: string) => rooted(address('queues', name, step))
+  const open = (step: string) =>
+    html`<form method="post" action="${rooted(address('queues', name, step))}">${shownInput(replacedBy(step, row))}`
 
-  const resumeForm = html`<form method="post" action="${path('resume')}"><button class="main">Resume</button></form>`
-  const pauseForm = html`<form method="post" action="${path('pause')}"><label>For<input name="for" placeholder="until resumed"></label>
+  const resumeForm = html`${open('resume')}<button class="main">Resume</button></form>`
+  const pauseForm = html`${open('pause')}<label>For<input name="for" placeholder="until resumed"></label>
 <button class="main">Pause</button><p class="hint">Write a time such as <code>30min</code> or <code>2h</code>. Running jobs finish, and jobs can still be added.</p></form>`
-  const limitsForm = html`<form method="post" action="${path('limits')}"><label>Concurrency<input name="concurrency" inputmode="numeric" size="8" placeholder="none" value="${concurrency === undefined ? '' : String(concurrency)}"></label>
+  const limitsForm = html`${open('limits')}<label>Concurrency<input name="concurrency" inputmode="numeric" size="8" placeholder="none" value="${concurrency === undefined ? '' : String(concurrency)}"></label>
 <label>Rate<input name="rate" size="12" placeholder="none" value="${rate && describeRate(rate)}"></label>
 <button class="main">Save</button><p class="hint">The limits apply to all workers together. Write a rate such as <code>100/min</code> or <code>5/10s</code>. An empty field removes its limit.</p></form>`
 

@@ -1,4 +1,5 @@
 // Reassignments with their progress, and the plan that balances the cluster.
+
 import { topicPartitionKey } from '@odradek/base'
 import {
   type BalancePlan,
@@ -11,6 +12,7 @@ import {
 } from '@odradek/operations'
 import { planBalancing, type Task } from '@odradek/operations/tasks'
 import { HttpError } from '../http.ts'
+import { requireAsShown } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
 import { html, ROOT, rooted } from './html.ts'
 import { MEASURE_MS, THROTTLE_FIELD } from './node-pages.ts'
@@ -46,16 +48,17 @@ export const reassignmentRoutes: readonly Route<Page | Redirect>[] = [
           targetReplicas: form.has('cancel') ? null : parseBrokers(brokers[at] ?? '')
         }
       })
-      const losses = form.has('confirmed') || form.has('cancel') ? [] : await lostReplicas(clients, moves)
-      if (losses.length > 0)
-        return confirmationPage({
-          title: 'Keep fewer replicas',
-          effect: `${losses.join(' ')} The other copies are deleted, so fewer brokers may fail before records are lost.`,
-          label: 'Move, and drop replicas',
-          path: '/reassignments',
-          fields: form,
-          cancel: '/reassignments'
+      if (form.has('cancel')) {
+        await requireAsShown(form, 'that move has ended or changed', async () => {
+          const running = await listReassignments(clients)
+          return running.find((one) => moves.some((move) => topicPartitionKey(move) === topicPartitionKey(one)))?.to
         })
+      } else if (form.has('confirmed')) {
+        await requireAsShown(form, 'the replicas or the running brokers have changed', () => listRisks(clients, moves))
+      } else {
+        const risks = await listRisks(clients, moves)
+        if (risks.length > 0) return riskPage(risks, form)
+      }
       await clients.admin.alterPartitionReassignments(moves)
       return { location: '/reassignments' }
     }
@@ -68,7 +71,19 @@ export const reassignmentRoutes: readonly Route<Page | Redirect>[] = [
   }
 ]
 
-async function lostReplicas(
+const riskPage = (risks: readonly string[], fields: URLSearchParams): Page =>
+  confirmationPage({
+    title: 'Keep fewer running replicas',
+    effect: `${risks.join(' ')} The copies on other brokers are deleted, so fewer brokers may fail before records are lost.`,
+    label: 'Move anyway',
+    path: '/reassignments',
+    fields,
+    shown: risks,
+    cancel: '/reassignments'
+  })
+
+/** Describes the moves that drop replicas, or that name a broker that is down. */
+async function listRisks(
   { admin }: Clients,
   moves: readonly (Partition & { readonly targetReplicas: readonly number[] | null })[]
 ): Promise<string[]> {
@@ -76,12 +91,17 @@ async function lostReplicas(
     Array.from(new Set(moves.map(({ topic }) => topic)), (topic) => readPartitions(admin, topic))
   )
   const current = new Map(topics.flat().map((one) => [topicPartitionKey(one), one.replicas.map(({ id }) => id)]))
-  return moves.flatMap((move) => {
+  const running = new Set((await admin.describeCluster()).nodes.map(({ id }) => id))
+  const stopped = [...new Set(moves.flatMap(({ targetReplicas }) => targetReplicas ?? []))].filter(
+    (id) => !running.has(id)
+  )
+  const losses = moves.flatMap((move) => {
     const [from, to] = [current.get(topicPartitionKey(move)) ?? [], move.targetReplicas ?? []]
     return to.length < from.length
       ? `${topicPartitionKey(move)} has ${counted(from.length, 'replica')}, on ${from.join(', ')}, and would have ${to.length}, on ${to.join(', ')}.`
       : []
   })
+  return [...losses, ...stopped.map((id) => `Broker ${id} is not running.`)]
 }
 
 async function reassignmentsPage({ clients, query }: Call): Promise<Page> {
@@ -93,7 +113,8 @@ async function reassignmentsPage({ clients, query }: Call): Promise<Page> {
     confirmButton('Cancel', {
       path: '/reassignments',
       question: `Leave ${topic}-${partition} on brokers ${from.join(', ')}?`,
-      fields: { topic, partition: String(partition), cancel: 'true' }
+      fields: { topic, partition: String(partition), cancel: 'true' },
+      shown: to
     })
   ])
   const topicField = html`<label>Topic<input name="topic" value="${query.get('topic') ?? ''}" required></label>`
@@ -114,7 +135,7 @@ async function reassignmentsPage({ clients, query }: Call): Promise<Page> {
     title: 'Reassignments',
     isLive: true,
     main: html`<h1>Reassignments ${asOf(clients.world.clock.now())}</h1>
-<div class="buttons"><a class="button" href="${ROOT}/balance">Balance the cluster…</a>${action('Move a partition', move)}</div>
+<div class="buttons"><a class="button changing" href="${ROOT}/balance">Balance the cluster…</a>${action('Move a partition', move)}</div>
 ${table(['Partition', 'From', 'To', 'Copied', ''], rows, 'No partition is moving.')}`
   }
 }

@@ -9,7 +9,6 @@ import {
   readPartitions,
   readRecords,
   readRetentions,
-  replayAll,
   searchHint
 } from '@odradek/operations'
 import { readDeadLetter } from '@odradek/operations/dead-letter'
@@ -17,21 +16,9 @@ import { parseRecordQuery } from '../api/requests.ts'
 import { readFlag } from '../http.ts'
 import type { Call, Route } from '../router.ts'
 import { delayedTable, readDelayed } from './delayed-records.ts'
-import { groupReplayButton, groupReplayPage, REPLAY_ORDER_WARNING } from './group-replay-page.ts'
+import { groupReplayButton, groupReplayPage, replayPage } from './group-replay-page.ts'
 import { type Html, html, rooted } from './html.ts'
-import {
-  action,
-  address,
-  confirmationPage,
-  counted,
-  heading,
-  kept,
-  number,
-  type Page,
-  parseForm,
-  type Redirect,
-  withQuery
-} from './page-parts.ts'
+import { action, address, counted, heading, kept, number, type Page, type Redirect, withQuery } from './page-parts.ts'
 import { sendForm } from './record-pages.ts'
 import { fieldCell, recordRow, undecodedNote } from './record-row.ts'
 import { retentionText } from './settings-table.ts'
@@ -183,31 +170,4 @@ ${progress}
 <div class="scroll"><table id="records" data-records="${rooted(base)}">${head}<tbody>${rows}</tbody></table></div>
 ${records.length === 0 && html`<p class="hint" id="empty">${none}</p>`}
 <div class="buttons">${nextId !== undefined && html`<a class="button" rel="next" href="${withQuery(query, { after: nextId })}">${further}</a>`}${follow}</div>`
-}
-
-async function replayPage({ clients, params: { topic }, request }: Call): Promise<Page> {
-  const isDryRun = !parseForm(request.body).has('confirmed')
-  const { letters, others, topics } = await replayAll(clients, { topic, isDryRun }, request.signal)
-  const cancel = address('topics', topic, 'records')
-  const title = `Dead letters of ${topic}`
-  const stay = others > 0 && ` ${counted(others, 'other record')} will not be sent.`
-  if (isDryRun && letters > 0) {
-    const effect = html`${counted(letters, 'dead letter')} would return to ${topics.join(', ')}, where every group reads them again. ${REPLAY_ORDER_WARNING} Those that this button has sent back before are skipped, but Apache Kafka forgets them after offsets.retention.minutes (7 days by default).${stay}`
-    return confirmationPage({
-      title,
-      effect,
-      label: `Send ${number(letters)} back`,
-      path: address('topics', topic, 'replay'),
-      fields: [],
-      cancel
-    })
-  }
-  const result =
-    letters === 0
-      ? 'No dead letter is left to send back.'
-      : `Sent back ${counted(letters, 'dead letter')} to ${topics.join(', ')}.`
-  return {
-    title,
-    main: html`<h1>${title}</h1><p class="note good">${result}</p><p><a href="${rooted(cancel)}">Back to the records</a></p>`
-  }
 }

@@ -20,7 +20,17 @@ import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
 import { groupReplayButton } from './group-replay-page.ts'
 import { type Html, html, rooted } from './html.ts'
-import { action, address, counted, type Page, parseForm, type Redirect, table, timeAt } from './page-parts.ts'
+import {
+  action,
+  address,
+  confirmButton,
+  counted,
+  type Page,
+  parseForm,
+  type Redirect,
+  table,
+  timeAt
+} from './page-parts.ts'
 import { blankLabel, outcomeTag, shown, showReason } from './record-row.ts'
 
 /** The page contains only the beginning of a longer key or value. The browser script shows the rest. */
@@ -222,7 +232,7 @@ function recordPage(topic: string, record: RecordView): Page {
 ${
   letter &&
   html`<div class="note warning">A dead letter from <a href="${rooted(address('topics', letter.topic))}">${letter.topic}</a><br>${showReason(record)}
-<form method="post" action="${rooted(base)}/replay"><button class="main">Send it back</button></form>${letter.groupId !== undefined && groupReplayButton({ topic, groupId: letter.groupId })}</div>`
+${confirmButton('Send it back', { path: `${base}/replay`, question: `Send this record back to ${letter.topic}? Every group of that topic reads it again, even one that has handled it.` })}${letter.groupId !== undefined && groupReplayButton({ topic, groupId: letter.groupId })}</div>`
 }
 <div data-record="${rooted(base)}">${contentPart('Key', key)}${contentPart('Value', value)}</div>
 ${

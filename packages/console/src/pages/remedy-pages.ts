@@ -11,8 +11,11 @@ import {
   groupPartitions,
   OBSTACLES_MAX,
   type Obstacle,
+  parseResetPosition,
   planReset,
   type Reset,
+  readTopicId,
+  requireNoMembers,
   reset,
   skipRecord,
   wholeNumber
@@ -20,7 +23,9 @@ import {
 import { countQueues, describeSkippedJobs, findQueueOfGroup, readShareProgress } from '@odradek/operations/queues'
 import { parseSkip } from '../api/requests.ts'
 import { topicGapHint } from '../list-gaps.ts'
+import { requireAsShown, shownInput } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
+import { listPositions } from './group-list-page.ts'
 import { type Html, html, ROOT, rooted } from './html.ts'
 import {
   address,
@@ -37,6 +42,7 @@ import {
 } from './page-parts.ts'
 import { limitNote, pauseNote, queueHint } from './queue-limits.ts'
 import { shown } from './record-row.ts'
+import { abortButton } from './transaction-pages.ts'
 
 export const remedyRoutes: readonly Route<Page | Redirect>[] = [
   { method: 'GET', path: '/groups/{group}/checkup', permission: 'broker: Describe group', run: checkupPage },
@@ -46,7 +52,14 @@ export const remedyRoutes: readonly Route<Page | Redirect>[] = [
     path: '/groups/{group}/reset',
     permission: 'broker: Read group',
     run: async ({ clients, params, request }) => {
-      await reset(clients, parseReset(params.group, parseForm(request.body)))
+      const form = parseForm(request.body)
+      const wanted = parseReset(params.group, form)
+      await requireAsShown(form, `the offsets of ${wanted.group} or the topic have changed`, async () => {
+        const group = await describeGroup(clients.admin, wanted.group)
+        requireNoMembers(wanted.group, group)
+        return [await readTopicId(clients.admin, wanted.topic), listPositions(group)]
+      })
+      await reset(clients, wanted, parsePlanned(form))
       return { location: address('groups', params.group) }
     }
   },
@@ -72,6 +85,15 @@ const parseReset = (group: string, fields: URLSearchParams): Reset => ({
   to: fields.get('to') ?? '',
   partition: wholeNumber(fields.get('partition'), 'partition')
 })
+
+/** Each `planned` field is `PARTITION:OFFSET`. */
+function parsePlanned(form: URLSearchParams): Map<number, number> | undefined {
+  const pairs = form.getAll('planned').map((text) => {
+    const [partition, offset = 0] = text.split(':').map((part) => wholeNumber(part, 'planned') ?? 0)
+    return [partition, offset] as const
+  })
+  return pairs.length === 0 ? undefined : new Map(pairs)
+}
 
 async function checkupPage({ clients, params: { group: name }, request }: Call): Promise<Page> {
   const group = await describeGroup(clients.admin, name)
@@ -110,7 +132,9 @@ async function checkupPage({ clients, params: { group: name }, request }: Call):
     .map((one) =>
       one.check === 'groups-stuck'
         ? { ...one, advice: 'Look at the log of that member, and at the record below.' }
-        : one
+        : one.check === 'groups-without-members' && queue !== undefined
+          ? { ...one, advice: `Start a worker of the queue ${queue}.` }
+          : one
     )
   const hasMembers = group.members.length > 0
   const progress = isShare && obstacles.length > 0 ? await readShareProgress(clients.admin, name) : undefined
@@ -136,10 +160,9 @@ function obstacleCard(group: string, obstacle: Obstacle, canSkip: boolean): Html
   if (record === undefined) {
     if (transaction === undefined)
       return html`<div class="note warning">${head}, waits for an open transaction. <a href="${rooted(address('topics', topic, 'producers'))}">See its producer</a></div>`
-    const { transactionalId: id, openSince = -1, partitions } = transaction
-    const question = `Abort ${id}? Its records in ${counted(partitions.length, 'partition')} are dropped, and its producer is fenced.`
+    const { transactionalId: id, openSince = -1 } = transaction
     return html`<div class="note warning">${head}, waits for the transaction <a href="${ROOT}/transactions">${id}</a>, open since ${timeAt(openSince)}.
-${confirmButton('Abort the transaction', { path: address('transactions', id, 'abort'), question })}</div>`
+${abortButton('Abort the transaction', transaction)}</div>`
   }
   const { offset } = record
   const path = address('groups', group, 'skip')
@@ -157,6 +180,7 @@ ${confirmButton('Send it to dead letters', { path, fields: { ...fields, deadLett
 async function resetPage({ clients, params: { group }, query }: Call): Promise<Page> {
   const wanted = parseReset(group, query)
   const described = await describeGroup(clients.admin, group)
+  const topicId = wanted.topic && (await readTopicId(clients.admin, wanted.topic))
   const now = await groupPartitions(clients.admin, described)
   const offsets = new Map(
     now.filter(({ topic }) => topic === wanted.topic).map(({ partition, offset }) => [partition, offset])
@@ -178,17 +202,21 @@ async function resetPage({ clients, params: { group }, query }: Call): Promise<P
     described.type === 'share'
       ? await describeSkippedJobs(clients.admin, { groupId: group, targets }, described.offsets)
       : undefined
-  // For a single partition, the form submits the exact offset, so that `end` does not skip records that arrive in the
-  // meantime.
-  const to = wanted.partition === undefined ? wanted.to : number(targets[0].offset)
-  const hiddenFields = html`<input type="hidden" name="topic" value="${wanted.topic}"><input type="hidden" name="to" value="${to}"><input type="hidden" name="partition" value="${wanted.partition}">`
+  const position = parseResetPosition(wanted.to)
+  const time =
+    typeof position === 'object' && 'timestamp' in position && html`, the first from ${timeAt(position.timestamp)} on`
+  // The form submits the exact offsets, so that `end` does not skip records that arrive in the meantime.
+  const planned = targets.map(
+    ({ partition, offset }) => html`<input type="hidden" name="planned" value="${partition}:${offset}">`
+  )
+  const hiddenFields = html`<input type="hidden" name="topic" value="${wanted.topic}"><input type="hidden" name="to" value="${wanted.to}"><input type="hidden" name="partition" value="${wanted.partition}">`
   return {
     title: `Reset ${group}`,
     main: html`<h1>Reset ${group}</h1>
-<p class="note ${skipped > 0 && 'warning'}">Nothing has changed yet. The group would continue at these offsets of <strong>${wanted.topic}</strong>: ${effect}.</p>
+<p class="note ${skipped > 0 && 'warning'}">Nothing has changed yet. The group would continue at these offsets of <strong>${wanted.topic}</strong>${time}: ${effect}.</p>
 ${loss !== undefined && html`<p class="note error">${loss}.</p>`}
 ${table(['Partition', '#Offset now', '#New offset', '#Records to read'], rows)}
-<form method="post" action="${rooted(address('groups', group, 'reset'))}">${hiddenFields}
+<form method="post" action="${rooted(address('groups', group, 'reset'))}">${hiddenFields}${planned}${shownInput([topicId, listPositions(described)])}
 <button class="main">Reset the offsets</button><a class="button" href="${rooted(address('groups', group))}">Cancel</a></form>`
   }
 }

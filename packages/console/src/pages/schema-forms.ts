@@ -1,4 +1,5 @@
 // The forms that register a schema, with a preview of its compatibility, and that delete one.
+
 import {
   differenceLines,
   type SchemaSource,
@@ -8,6 +9,7 @@ import {
   wholeNumber
 } from '@odradek/operations'
 import { HttpError } from '../http.ts'
+import { requireAsShown } from '../previews.ts'
 import type { Call } from '../router.ts'
 import { coloured } from './colours.ts'
 import { type Html, html, type Part, ROOT } from './html.ts'
@@ -108,7 +110,8 @@ export async function deleteSchema(
 ): Promise<Page | Redirect> {
   const form = parseForm(request.body)
   const version = wholeNumber(form.get('version'), 'version')
-  const [cancel, { length }] = [address('schemas', subject), await registry.versions(subject)]
+  const [cancel, versions] = [address('schemas', subject), await registry.versions(subject)]
+  const { length } = versions
   if (!form.has('confirmed'))
     return confirmationPage({
       title:
@@ -120,8 +123,10 @@ export async function deleteSchema(
       label: 'Delete',
       path: `${cancel}/delete`,
       fields: form,
+      shown: versions,
       cancel
     })
+  await requireAsShown(form, `the versions of ${subject} have changed`, () => versions)
   await (version === undefined ? registry.deleteSubject(subject) : registry.deleteVersion(subject, version))
   return { location: version === undefined || length === 1 ? '/schemas' : cancel }
 }

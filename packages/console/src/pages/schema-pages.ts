@@ -1,6 +1,8 @@
 // The pages about the subjects of a schema registry.
+
 import { type Clients, COMPATIBILITY_LEVELS, type SchemaSource } from '@odradek/operations'
 import { HttpError } from '../http.ts'
+import { requireAsShown, shownInput } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html, ROOT, rooted } from './html.ts'
 import { action, address, type Page, pager, parseForm, type Redirect, searchForm, table, tiles } from './page-parts.ts'
@@ -137,11 +139,13 @@ function changes(subject: string, version: number, level: string | undefined): H
     ([name, meaning]) => html`<option value="${name}"${name === level && html` selected`}>${name}: ${meaning}</option>`
   )
   return html`<div class="buttons changing"><a class="button" href="${ROOT}/new-schema?subject=${encodeURIComponent(subject)}">New version…</a>
-${action('Set the level', html`<form method="post" action="${base}/level"><label>Compatibility level<select name="level">${levels}</select></label><button class="main">Set</button></form>`)}
+${action('Set the level', html`<form method="post" action="${base}/level">${shownInput(level)}<label>Compatibility level<select name="level">${levels}</select></label><button class="main">Set</button></form>`)}
 <form method="post" action="${base}/delete"><button class="bad" name="version" value="${version}">Delete version ${version}…</button><button class="bad">Delete the subject…</button></form></div>`
 }
 
 async function setLevel(registry: SchemaSource, { params: { subject }, request }: Call): Promise<Redirect> {
-  await registry.setCompatibilityLevel(subject, { level: parseForm(request.body).get('level') ?? '' })
+  const form = parseForm(request.body)
+  await requireAsShown(form, `the level of ${subject} has changed`, () => registry.compatibilityLevel(subject))
+  await registry.setCompatibilityLevel(subject, { level: form.get('level') ?? '' })
   return { location: address('schemas', subject) }
 }

@@ -16,6 +16,7 @@ import {
   readRetentions,
   readSeries,
   readTopic,
+  readTopicId,
   type Series,
   type Setting,
   sumKnown,
@@ -26,6 +27,7 @@ import {
 import { parseTopicQuery } from '../api/requests.ts'
 import { HttpError } from '../http.ts'
 import { topicGapHint, withGroupGap } from '../list-gaps.ts'
+import { requireAsShown, shownInput } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
 import { chart, rangeLinks } from './chart.ts'
 import { mayDelay, readDelayed } from './delayed-records.ts'
@@ -90,7 +92,7 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
     path: '/topics/{topic}',
     permission: 'broker: Describe topic',
     run: async ({ clients, params, query }) => {
-      const view = await readTopic(clients, params.topic)
+      const view = await readShownTopic(clients, params.topic)
       const rates = await readSeries(clients, { kind: 'records', name: params.topic })
       const backlog = await readDelayed(clients, params.topic, view.configs)
       return topicPage(view, rates, query, backlog?.delayed)
@@ -101,7 +103,8 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
     method: 'GET',
     path: '/topics/{topic}/settings',
     permission: 'broker: Describe topic',
-    run: async ({ clients, params }) => settingsPage(await readTopic(clients, params.topic))
+    run: async ({ clients, params, isReadOnly }) =>
+      settingsPage(await readShownTopic(clients, params.topic), isReadOnly)
   },
   {
     method: 'POST',
@@ -109,6 +112,7 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
     permission: 'broker: Alter topic',
     run: async (call) => {
       const { clients, params, request } = call
+      await requireSameTopic(call)
       const question = await confirmOwnedTopicChange(call, 'partitions')
       if (question !== undefined) return question
       await growTopic(clients, params.topic, parseForm(request.body).get('count') ?? '')
@@ -126,6 +130,7 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
       const { clients, params, request } = call
       if (parseForm(request.body).get('name') !== params.topic)
         throw new HttpError(400, `Nothing was deleted: type the name of the topic, ${params.topic}`)
+      await requireSameTopic(call)
       const question = await confirmOwnedTopicChange(call, 'delete')
       if (question !== undefined) return question
       await deleteTopic(clients, params.topic)
@@ -133,6 +138,31 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
     }
   }
 ]
+
+type ShownTopic = TopicView & { readonly id: string | undefined }
+
+/** The id is read first, so that it is never that of a newer topic than the page shows. */
+async function readShownTopic(clients: Call['clients'], name: string): Promise<ShownTopic> {
+  const id = await readTopicId(clients.admin, name)
+  return { id, ...(await readTopic(clients, name)) }
+}
+
+const requireSameTopic = ({ clients, params: { topic }, request }: Call): Promise<void> =>
+  requireAsShown(parseForm(request.body), `the topic ${topic} was deleted or recreated`, () =>
+    readTopicId(clients.admin, topic)
+  )
+
+/** The retention settings count as one, because together they decide which records a change deletes. */
+function settingState({ id, configs }: ShownTopic, setting: string): unknown {
+  const isRetention = (name: string) => /^(retention|cleanup)\./.test(name)
+  const related = configs.filter(({ name }) => name === setting || (isRetention(name) && isRetention(setting)))
+  return [id, related.map(({ name, value }) => `${name}=${value}`).sort()]
+}
+
+/** Kafka deletes records on request only if the cleanup policy includes `delete`. */
+const explainNoEmptying = ({ name, configs }: TopicView): string | false =>
+  configs.some((one) => one.name === 'cleanup.policy' && one.value?.includes('delete') === false) &&
+  `${name} cannot be emptied, because its cleanup.policy does not include delete. Set it to compact,delete first, or delete the topic and create it again.`
 
 const ownerNote = (topic: string, content: string | undefined): Part =>
   content !== undefined &&
@@ -164,6 +194,9 @@ async function saveSetting({ clients, params: { topic }, request }: Call): Promi
     name: (form.get('name') ?? '').trim(),
     value: form.has('default') ? null : (form.get('value') ?? '')
   }
+  await requireAsShown(form, `the settings of ${topic} have changed`, async () =>
+    settingState(await readShownTopic(clients, topic), change.name)
+  )
   const path = address('topics', topic, 'settings')
   const { deleted, compacted } = form.has('confirmed')
     ? { deleted: 0, compacted: 0 }
@@ -204,15 +237,20 @@ const recordsText = (count: number | undefined): string =>
   count === undefined ? 'an unknown number of records' : counted(count, 'record')
 
 /** The confirmation form carries the end offsets, so that records that arrive before the user confirms are kept. */
-async function emptyPage({ clients, params: { topic }, request }: Call): Promise<Page | Redirect> {
+async function emptyPage(call: Call): Promise<Page | Redirect> {
+  const { clients, request } = call
+  const { topic } = call.params
   const form = parseForm(request.body)
-  const view = await readTopic(clients, topic)
+  const view = await readShownTopic(clients, topic)
   const cancel = address('topics', topic)
   if (form.has('confirmed')) {
     const ends = form.getAll('end').map((text, partition) => ({ partition, end: wholeNumber(text, 'end') ?? 0 }))
+    await requireSameTopic(call)
     await emptyTopic(clients, topic, ends)
     return { location: cancel }
   }
+  const obstacle = explainNoEmptying(view)
+  if (obstacle) throw new HttpError(409, obstacle)
   const count = recordCount(view)
   if (count === undefined)
     throw new HttpError(503, `A partition of ${topic} does not respond: try again when it has a leader`)
@@ -225,6 +263,7 @@ async function emptyPage({ clients, params: { topic }, request }: Call): Promise
     more: ownerNote(topic, await likelyContent(clients, view, request.signal)),
     label: `Delete ${lost}`,
     path: `${cancel}/empty`,
+    shown: view.id,
     fields,
     cancel
   })
@@ -234,10 +273,13 @@ async function deleteSelected({ clients, request }: Call): Promise<Page | Redire
   const form = parseForm(request.body)
   const names = form.getAll('selected')
   if (names.length === 0) throw new HttpError(400, 'Select the topics first')
+  const readIds = () => Promise.all(names.map((name) => readTopicId(clients.admin, name)))
   if (form.has('confirmed')) {
+    await requireAsShown(form, 'a selected topic was deleted or recreated', readIds)
     await deleteTopics(clients, names)
     return { location: '/topics' }
   }
+  const shown = await readIds()
   const counts: (number | undefined)[] = []
   const notes: Part[] = []
   for (const name of names) {
@@ -255,6 +297,7 @@ async function deleteSelected({ clients, request }: Call): Promise<Page | Redire
     label: `Delete ${counted(names.length, 'topic')}`,
     path: '/selected-topics',
     fields: form,
+    shown,
     cancel: '/topics'
   })
 }
@@ -305,7 +348,7 @@ ${pager(paging, 'topic', query)}${gap}${listedAt(listedAtMs, query)}</div>`
   }
 }
 
-function topicPage(view: TopicView, rates: Series | undefined, query: URLSearchParams, delayed?: number): Page {
+function topicPage(view: ShownTopic, rates: Series | undefined, query: URLSearchParams, delayed?: number): Page {
   const { name, partitions, configs } = view
   const isTiered = partitions.some(({ remoteBytes }) => remoteBytes !== undefined)
   const rows = partitions.map(({ partition, leader, replicas, isr, start, end, bytes, remoteBytes }) => [
@@ -330,11 +373,12 @@ function topicPage(view: TopicView, rates: Series | undefined, query: URLSearchP
     ? { Offsets: number(records), Delayed: number(delayed) }
     : { Records: number(records) }
   const recordsPath = address('topics', name, 'records')
-  const grow = html`<form method="post" action="${rooted(address('topics', name, 'partitions'))}">
+  const grow = html`<form method="post" action="${rooted(address('topics', name, 'partitions'))}">${shownInput(view.id)}
 <p class="hint">Partitions cannot be removed, and new records of a key may go to another partition than its old ones.</p>
 <label>New number of partitions<input name="count" type="number" min="${partitions.length + 1}" required></label><button class="main">Add</button></form>`
-  const remove = html`<form method="post" action="${rooted(address('topics', name, 'delete'))}"><p class="hint">The topic is lost with ${recordsText(records)}.</p>
+  const remove = html`<form method="post" action="${rooted(address('topics', name, 'delete'))}">${shownInput(view.id)}<p class="hint">The topic is lost with ${recordsText(records)}.</p>
 <label>Type the name of the topic<input name="name" autocomplete="off" required></label><button class="bad">Delete</button></form>`
+  const noEmptying = explainNoEmptying(view)
   const emptyForm = html`<form method="post" action="${rooted(address('topics', name, 'empty'))}"><button class="bad">Empty this topic…</button></form>`
   const figures = {
     Partitions: number(partitions.length),
@@ -356,20 +400,21 @@ ${table(['Partition', 'Leader', 'Replicas', '#First offset', '#Next offset', ...
 ${
   guardedContent(name) !== undefined
     ? html`<p class="note">This topic holds ${guardedContent(name)}. It cannot be enlarged, emptied or deleted here.</p>`
-    : html`${ownerNote(name, contentByName(name))}<div class="buttons">${action('Add partitions', grow)}${emptyForm}${action('Delete this topic', remove, 'bad')}</div>`
+    : html`${ownerNote(name, contentByName(name))}<div class="buttons">${action('Add partitions', grow)}${!noEmptying && emptyForm}${action('Delete this topic', remove, 'bad')}</div>${noEmptying && html`<p class="hint changing">${noEmptying}</p>`}`
 }`
   }
 }
 
-function settingsPage({ name, configs }: TopicView): Page {
+function settingsPage(view: ShownTopic, isReadOnly = false): Page {
+  const { name, configs } = view
   const edit = ({ name: setting, value, source }: Setting) =>
-    html`<form method="post"><input type="hidden" name="name" value="${setting}"><input name="value" value="${value ?? ''}" aria-label="${setting}">
+    html`<form method="post">${shownInput(settingState(view, setting))}<input type="hidden" name="name" value="${setting}"><input name="value" value="${value ?? ''}" aria-label="${setting}">
 <button class="main">Save</button>${source === 'DYNAMIC_TOPIC_CONFIG' && html`<button name="default" value="true">Use the default</button>`}</form>`
   const list =
     configs.length === 0
       ? empty('The cluster does not show the settings of this topic to you.')
-      : settingsTable(configs, edit)
-  const hint = html`<p class="hint">Open a value to change it. Times and sizes may have units: <code>7 days</code>, <code>500 MiB</code>, <code>no limit</code>.</p>`
+      : settingsTable(configs, isReadOnly ? undefined : edit)
+  const hint = html`<p class="hint changing">Open a value to change it. Times and sizes may have units: <code>7 days</code>, <code>500 MiB</code>, <code>no limit</code>.</p>`
   return {
     title: `Settings of ${name}`,
     main: html`${heading('topics', name, 'Settings')}${hint}${list}`

@@ -4,11 +4,13 @@ import {
   listProducers,
   listTransactions,
   type ProducerRow,
-  type TransactionList
+  type TransactionList,
+  type TransactionRow
 } from '@odradek/operations'
 import { parsePosition } from '../api/requests.ts'
+import { requireAsShown } from '../previews.ts'
 import type { Route } from '../router.ts'
-import { html } from './html.ts'
+import { type Html, html } from './html.ts'
 import {
   address,
   confirmButton,
@@ -17,6 +19,7 @@ import {
   heading,
   number,
   type Page,
+  parseForm,
   type Redirect,
   stateTag,
   table,
@@ -34,7 +37,11 @@ export const transactionRoutes: readonly Route<Page | Redirect>[] = [
     method: 'POST',
     path: '/transactions/{id}/abort',
     permission: 'broker: Write transactional id',
-    run: async ({ clients, params }) => {
+    run: async ({ clients, params, request }) => {
+      await requireAsShown(parseForm(request.body), 'that transaction has ended', async () => {
+        const [now] = (await clients.admin.describeTransactions([params.id])).values()
+        return now.state === 'Ongoing' && [now.producerId, now.transactionStartTimeMs]
+      })
       await abortTransaction(clients, params.id)
       return { location: '/transactions' }
     }
@@ -56,18 +63,24 @@ export const transactionRoutes: readonly Route<Page | Redirect>[] = [
   }
 ]
 
+export const abortButton = (
+  label: string,
+  { transactionalId, producerId, openSince, partitions }: TransactionRow
+): Html =>
+  confirmButton(label, {
+    path: address('transactions', transactionalId, 'abort'),
+    question: `Abort the transaction of ${transactionalId} and fence its producer? Its records in ${counted(partitions.length, 'partition')} are dropped.`,
+    shown: [producerId, openSince]
+  })
+
 function transactionsPage({ transactions, total }: TransactionList, nowMs: number): Page {
-  const rows = transactions.map(({ transactionalId, state, producerId, openSince, partitions }) => [
+  const rows = transactions.map(({ transactionalId, state, producerId, openSince, partitions }, at) => [
     transactionalId,
     stateTag(state),
     producerId,
     openSince !== undefined && html`<span>${duration(nowMs - openSince)}<br><small>${timeAt(openSince)}</small></span>`,
     partitions.join(', '),
-    openSince !== undefined &&
-      confirmButton('Abort', {
-        path: address('transactions', transactionalId, 'abort'),
-        question: `Abort the transaction of ${transactionalId} and fence its producer? Its records in ${counted(partitions.length, 'partition')} are dropped.`
-      })
+    openSince !== undefined && abortButton('Abort', transactions[at])
   ])
   return {
     title: 'Transactions',

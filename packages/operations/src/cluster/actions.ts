@@ -7,7 +7,15 @@ import { writeRecord } from '../records/write.ts'
 import { Refusal } from '../refusal.ts'
 import { parseTime, withoutSeparators } from '../typed-values.ts'
 import type { Clients } from './clients.ts'
-import { alterOffsets, checkMove, type ResetPosition, type ResetTarget, resetTargets } from './groups.ts'
+import {
+  alterOffsets,
+  checkMove,
+  firstCause,
+  type Group,
+  type ResetPosition,
+  type ResetTarget,
+  resetTargets
+} from './groups.ts'
 import { noPartition, readPartitions } from './partitions.ts'
 
 export interface RecordToSend {
@@ -120,7 +128,7 @@ export function parseStartPosition(text: string | null): StartPosition {
   return position
 }
 
-function parseResetPosition(text: string): ResetPosition {
+export function parseResetPosition(text: string): ResetPosition {
   const given = text.trim()
   const position = START.test(given) ? 'start' : END.test(given) ? 'end' : numberOrTime(given)
   if (position === undefined)
@@ -132,7 +140,8 @@ function parseResetPosition(text: string): ResetPosition {
 }
 
 function numberOrTime(text: string): { readonly offset: number } | { readonly timestamp: number } | undefined {
-  if (text.startsWith('@') || /^\d{4}-/.test(text)) return { timestamp: parseTime(text.replace('@', ''), 'A time') }
+  if (text.startsWith('@') || /^\d{4}-/.test(text))
+    return { timestamp: parseTime(text.replace('@', '').replace(/ (\d:)/, ' 0$1'), 'A time') }
   const digits = withoutSeparators(text)
   if (!/^\d{1,15}$/.test(digits)) return undefined
   if (digits === text && text.length > 11) throw new Refusal('USAGE', `${text} looks like a time: write @${text}`)
@@ -145,6 +154,16 @@ export interface Reset {
   readonly to: string
   /** Default: all. */
   readonly partition?: number | undefined
+}
+
+const stopMembers = (groupId: string): Refusal =>
+  new Refusal(
+    'CONFLICT',
+    `Stop the members of ${groupId} first: Kafka can only reset the offsets of a group without members`
+  )
+
+export function requireNoMembers(groupId: string, { members }: Group): void {
+  if (members.length > 0) throw stopMembers(groupId)
 }
 
 export async function planReset({ admin }: Clients, { group, topic, to, partition }: Reset): Promise<ResetTarget[]> {
@@ -161,9 +180,36 @@ export async function planReset({ admin }: Clients, { group, topic, to, partitio
   return targets
 }
 
-export async function reset(clients: Clients, wanted: Reset): Promise<ResetTarget[]> {
-  const targets = await planReset(clients, wanted)
+/** Checks that the offsets of an earlier plan are still valid. Records that have arrived since then stay unread. */
+async function recheckPlan(
+  { admin }: Clients,
+  wanted: Reset,
+  planned: ReadonlyMap<number, number>
+): Promise<ResetTarget[]> {
+  const position = parseResetPosition(wanted.to)
+  const partitions = (await readPartitions(admin, wanted.topic)).filter(({ partition }) => planned.has(partition))
+  const targets = (await resetTargets(admin, partitions, 'start')).map(({ offset: start, ...one }) => {
+    const offset = planned.get(one.partition) ?? start
+    if (offset < start || offset > one.end) {
+      const gone = `${one.topic}-${one.partition} no longer has the offset ${offset}`
+      throw new Refusal('CONFLICT', `Nothing was changed: ${gone}. Preview the reset again`)
+    }
+    return { ...one, offset, end: position === 'end' ? offset : one.end }
+  })
+  await checkMove(admin, { groupId: wanted.group, targets, isToStart: position === 'start' })
+  return targets
+}
+
+/** `planned` has the offsets that a preview showed, by partition. */
+export async function reset(
+  clients: Clients,
+  wanted: Reset,
+  planned?: ReadonlyMap<number, number>
+): Promise<ResetTarget[]> {
+  const targets = await (planned === undefined ? planReset(clients, wanted) : recheckPlan(clients, wanted, planned))
   const offsets = targets.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
-  await alterOffsets(clients.admin, wanted.group, offsets)
+  await alterOffsets(clients.admin, wanted.group, offsets).catch((error) => {
+    throw firstCause(error).code === 'UNKNOWN_MEMBER_ID' ? stopMembers(wanted.group) : error
+  })
   return targets
 }

@@ -19,7 +19,7 @@ import { type DeadLetter, readDeadLetter } from '../records/dead-letter.ts'
 import { type LiveQuery, readAll, readRecord } from '../records/read.ts'
 import { writeRecord } from '../records/write.ts'
 import { Refusal } from '../refusal.ts'
-import { copyRecord, type SentRecord, sendRecord } from './actions.ts'
+import { copyRecord, requireNoMembers, type SentRecord, sendRecord } from './actions.ts'
 import type { Clients, Partition } from './clients.ts'
 import { alterOffsets, describeGroup, firstCause } from './groups.ts'
 import { readPartitions } from './partitions.ts'
@@ -91,13 +91,21 @@ export interface Replayed {
   readonly topics: readonly string[]
 }
 
+interface ReplayScope {
+  readonly topic: string
+  readonly isDryRun: boolean
+  /** An offset for each partition, from which on the dead letters are left for the next replay. Default: the ends. */
+  readonly ends?: readonly number[] | undefined
+}
+
 /**
  * Replays the committed dead letters that are in the topic now and were not replayed by an earlier call. Progress is
  * stored in a consumer group, so a second call resumes, even after a failure, and repeats at most the last few letters.
+ * `onRepeat` is called for each letter that `replayToGroup` has already sent to its group.
  */
 export async function replayAll(
   clients: Clients,
-  { topic, isDryRun }: { readonly topic: string; readonly isDryRun: boolean },
+  { topic, isDryRun, ends, onRepeat }: ReplayScope & { readonly onRepeat?: () => void },
   signal: AbortSignal
 ): Promise<Replayed> {
   const { admin } = clients
@@ -120,11 +128,13 @@ export async function replayAll(
     if (!isDryRun && reached.length > 0) await admin.alterConsumerGroupOffsets(groupId, reached).catch(nameGroup)
   }
   const view = createViewer(topic, undefined)
+  const wasReplayed = createReplayCheck(clients, topic)
   const topics = new Set<string>()
   let letters = 0
   let others = 0
   try {
     for await (const record of readAll(clients, query, signal)) {
+      if (ends !== undefined && record.offset >= (ends[record.partition] ?? 0)) continue
       const shown = await view(record)
       const letter = readDeadLetter(shown)
       if (letter === undefined) others++
@@ -135,6 +145,7 @@ export async function replayAll(
           await save()
         }
         if (!isDryRun) await replay(clients, shown, signal)
+        if (onRepeat !== undefined && (await wasReplayed(letter))) onRepeat()
         topics.add(letter.topic)
         if (++letters % SAVE_EVERY === 0) await save()
       }
@@ -147,6 +158,18 @@ export async function replayAll(
 }
 
 const SAVE_EVERY = 100
+
+/** The check is false for a letter without a group, and if the user may not read the progress of the group's replay. */
+function createReplayCheck({ admin }: Clients, topic: string): (letter: DeadLetter) => Promise<boolean> {
+  const progress = new Map<string, ReadonlyMap<string, { readonly offset: number } | null> | undefined>()
+  return async ({ groupId, record: { partition, offset } }) => {
+    if (groupId === undefined) return false
+    const id = replayProgressGroup(topic, groupId)
+    if (!progress.has(id))
+      progress.set(id, (await admin.listConsumerGroupOffsets([id]).outcomes()).values.get(id)?.offsets)
+    return offset < (progress.get(id)?.get(topicPartitionKey({ topic, partition }))?.offset ?? 0)
+  }
+}
 
 /** Rejects if the user may not send one of the dead letters, or read an original record that its replay needs. */
 async function requireReplayPermissions(clients: Clients, query: LiveQuery, signal: AbortSignal): Promise<void> {
@@ -170,7 +193,7 @@ async function requireReplayPermissions(clients: Clients, query: LiveQuery, sign
 /** Replays the dead letters of one group to that group alone. */
 export async function replayToGroup(
   clients: Clients,
-  { topic, groupId, isDryRun }: { readonly topic: string; readonly groupId: string; readonly isDryRun: boolean },
+  { topic, groupId, isDryRun, ends }: ReplayScope & { readonly groupId: string },
   signal: AbortSignal
 ): Promise<ReplayResult> {
   const { admin, world } = clients
@@ -185,7 +208,8 @@ export async function replayToGroup(
       send: ({ topic: to, ...copy }) => writeRecord(clients, to, { ...copy, isCopy: true })
     },
     topic,
-    { groupId, dryRun: isDryRun, signal }
+    { groupId, dryRun: isDryRun, signal },
+    ends
   ).catch((error) => {
     throw error?.code === 'ILLEGAL_STATE' ? new Refusal('CONFLICT', error.message) : error
   })
@@ -201,12 +225,9 @@ export interface Skip extends Partition {
 /** Moves a group past one record, if that is still the next one that the group would read. */
 export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSignal): Promise<void> {
   const { group: groupId, topic, partition, offset, deadLetterTopic } = skip
-  const { type, members, offsets } = await describeGroup(clients.admin, groupId)
-  if (members.length > 0)
-    throw new Refusal(
-      'CONFLICT',
-      `Stop the members of ${groupId} first: Kafka can only reset the offsets of a group without members`
-    )
+  const group = await describeGroup(clients.admin, groupId)
+  requireNoMembers(groupId, group)
+  const { type, offsets } = group
   const committed = offsets.find((one) => topicPartitionKey(one) === topicPartitionKey(skip))?.offset
   let record: RecordView | undefined
   if (committed !== undefined && committed <= offset) {
@@ -233,14 +254,16 @@ export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSign
     if (deadLetterTopic === topic)
       throw new Refusal('USAGE', 'The dead letter topic must differ from the topic of the skipped record')
     await requireGroupPermission(clients.admin, 'READ', [groupId], type)
-    await readPartitions(clients.admin, deadLetterTopic).catch((error) => {
+    await readPartitions(clients.admin, deadLetterTopic).catch(async (error) => {
       if (!(error instanceof Refusal && error.code === 'NOT_FOUND')) throw error
-      return createTopic(clients, { name: deadLetterTopic })
+      await createTopic(clients, { name: deadLetterTopic, configs: await chooseSizeLimit(clients, topic, record) })
     })
     const facts = {
       'original.topic': topic,
       'original.partition': partition,
       'original.offset': offset,
+      // Only a consumer group can read a replay topic.
+      ...(type === 'consumer' && { 'original.timestamp': record.timestamp, 'group.id': groupId }),
       'error.message': `Skipped by hand for the group ${groupId}`
     }
     const copy = copyRecord(record)
@@ -257,6 +280,24 @@ export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSign
     }
   }
   await alterOffsets(clients.admin, groupId, targets)
+}
+
+const SIZE_SETTING = 'max.message.bytes'
+/** Kafka's default, for a user who may not read the topic's settings. */
+const DEFAULT_BYTES_MAX = 1_048_588
+/** Room for the headers that a dead letter adds to its record. */
+const REPORT_BYTES = 16_384
+
+/** The settings with which a new dead letter topic accepts the records of `topic`. */
+async function chooseSizeLimit({ admin }: Clients, topic: string, record: RecordView): Promise<Record<string, string>> {
+  const { values } = await admin.describeConfigs([{ type: 'TOPIC', name: topic }], { names: [SIZE_SETTING] }).outcomes()
+  const setting = values.get(`TOPIC:${topic}`)?.entries.get(SIZE_SETTING)
+  const bytesMax = Number(setting?.value ?? DEFAULT_BYTES_MAX)
+  const contents = [record.key, record.value, ...record.headers.map(({ value }) => value)]
+  const bytes = contents.reduce((sum, content) => sum + (content?.size ?? 0), 0)
+
+  if (setting?.source !== 'DYNAMIC_TOPIC_CONFIG' && bytes + REPORT_BYTES <= bytesMax) return {}
+  return { [SIZE_SETTING]: String(Math.min(Math.max(bytesMax, bytes) + REPORT_BYTES, 2 ** 31 - 1)) }
 }
 
 /**

@@ -22,6 +22,14 @@ export async function readPartitions(admin: Admin, topic: string): Promise<(Topi
   return found.map((one) => ({ ...one, topic }))
 }
 
+/** Distinguishes a topic from an earlier one with the same name. Undefined for a missing topic. */
+export async function readTopicId(admin: Admin, topic: string): Promise<string | undefined> {
+  const { values, errors } = await admin.describeTopics([topic]).outcomes()
+  const error = errors.get(topic)
+  if (error !== undefined && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error
+  return values.get(topic)?.topicId?.toString()
+}
+
 export const noPartition = ({ topic, partition }: Partition, count: number): Refusal =>
   new Refusal('NOT_FOUND', `${topic} has ${count} partition(s), and no partition ${partition}`)
 

@@ -45,7 +45,7 @@ const withDefaultRetention =
 const ACL_FORM = new URLSearchParams({ ...parseAcl(READ_ACL) })
 const SKIP = '/groups/billing/skip topic=orders&partition=0&offset=4'
 const SKIPPED_LETTER =
-  'record dead-0 k=v4 dlq.original.topic:orders dlq.original.partition:0 dlq.original.offset:4 dlq.error.message:Skipped by hand for the group billing'
+  'record dead-0 k=v4 dlq.original.topic:orders dlq.original.partition:0 dlq.original.offset:4 dlq.original.timestamp:1767218400000 dlq.group.id:billing dlq.error.message:Skipped by hand for the group billing'
 const NO_ACL_DELETION = refusing('DeleteAcls')
 
 /** facts.ts has the words of the changes. They are listed in the order in which they happen. */
@@ -278,7 +278,10 @@ const UNCHANGED: [line: string, response: RegExp, ...setups: Setup[]][] = [
   [SKIP.replace('billing', 'other'), /^409/, withOffsets('other', { 'dead-0': 4 })],
   ['/groups/billing/skip topic=orders&partition=0', /^400/],
   ['/groups/billing/skip topic=orders&offset=4', /^400/],
-  ['GET /groups/billing/reset?topic=orders&to=end&partition=0', /skip 6 records and read 0.*name="to" value="10"/s],
+  [
+    'GET /groups/billing/reset?topic=orders&to=end&partition=0',
+    /skip 6 records and read 0.*name="planned" value="0:10"/s
+  ],
   ['GET /groups/billing', /lag is unknown/, OFFLINE],
   ['GET /groups/billing', /beyond the end/, withOffsets('billing', { 'orders-0': 11 })],
   ['GET /groups/billing', /1 record behind/, withOffsets('billing', { 'orders-0': 9 }), SILENT_FETCHES],

@@ -175,6 +175,8 @@ scenario(
         'dlq.original.topic:orders',
         'dlq.original.partition:0',
         'dlq.original.offset:12',
+        `dlq.original.timestamp:${(await shop.cluster.read('orders')).at(-1)?.timestamp}`,
+        'dlq.group.id:billing',
         'dlq.error.message:Skipped by hand for the group billing'
       ]
     )
