@@ -244,6 +244,21 @@ test("a large skipped record becomes a dead letter that its group's replay inclu
     assert.match(await send(shown, '/topics/big/replay'), /Already replayed.*1 dead letter/)
   }))
 
+test('cancelling a job asks again only if that deletes a schedule', () =>
+  inShop([QUEUE], async (shown, { cluster }) => {
+    const queue = cluster.kafka.queue('mail')
+    await queue.schedule('daily', 1, { everyMs: 86_400_000 })
+    for (const id of ['daily', 'once', undefined]) await queue.add(1, { id, delayMs: 600_000 })
+    assert.match(await send(shown, 'GET /queues/mail?state=schedules'), /every 1d/)
+    assert.match(await send(shown, 'GET /queues/mail?state=delayed'), /Only a job that was added with an id/)
+
+    assert.match(await send(shown, '/queues/mail/cancel id=once&state=delayed'), /^303/)
+    const request = await fillIn(shown, confirming('/queues/mail/cancel id=daily&state=delayed'))
+    assert.ok(await queue.getSchedule('daily'))
+    await send(shown, request)
+    assert.equal(await queue.getSchedule('daily'), undefined)
+  }))
+
 test('a move to a stopped broker asks first, and a compacted topic says why it cannot be emptied', () =>
   inShop([BROKER_3_STOPPED, (shop) => shop.configure('dead', { 'cleanup.policy': 'compact' })], async (shown) => {
     assert.match(

@@ -182,11 +182,12 @@ function groupPage(
   const [tone, reason] = explainLag(members.length, isCaughtUp ? 0 : lag, { partitions, late })
   const deleted = deletedCount > 0 && `The lag also counts ${counted(deletedCount, 'deleted record')}. `
   const why = tone === 'warning' && html` <a href="${rooted(address('groups', name, 'checkup'))}">Find the reason</a>`
+  const hasOffsets = partitions.some(({ offset }) => offset !== undefined)
   const figures = {
     Kind: html`${kind.replace(/ group.*/, '')} <small>${/\((.*)\)/.exec(kind)?.[1]}</small>`,
     State: state,
     Members: number(members.length),
-    Lag: partitions.some(({ offset }) => offset !== undefined) ? number(lag) : html`<em>no offsets</em>`
+    Lag: hasOffsets ? number(lag) : html`<em>no offsets</em>${queue !== undefined && html` <small><a href="${rooted(address('queues', queue))}">see the waiting jobs</a></small>`}`
   }
   return {
     title: name,
@@ -196,7 +197,7 @@ ${tiles(figures)}
 ${(reason !== '' || deleted) && html`<p class="note ${tone}">${lag !== undefined && lag > 0 && !hasOnlyMarkers && `${counted(waitingCount, 'record')} behind. `}${deleted}${reason}${why}</p>`}
 ${queue !== undefined && queueHint(queue)}${gap}
 ${members.length === 0 && queue === undefined && html`<div class="buttons">${action('Reset offsets', move)}${remove}</div>`}
-${lags && rangeLinks(query)}${chart('Records behind', lags, { query })}
+${hasOffsets && [lags && rangeLinks(query), chart('Records behind', lags, { query })]}
 ${stores}${subtopologies && html`<h2>Topology <small>dashed topics keep state</small></h2>${drawTopology(subtopologies)}`}
 ${
   topics.length > 1 &&

@@ -26,6 +26,7 @@ import { type Html, html, type Part, rooted } from './html.ts'
 import {
   address,
   asOf,
+  confirmationPage,
   confirmButton,
   counted,
   empty,
@@ -209,7 +210,8 @@ function scheduleTable(queue: string, schedules: readonly ScheduleRow[]): Html {
 }
 
 function cancelButton(queue: string, fields: { id: string; state: string }): Html {
-  const question = `Cancel the pending job and the schedule of ${fields.id}? A running job continues.`
+  const what = fields.state === 'schedules' ? 'the schedule and any pending job' : 'the pending job'
+  const question = `Cancel ${what} of ${fields.id}? A running job continues.`
   return confirmButton('Cancel', { path: address('queues', queue, 'cancel'), fields, question })
 }
 
@@ -232,7 +234,10 @@ function jobTable({ name, failed }: QueueRow, state: string, jobs: readonly JobR
     return [...cells(job), ...ifIds(button)]
   }
 
-  if (state === 'delayed') return table(['Due', ...headings, ...ifIds('')], jobs.map(withCancel))
+  if (state === 'delayed') {
+    const hint = html`<p class="hint changing">Only a job that was added with an id can be cancelled.</p>`
+    return html`${table(['Due', ...headings, ...ifIds('')], jobs.map(withCancel))}${jobs.some(({ customId }) => customId === undefined) && hint}`
+  }
   if (state === 'waiting') {
     const activeTag = html` <span class="tag good">active</span>`
     const rows = jobs.map((job) => [html`${job.id}${job.state === 'active' && activeTag}`, ...withCancel(job)])
@@ -277,10 +282,23 @@ async function resolve(
   return { location: `${statePath(queue, errorGroup === null ? 'failed' : 'errors')}&${action}=${count}` }
 }
 
-async function cancel({ clients, params: { queue }, request }: Call): Promise<Redirect> {
+async function cancel({ clients, params: { queue }, request }: Call): Promise<Page | Redirect> {
   const form = parseForm(request.body)
   const id = form.get('id')
   if (!id) throw new HttpError(400, 'Specify the id of a job or a schedule')
+
+  // A job's row does not show that its id also has a schedule.
+  const isFromJob = ['waiting', 'delayed'].includes(form.get('state') ?? '') && !form.has('confirmed')
+  if (isFromJob && (await cancelJobs(clients, { queue, ids: [id], isDryRun: true }))[0].hadSchedule) {
+    return confirmationPage({
+      title: `Cancel ${id}`,
+      effect: 'This id also has a schedule, which is deleted together with the job.',
+      label: 'Cancel the job and its schedule',
+      path: address('queues', queue, 'cancel'),
+      fields: form,
+      cancel: statePath(queue, 'schedules')
+    })
+  }
 
   const [{ hadJob, hadSchedule, isRunning }] = await cancelJobs(clients, { queue, ids: [id] })
   const state = Object.keys(TABS).find((each) => each === form.get('state')) ?? 'waiting'

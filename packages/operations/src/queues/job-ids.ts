@@ -1,5 +1,6 @@
 // Lists a queue's schedules, and cancels jobs and schedules by their ids.
 import { type Content, toContent } from '../records/contents.ts'
+import { describeInterval } from './limits.ts'
 import { openExisting, type QueueClients } from './queues.ts'
 
 export interface ScheduleRow {
@@ -65,6 +66,6 @@ export function describeCancelled({ hadJob, hadSchedule }: Pick<Cancellation, 'h
   return [hadJob && 'the pending job', hadSchedule && 'the schedule'].filter(Boolean).join(' and ')
 }
 
-export function describeRule({ cron, timeZone, everyMs }: ScheduleRow): string {
-  return cron === undefined ? `every ${everyMs} ms` : `${cron} (${timeZone})`
+export function describeRule({ cron, timeZone, everyMs = 0 }: ScheduleRow): string {
+  return cron === undefined ? `every ${describeInterval(everyMs)}` : `${cron} (${timeZone})`
 }

@@ -60,8 +60,13 @@ function parseBoundedDuration(text: string, name: string, mostMs: number): numbe
   throw new Refusal('USAGE', `${name} must be from 1ms to ${mostMs / UNITS_MS.d}d, not ${text}`)
 }
 
+/** The exact time in its largest whole unit, such as `1d` or `90min`. */
+export function describeInterval(intervalMs: number): string {
+  const [unit, size] = Object.entries(UNITS_MS).find(([, ms]) => intervalMs % ms === 0) ?? ['ms', 1]
+  return `${intervalMs / size}${unit}`
+}
+
 /** The exact rate, in the form that `parseLimits` reads. */
 export function describeRate({ jobs, perMs }: QueueRate): string {
-  const [unit, size] = Object.entries(UNITS_MS).find(([, ms]) => perMs % ms === 0) ?? ['ms', 1]
-  return `${jobs}/${perMs === size ? '' : perMs / size}${unit}`
+  return `${jobs}/${describeInterval(perMs).replace(/^1(?=[a-z])/, '')}`
 }
