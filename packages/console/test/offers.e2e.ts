@@ -67,9 +67,9 @@ describe('what the console offers', {
         'form[method=post] :is(input, textarea, select, button), [form=selection], summary[title^=Change]'
       assert.deepEqual(await browser.evaluate(visible(controls, 'outerHTML')), [], path)
 
-      const links = (await browser.evaluate(visible('a[href]', 'href'))) as string[]
+      const links = (await browser.evaluate(visible('a[href]', 'getAttribute("href")'))) as string[]
       const forms = (await browser.evaluate(visible('form:not([method])', 'action'))) as string[]
-      for (const { pathname, search } of [...links, ...forms].map((url) => new URL(url))) {
+      for (const { pathname, search } of [...links, ...forms].map((url) => new URL(url, readOnlyUrl + path))) {
         assert.doesNotMatch(pathname, PREPARES, `${path} leads to ${pathname}`)
         const pattern = findPattern(pathname)
         if (pattern !== undefined && !reached.has(pattern)) paths.push(pathname + search)

@@ -187,7 +187,9 @@ function groupPage(
     Kind: html`${kind.replace(/ group.*/, '')} <small>${/\((.*)\)/.exec(kind)?.[1]}</small>`,
     State: state,
     Members: number(members.length),
-    Lag: hasOffsets ? number(lag) : html`<em>no offsets</em>${queue !== undefined && html` <small><a href="${rooted(address('queues', queue))}">see the waiting jobs</a></small>`}`
+    Lag: hasOffsets
+      ? number(lag)
+      : html`<em>no offsets</em>${queue !== undefined && html` <small><a href="${rooted(address('queues', queue))}">see the waiting jobs</a></small>`}`
   }
   return {
     title: name,

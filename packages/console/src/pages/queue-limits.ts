@@ -1,6 +1,6 @@
 // A queue's pause and limits, and the forms that change them.
 
-import type { Queue } from '@odradek/client'
+import type { Queue, QueueLimits } from '@odradek/client'
 import { controlQueue, describeRate, parseLimits, parsePauseMs, type QueueRow } from '@odradek/operations/queues'
 import { HttpError } from '../http.ts'
 import { requireAsShown, shownInput } from '../previews.ts'
@@ -22,7 +22,7 @@ export const queueLimitRoutes: readonly Route<Redirect>[] = [
 ]
 
 /** The state that a form replaces: Save sets both limits, and the other forms set the pause. */
-const replacedBy = (step: string, { pause, concurrency, rate }: Pick<QueueRow, 'pause' | 'concurrency' | 'rate'>) =>
+const replacedBy = (step: string, { pause, concurrency, rate }: QueueRow | QueueLimits) =>
   step === 'limits' ? [concurrency, rate?.jobs, rate?.perMs] : [pause?.since, pause?.until]
 
 function createRoute(step: string, change: (queue: Queue, form: URLSearchParams) => Promise<void>): Route<Redirect> {

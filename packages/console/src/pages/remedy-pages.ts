@@ -124,7 +124,8 @@ async function checkupPage({ clients, params: { group: name }, request }: Call):
   if (limitsProblem !== undefined) unchecked.push(`the limits of the queue (${limitsProblem})`)
 
   const isComplete = unchecked.length === 0 && !gap
-  const verdict = obstacles.length === 0 ? 'No obstacle was found.' : 'Records are waiting, but no member is known to be stuck yet.'
+  const verdict =
+    obstacles.length === 0 ? 'No obstacle was found.' : 'Records are waiting, but no member is known to be stuck yet.'
   const fine = html`<p class="note ${isComplete && obstacles.length === 0 && 'good'}">${isComplete ? verdict : 'The check is incomplete, and has found nothing so far.'} A member counts as stuck when a record has waited, and its offset has not changed, for 5 minutes.</p>`
   // The queue's notes and the buttons below replace the advice to type a command.
   const isHoldShown = queues.some(({ heldBy }) => heldBy !== undefined)
