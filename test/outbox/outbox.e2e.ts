@@ -30,6 +30,24 @@ postgresTest('committed records and jobs arrive, and rolled-back ones do not', a
   assert.deepEqual(warnings, [])
 })
 
+postgresTest('a job keeps its priority and group, and is retried if its queue was full', async (database, context) => {
+  const { kafka, pool, store, startRelay, drained } = await startService(database, context)
+  const mail = kafka.queue<string>('mail')
+  await inTransaction(pool, async (tx) => {
+    await assert.rejects(store.add(tx, mail, 'invalid', { priority: 10 }), { code: 'INVALID_CONFIG' })
+    await store.addMany(tx, mail, [{ value: 'code', priority: 2, group: 'acme' }, { value: 'plain' }])
+  })
+  await database.sql("UPDATE odradek_outbox SET is_parked = true, error_code = 'QUEUE_FULL', error = 'full'")
+  startRelay()
+  await soon(async () => assert.equal((await mail.counts()).waiting, 2))
+  await drained()
+
+  const jobs = (await mail.listWaiting()).map(({ value, priority, group, headers }) =>
+    [value, priority, group, ...headers.map(({ key }) => key).filter((key) => key !== 'deliverAt')].join()
+  )
+  assert.deepEqual(jobs.sort(), [`code,2,acme,${MESSAGE_ID_HEADER}`, `plain,,,${MESSAGE_ID_HEADER}`])
+})
+
 postgresTest('messages that wait for a schema id are stored complete and in order', async (database, context) => {
   const { kafka, pool, store, startRelay, read, drained } = await startService(database, context)
   const { promise: isRegistered, resolve } = Promise.withResolvers<void>()

@@ -185,13 +185,24 @@ export type {
   SendOptions,
   TopicLike
 } from './producer/types.ts'
-export type { DelayedJob, FailedJob, Job, JobCounts, JobStatus, ListedJob, Schedule, WaitingJob } from './queue/jobs.ts'
+export type {
+  DelayedJob,
+  FailedJob,
+  Job,
+  JobBreakdown,
+  JobCounts,
+  JobStatus,
+  ListedJob,
+  Schedule,
+  WaitingJob
+} from './queue/jobs.ts'
 export type { PauseOptions, QueueLimits, QueuePause } from './queue/limits/options.ts'
 export type {
   AddManyOptions,
   AddOptions,
   CountsOptions,
   FailedJobSelection,
+  JobIdOptions,
   JobOptions,
   LimitChanges,
   ListFailedOptions,

@@ -314,6 +314,9 @@ const ofTopics = {
   'odradek.queue.concurrency': text(
     'The most records that the share group with the name of the topic may have acquired at once. The topic must have one partition.'
   ),
+  'odradek.queue.group.concurrency': text(
+    'The most jobs of one group, such as a tenant, that the queue with this topic runs at once.'
+  ),
   'odradek.queue.rate': text(
     'JOBS/MS: the most records that the share group with the name of the topic may acquire in any window of MS milliseconds. The topic must have one partition.'
   ),

@@ -38,6 +38,8 @@ export interface BlockedTopic extends Refusal, Pick<Row, 'topic' | 'queue'> {}
 
 /** The code of rows whose topic is missing or denied. The relay retries them by itself. */
 export const TOPIC_UNAVAILABLE = 'TOPIC_UNAVAILABLE'
+/** The code of jobs for which their queue or group has no room. The relay retries them by itself. */
+export const QUEUE_FULL = 'QUEUE_FULL'
 
 interface Claim {
   readonly result: boolean
@@ -131,6 +133,10 @@ export class Lease {
     )
     this.#mayHaveParked = mine.hasParked
     return mine.result ? blocked : undefined
+  }
+
+  get mayHaveParked(): boolean {
+    return this.#mayHaveParked
   }
 
   /** Unlike `claim`, it writes nothing. It is also true if the search must go back, which only a claim records. */

@@ -1,5 +1,6 @@
 // `send`, `add` and `addMany`: checks and serializes a message as a producer or queue does, and inserts its bytes in the caller's
 // transaction. The relay therefore needs no serde, and an invalid message fails before the transaction commits.
+
 import { QUEUE_OPTIONS } from '@odradek/base'
 import {
   type JobOptions,
@@ -14,10 +15,12 @@ import {
 } from '@odradek/client'
 import {
   checkInterceptors,
+  checkOrder,
   copyBytes,
   createRecordPreparer,
   Interceptors,
   invalidConfig,
+  isOrdered,
   jobHints,
   queueLayout,
   type RecordPreparer,
@@ -26,13 +29,14 @@ import {
   toHeaders,
   toRecord
 } from '@odradek/client/internal'
+import { JOB_COMMAND_HEADER } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { type Transaction, toQuery } from './adapters.ts'
 import { type Database, randomId } from './database.ts'
 import { Inserter, type NewRow } from './inserts.ts'
 import { MESSAGE_ID_HEADER } from './schema.ts'
 
-export type OutboxJobOptions = Pick<JobOptions, 'key' | 'headers' | 'delayMs' | 'at'>
+export type OutboxJobOptions = Pick<JobOptions, 'key' | 'headers' | 'delayMs' | 'at' | 'priority' | 'group'>
 
 export interface OutboxJob<In> extends OutboxJobOptions {
   readonly value: In
@@ -65,7 +69,7 @@ interface WriterOptions {
   readonly notify: boolean
 }
 
-const JOB_NAMES = { key: true, headers: true, delayMs: true, at: true } as const
+const JOB_NAMES = { key: true, headers: true, delayMs: true, at: true, priority: true, group: true } as const
 
 export class MessageWriter {
   readonly #world: World
@@ -118,8 +122,11 @@ export class MessageWriter {
       }
       return {
         record: { key: job.key, value: job.value, headers: job.headers },
-        prepare: (_, changed) =>
-          this.#prepare(topic(name), toRecord(changed as AnyRecord & OutboxJobOptions, serde, name), columns)
+        prepare: (_, changed) => {
+          const record = toRecord(changed as AnyRecord & OutboxJobOptions, serde, name)
+          const headers = [...(record.headers ?? []), ...encodeOrder(job)]
+          return this.#prepare(topic(name), { ...record, headers }, columns)
+        }
       }
     })
     const interceptors = new Interceptors(checkInterceptors(settings.interceptorClasses), this.#world.logger)
@@ -174,6 +181,20 @@ function checkJob(call: string, job: OutboxJobOptions, names: Record<string, tru
     throw invalidConfig('A job with an id cannot be added through the outbox, because the relay uses transactions')
   }
   requireOptions(call, job, names, jobHints)
+  checkOrder(job)
+}
+
+/** No job can have this header of its own. A relay of release 0.11 therefore parks the row, and does not ignore it. */
+function encodeOrder({ priority, group }: OutboxJobOptions): { key: string; value: string }[] {
+  return isOrdered({ priority, group }) ? [{ key: JOB_COMMAND_HEADER, value: JSON.stringify({ priority, group }) }] : []
+}
+
+/** Separates the priority and the group of a job from its headers. */
+export function decodeOrder<Header extends { key: string; value: Bytes }>(
+  stored: readonly Header[]
+): Pick<JobOptions, 'priority' | 'group'> & { headers: Header[] } {
+  const order = stored.find(({ key }) => key === JOB_COMMAND_HEADER)
+  return { ...(order && JSON.parse(String(order.value))), headers: stored.filter((header) => header !== order) }
 }
 
 function toBuffer(bytes: Bytes): Buffer | null {

@@ -19,9 +19,9 @@ import {
   requireTopicPermission,
   SHARING
 } from '@odradek/client/internal'
-import { ErrorCode, OUTBOX_TOPIC } from '@odradek/protocol'
-import { type Batch, type BlockedTopic, type Refusal, type Row, TOPIC_UNAVAILABLE } from './lease.ts'
-import { decodeHeaders, decodeQueue } from './messages.ts'
+import { ErrorCode, OUTBOX_TOPIC, parseJobRefusal } from '@odradek/protocol'
+import { type Batch, type BlockedTopic, QUEUE_FULL, type Refusal, type Row, TOPIC_UNAVAILABLE } from './lease.ts'
+import { decodeHeaders, decodeOrder, decodeQueue } from './messages.ts'
 import { MESSAGE_ID_HEADER } from './schema.ts'
 import type { Rejection } from './screening.ts'
 
@@ -196,7 +196,11 @@ export class Publisher {
     for (const [index, { headers }] of batch.decode().entries()) {
       const error = batch.recordErrors?.get(index) ?? (batch.count === 1 ? batchError : undefined)
       const id = headers.findLast(({ key }) => key === MESSAGE_ID_HEADER)?.value
-      if (error !== undefined) this.#verdicts.set(String(id), { code: error.code, message: error.message, isSizeLimit })
+      if (error === undefined) continue
+
+      const kind = parseJobRefusal(error.message)?.kind
+      const code = kind === 'full' || kind === 'crowded' ? QUEUE_FULL : error.code
+      this.#verdicts.set(String(id), { code, message: error.message, isSizeLimit })
     }
   }
 
@@ -230,7 +234,7 @@ export class Publisher {
     const jobs = rows.map((row) => ({
       key: row.key?.toString(),
       value: row.value as Buffer,
-      headers: headers(row),
+      ...decodeOrder(headers(row)),
       at: toMs(row.timeMs),
       delayMs: toMs(row.delayMs)
     }))

@@ -1,7 +1,7 @@
 // Lists, retries and discards the rows that Kafka has refused. Any instance may do so, without the lease.
 import { invalidConfig, requireNames } from '@odradek/client/internal'
 import { type Database, literal, lockedTransaction, runScript, transaction } from './database.ts'
-import { TOPIC_UNAVAILABLE } from './lease.ts'
+import { QUEUE_FULL, TOPIC_UNAVAILABLE } from './lease.ts'
 import { decodeHeaders } from './messages.ts'
 import { decodeBytes, type Encoded, KEY_AND_VALUE } from './scans.ts'
 
@@ -30,6 +30,8 @@ export type RefusedSelection = 'all' | readonly string[]
 type Listed = Encoded<Pick<RefusedMessage, 'id' | 'topic'>> & Record<'headers' | 'ms' | 'code' | 'error', string>
 
 const IS_REFUSED = 'is_parked AND error_code IS NOT NULL'
+/** The rows are older than all others, so each of them delays the other messages. */
+const FULL_ROWS_AT_ONCE = 2000
 const UNPARK = 'UPDATE odradek_outbox SET is_parked = false, parked_key = NULL, error_code = NULL, error = NULL'
 
 export async function listRefused(database: Database, options: ListRefusedOptions): Promise<RefusedMessage[]> {
@@ -66,6 +68,13 @@ export async function retryTopic(database: Database, topic: string): Promise<voi
     database,
     `${UNPARK} WHERE is_parked AND error_code = '${TOPIC_UNAVAILABLE}' AND topic = ${literal(topic)}`
   )
+}
+
+/** Retries the oldest jobs for which there was no room, and resolves to their number. */
+export function retryFullQueues(database: Database): Promise<number> {
+  const oldest = `SELECT position FROM odradek_outbox WHERE is_parked AND error_code = '${QUEUE_FULL}'
+    ORDER BY position LIMIT ${FULL_ROWS_AT_ONCE}`
+  return resolve(database, `${UNPARK} WHERE is_parked AND position IN (${oldest})`)
 }
 
 function isSelected(selection: RefusedSelection): string {

@@ -12,7 +12,7 @@ import type { History } from './history.ts'
 import { type Batch, type BlockedTopic, Lease, type Refusal, type Row } from './lease.ts'
 import { INITIAL_PACE, type Pace, paceAfterFailure, paceAfterSuccess } from './pace.ts'
 import { isRefusal, Publisher, type PublisherHost } from './publisher.ts'
-import { retryTopic } from './refused.ts'
+import { retryFullQueues, retryTopic } from './refused.ts'
 import { findRefused, type Rejection, sortOut } from './screening.ts'
 
 export interface RelayHost extends PublisherHost {
@@ -98,6 +98,9 @@ class Term {
       if (!(await this.#lease.renew())) this.#end.controller.abort()
     })
     void this.#repeat(PROBE_MS, () => this.#probeBlocked())
+    void this.#repeat(PROBE_MS, async () => {
+      if (this.#lease.mayHaveParked && (await retryFullQueues(this.#host.database)) > 0) this.#end.controller.abort()
+    })
     try {
       if (this.#isOver) return
       void this.#alarm.listen()

@@ -32,6 +32,10 @@ export interface BacklogQuery {
   fromOffset?: number
   /** Asks only for `commandEffects`. Each offset is the one that the write of the command has returned. */
   commands?: readonly { id: string; offset: number }[]
+  /** Asks only for a queue's jobs by priority and by group. */
+  breaksDown?: boolean
+  /** With `breaksDown`, lists only this group. */
+  jobGroup?: string
 }
 
 export interface BacklogRecord {
@@ -45,6 +49,13 @@ export interface BacklogRecord {
   key: Buffer | null
   value: Buffer | null
   headers: readonly { key: string; value: Buffer | null }[]
+}
+
+export interface JobGroupCounts {
+  group: string
+  waiting: number
+  acquired: number
+  delayed: number
 }
 
 export interface BacklogReport {
@@ -76,6 +87,11 @@ export interface BacklogReport {
   ticketsEnd?: number
   /** One for each of `commands`. `removed` is 0 or 1. It is -1 and `keptTicket` is empty if they are unknown or do not apply. */
   commandEffects?: readonly { removed: number; keptTicket: string }[]
+  /** Empty without `breaksDown`. The due held jobs, with their priority as the index. */
+  waitingByPriority?: readonly number[]
+  /** The largest groups of jobs, largest first. */
+  jobGroups?: readonly JobGroupCounts[]
+  jobGroupCount?: number
 }
 
 const field = (name: string, type: string) => ({ name, type, versions: '0+' })
@@ -107,7 +123,9 @@ export const BacklogQuery = extensionCodec<BacklogQuery>('BacklogQuery', [
   tagged(6, 'findsTickets', 'bool'),
   tagged(7, 'tickets', '[]string'),
   tagged(8, 'fromOffset', 'int64'),
-  { ...tagged(9, 'commands', '[]Command'), fields: [field('id', 'string'), field('offset', 'int64')] }
+  { ...tagged(9, 'commands', '[]Command'), fields: [field('id', 'string'), field('offset', 'int64')] },
+  tagged(16, 'breaksDown', 'bool'),
+  tagged(17, 'jobGroup', 'string')
 ])
 
 export const BacklogReport = extensionCodec<BacklogReport>('BacklogReport', [
@@ -127,5 +145,11 @@ export const BacklogReport = extensionCodec<BacklogReport>('BacklogReport', [
   optionalCount(4, 'runningJobs'),
   optionalCount(5, 'schedules'),
   optionalCount(6, 'ticketsEnd'),
-  { ...tagged(7, 'commandEffects', '[]Effect'), fields: [field('removed', 'int8'), field('keptTicket', 'string')] }
+  { ...tagged(7, 'commandEffects', '[]Effect'), fields: [field('removed', 'int8'), field('keptTicket', 'string')] },
+  tagged(16, 'waitingByPriority', '[]int64'),
+  {
+    ...tagged(17, 'jobGroups', '[]JobGroup'),
+    fields: [field('group', 'string'), ...['waiting', 'acquired', 'delayed'].map((name) => field(name, 'int64'))]
+  },
+  optionalCount(18, 'jobGroupCount')
 ])

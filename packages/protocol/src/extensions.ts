@@ -147,6 +147,12 @@ export const ExtensionTag = {
    */
   QUORUM_GENERATION: 20_330,
   /**
+   * DescribeConfigs response, empty, together with JOB_IDS: the broker orders jobs by their priorities and groups.
+   * Writer: a broker. Reader: a queue.
+   * Without it: the queue refuses priorities and groups.
+   */
+  JOB_ORDER: 20_335,
+  /**
    * A partition of a Fetch response, for a compacted log: the offset below which tombstones or markers were removed, an
    * id that changes with each removal, and the offset up to which the log is cleaned (int64 each). Fetch request,
    * empty: a consumer asks for it.

@@ -3,6 +3,16 @@ import type { Mutant } from '../mutant.ts'
 
 export const brokerDeliveryMutants: readonly Mutant[] = [
   {
+    name: 'queue: a new leader forgets a raised priority',
+    breaks: 'a new leader has the same jobs',
+    file: 'packages/broker/src/delivery/open-groups.ts',
+    edits: [['open.get(record.raises ?? -1)', 'open.get(-1)']],
+    killedBy: {
+      file: 'packages/client/test/queue/order/model.sim.ts',
+      title: 'jobs run in the order of their turns'
+    }
+  },
+  {
     name: 'a job of retryFailed is taken for the duplicate of another',
     breaks: 'a failure is never silent',
     file: 'packages/broker/src/delivery/job-commands.ts',

@@ -237,7 +237,7 @@ export const clientQueueMutants: readonly Mutant[] = [
     name: 'adding: each call with an id checks the topic',
     breaks: 'a sequential add makes one request',
     file: 'packages/client/src/queue/setup.ts',
-    edits: [["if (kind === 'identified') this", 'if (false) this']],
+    edits: [["if (kind !== 'delayed') this", 'if (false) this']],
     killedBy: {
       file: 'packages/client/test/queue/adding.sim.ts',
       title: 'a sequential call with an id makes one request'

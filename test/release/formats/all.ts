@@ -22,6 +22,7 @@ import { postgresSource } from './postgres-source.ts'
 import { producerEpochs } from './producer-epochs.ts'
 import { failedIds } from './queue/failed-ids.ts'
 import { jobIds } from './queue/job-ids.ts'
+import { jobOrder } from './queue/job-order.ts'
 import { jobResults } from './queue/job-results.ts'
 import { keptRetries } from './queue/kept-retries.ts'
 import { movedFailedJobs } from './queue/moved-failed-jobs.ts'
@@ -62,6 +63,7 @@ export const dataFormats = [
   windows,
   failedIds,
   keptRetries,
+  jobOrder,
   queueLimits,
   jobResults,
   queueRates,

@@ -2,7 +2,14 @@
 // finished. Both come from the same snapshot, so a record that becomes due during the report is counted once.
 
 import type { ShareStateStore } from '@odradek/coordinator'
-import { type BacklogQuery, type BacklogReport, ErrorCode, FAILED_JOBS_SUFFIX } from '@odradek/protocol'
+import { CONFIG_RESOURCE_TOPIC } from '@odradek/metadata'
+import {
+  type BacklogQuery,
+  type BacklogReport,
+  ErrorCode,
+  FAILED_JOBS_SUFFIX,
+  readQueueSettings
+} from '@odradek/protocol'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { SHARE_STATE_TOPIC } from '../cluster/internal-topics.ts'
 import { findDelivery } from '../delivery/deliveries.ts'
@@ -15,6 +22,7 @@ import { findStartOffset } from '../share/start-offset.ts'
 import { DelayedRecords, isDecided, listInOrder, listSoonest } from './delayed-records.ts'
 import { FailedJobCounter } from './failed-jobs.ts'
 import { EMPTY_REPORT, isRunning, selectSchedules, sortHeld } from './held-jobs.ts'
+import { breakDownJobs, countBeyondLimit, reportBreakdown } from './job-breakdown.ts'
 import { type ListLimits, type LogView, limitMet, measureBytesBefore, viewLog } from './log-view.ts'
 import { findCommandEffects, TicketLookups } from './ticket-lookups.ts'
 import { type BlockCounts, countUnfinished, hasFinishedLater, listUnfinished } from './unfinished-records.ts'
@@ -39,6 +47,8 @@ export interface BacklogOptions
   readonly scheduleId?: string | undefined
   readonly sortsById?: boolean | undefined
   readonly afterId?: string | undefined
+  readonly breaksDown?: boolean | undefined
+  readonly jobGroup?: string | undefined
 }
 
 interface CountedBlocks {
@@ -95,6 +105,7 @@ export class Backlogs {
   }
 
   async #respond(partition: Partition, options: BacklogOptions): Promise<BacklogReport | undefined> {
+    if (options.breaksDown) return this.#breakDown(partition, options)
     // This comes first, because its caller may lack the permission for the others.
     if (options.commands?.length) return findCommandEffects(partition, options.commands)
     if (options.jobId || options.listsSchedules) return this.#lookUp(partition, options)
@@ -118,6 +129,7 @@ export class Backlogs {
     const groups = delivery === undefined || (isLagOnly && !mayHaveDueJobs) ? [] : delivery.listWaiting()
     if (ranges === undefined || groups === undefined) return undefined
     const held = sortHeld(groups, { nowMs: this.#sources.cluster.world.clock.now(), isOwnGroup })
+    const beyondLimit = isLagOnly ? this.#countBeyondGroupLimit(partition, held.due, ranges) : 0
     const { logStartOffset, highWatermark, logEndOffset } = log
     const isCommitted = isQueue || shareSettings(this.#sources.cluster, groupId).isCommitted
     const view = { ...viewLog(log, pause), isCommitted }
@@ -137,7 +149,7 @@ export class Backlogs {
       const ofKind = ranges.filter((range) => range.isAcquired === isAcquired)
       return countUnfinished(view, ofKind, blocks)
     }
-    const waiting = (await count(false)) + due.count
+    const waiting = Math.max(0, (await count(false)) + due.count - beyondLimit)
     const acquired = (await count(true)) + kept.count
     const keptRecords = kept.records.map((record) => ({ ...record, isAcquired: true, deliveryCount: 1 }))
     const unfinishedRecords = await listUnfinished(view, ranges, options, [...keptRecords, ...due.records])
@@ -165,6 +177,34 @@ export class Backlogs {
       delayedLimit: limitMet(delayed.records, delayed.count, options),
       unfinishedLimit: limitMet(unfinishedRecords, waiting + acquired, options)
     }
+  }
+
+  /** The lag is a signal for scaling, so it leaves out the jobs that more workers would not start. */
+  #countBeyondGroupLimit(partition: Partition, due: readonly HeldGroup[], unfinished: UnfinishedRange[]): number {
+    const { image, world } = this.#sources.cluster
+    const running = findDelivery(partition)?.jobs?.running
+    if (due.length === 0 || running === undefined) return 0
+
+    const limit = readQueueSettings(image.configs(CONFIG_RESOURCE_TOPIC, partition.topic)).concurrencyPerGroup
+    const snapshot = { held: due, running, unfinished, nowMs: world.clock.now() }
+    return limit === undefined ? 0 : countBeyondLimit(snapshot, limit)
+  }
+
+  async #breakDown(partition: Partition, options: BacklogOptions): Promise<BacklogReport | undefined> {
+    const progress = options.groupId === '' ? NO_GROUP : await this.#openProgress(partition, options)
+    const unfinished = progress?.listUnfinished()
+    const delivery = findDelivery(partition)
+    const groups = delivery === undefined ? [] : delivery.listWaiting()
+    if (unfinished === undefined || groups === undefined) return undefined
+
+    const view = viewLog(partition.log, options.pause)
+    const breakdown = breakDownJobs({
+      held: groups.filter((group) => isDecided(view, group)),
+      running: delivery?.jobs?.running ?? new Map(),
+      unfinished,
+      nowMs: this.#sources.cluster.world.clock.now()
+    })
+    return { ...EMPTY_REPORT, ...reportBreakdown(breakdown, options.jobGroup) }
   }
 
   /** Lists the schedules, or the pending job of one id, as delayed records. */

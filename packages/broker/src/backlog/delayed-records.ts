@@ -1,5 +1,11 @@
 // Counts and lists the records whose `deliverAt` time is still pending, except those in open or aborted transactions.
-import { type BacklogRecord, decodeRecords, iterateBatches, withoutJobCommand } from '@odradek/protocol'
+import {
+  type BacklogRecord,
+  decodeRecords,
+  iterateBatches,
+  withJobPriority,
+  withoutJobCommand
+} from '@odradek/protocol'
 import { decompressedBytesMax } from '@odradek/storage'
 import type { HeldGroup } from '../delivery/held-group.ts'
 import { readHeld } from '../delivery/read-held.ts'
@@ -84,14 +90,14 @@ export async function listInOrder(
     const some = groups.slice(begin, begin + LISTED_AT_ONCE)
     const batches = await readHeld(log, some, (batch) => iterateBatches(Buffer.from(batch))[0])
 
-    for (const { offset, dueMs, id, rule } of some) {
+    for (const { offset, dueMs, id, rule, priority } of some) {
       const batch = batches.get(offset)
       if (batch === undefined || list.isFull) continue
       for (const record of decodeRecords(batch, { outputBytesMax })) {
         const headers = id === undefined || rule !== undefined ? record.headers : withoutJobCommand(record.headers)
         list.add({
           ...record,
-          headers,
+          headers: withJobPriority(headers, priority),
           offset: id === undefined ? -1 : offset,
           deliverAt: dueMs,
           deliveryCount: 0,

@@ -29,7 +29,13 @@ const VERSION_BYTES = 2
 export const WITHOUT_NEXT = -1
 
 export type DeliveryRecord =
-  | { readonly type: 'held'; readonly group: HeldGroup; readonly nextCrc: number; readonly records: Buffer }
+  | {
+      readonly type: 'held'
+      readonly group: HeldGroup
+      readonly nextCrc: number
+      readonly records: Buffer
+      readonly raises?: number
+    }
   | {
       readonly type: 'delivered'
       readonly offsets: readonly number[]
@@ -44,7 +50,9 @@ export interface ControlPosition {
   readonly now: number
 }
 
-export interface GroupToHold extends Pick<HeldGroup, 'dueMs' | 'producerId' | 'id' | 'rule'> {
+export interface GroupToHold extends Pick<HeldGroup, 'dueMs' | 'producerId' | 'id' | 'rule' | 'priority'> {
+  /** The offset of the pending job that takes this record's priority. */
+  readonly raises?: number | undefined
   /** A batch with the records. */
   readonly records: Buffer
 }
@@ -57,7 +65,7 @@ export function encodeHeld(
   discarded: readonly number[] = []
 ): Buffer {
   const key = controlKey(HELD)
-  const held = groups.map(({ dueMs, producerId, records, id, rule }): RecordInput => {
+  const held = groups.map(({ dueMs, producerId, records, id, rule, priority, raises }): RecordInput => {
     const fields = new Fields(24)
     fields.write(nextCrc)
     fields.write(dueMs)
@@ -65,6 +73,8 @@ export function encodeHeld(
 
     const headers = id === undefined ? [] : [{ key: JobLabel.ID as string, value: id }]
     if (rule !== undefined) headers.push({ key: JobLabel.RULE, value: rule })
+    if (priority !== undefined) headers.push({ key: JobLabel.PRIORITY, value: String(priority) })
+    if (raises !== undefined) headers.push({ key: JobLabel.RAISES, value: String(raises) })
     return { key, value: Buffer.concat([fields.bytes, records]), headers }
   })
   if (discarded.length > 0) held.push(deliveredRecord(nextCrc, discarded))
@@ -185,9 +195,11 @@ function withLabels(record: DeliveryRecord, headers: readonly RecordHeader[]): D
     originOffset,
     producerId,
     id: read(JobLabel.ID).at(0),
-    rule: read(JobLabel.RULE).at(0)
+    rule: read(JobLabel.RULE).at(0),
+    priority: Number(read(JobLabel.PRIORITY).at(0)) || undefined
   }
-  return { ...record, group }
+  const raises = read(JobLabel.RAISES).at(0)
+  return { ...record, group, ...(raises !== undefined && { raises: Number(raises) }) }
 }
 
 function decodeValue(type: number, value: Buffer, offset: number, batch: RecordBatch): DeliveryRecord {

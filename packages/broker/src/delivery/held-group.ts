@@ -11,4 +11,11 @@ export interface HeldGroup {
   readonly id?: string | undefined
   /** Set for a schedule. */
   readonly rule?: string | undefined
+  /** Set for a job with a priority above 0. */
+  readonly priority?: number | undefined
+}
+
+/** A held job, or a schedule if it has a `rule`. */
+export interface JobEntry extends HeldGroup {
+  readonly id: string
 }

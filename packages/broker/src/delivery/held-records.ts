@@ -98,7 +98,7 @@ export class HeldRecords {
     const lacksFiller = found.size > 0 && (await endsWithEmptyBatch(log, endOffset, pause))
 
     const open: OpenGroups = new Map()
-    const jobs = new JobTable(ids.running)
+    const jobs = new JobTable(ids.running, this.world.clock.now())
     const superseded: HeldGroup[] = []
     for (const group of [...found.values()].sort((a, b) => a.offset - b.offset)) {
       if (open.set(group.offset, group).size % INDEXED_AT_ONCE === 0) await pause()
@@ -150,6 +150,13 @@ export class HeldRecords {
     this.jobs.remove(entry)
     this.add(changed)
     return changed
+  }
+
+  /** Call it after appending the HELD record that raises the priority. It ignores an entry that is not open. */
+  raise(entry: JobEntry, priority: number): void {
+    if (!this.isOpen(entry)) return
+    this.jobs.remove(entry)
+    this.add({ ...entry, priority })
   }
 
   /** Forgets groups for which a DELIVERED record was just appended. */
@@ -236,9 +243,9 @@ export class HeldRecords {
   replace(groups: readonly HeldGroup[], toHold: readonly GroupToHold[]): void {
     const held = toHold.length === 0 ? undefined : encodeHeld(this.#position(), WITHOUT_NEXT, toHold)
     const first = this.deliver(groups, held)
-    toHold.forEach(({ dueMs, id, rule }, index) => {
+    toHold.forEach(({ dueMs, id, rule, priority }, index) => {
       const group = { offset: first + index, dueMs, originOffset: first + index, producerId: -1 }
-      this.add(id === undefined ? group : { ...group, id, rule })
+      this.add(id === undefined ? group : { ...group, id, rule, priority })
     })
   }
 

@@ -19,7 +19,8 @@ import {
 import type { CommandEffect } from './command-effects.ts'
 import { headerBytes, jobIdBytes, readDeliverAt, readHeaders } from './deliver-at.ts'
 import { encodeFiller, encodeHeld, type GroupToHold } from './delivery-records.ts'
-import type { HeldGroup } from './held-group.ts'
+import type { HeldGroup, JobEntry } from './held-group.ts'
+import { HELD_GROUPS_MAX } from './job-capacity.ts'
 import { CommandPlan } from './job-commands.ts'
 import type { JobTable } from './job-table.ts'
 
@@ -29,6 +30,8 @@ export interface HoldOptions {
   readonly decompressedBytesMax: number
   /** The number of further groups that the partition may store. */
   readonly groupsMax: number
+  /** The number of groups that an empty partition may store. */
+  readonly capacity?: number
   /** Only for the partition that has a queue's ids. Returns undefined while the leader is loading them. */
   readonly findJobs?: (() => JobTable | undefined) | undefined
   /** Whether the queue's workers have finished a record. Returns undefined while that is unknown. */
@@ -42,6 +45,8 @@ export interface Held {
   readonly discarded?: readonly HeldGroup[]
   /** By the offset that the producer gets for the command. */
   readonly effects?: ReadonlyMap<number, CommandEffect>
+  /** The new priorities of earlier jobs. */
+  readonly raised?: ReadonlyMap<JobEntry, number> | undefined
 }
 
 interface Sorted {
@@ -56,7 +61,7 @@ const LIMIT_REACHED = 'The partition has reached its limit of delayed records: u
 const RECORD_ERRORS_MAX = 1000
 
 export function holdEarly(checked: ValidatedRecords, options: HoldOptions): Held {
-  const { now, groupsMax, findJobs, isFinished } = options
+  const { now, groupsMax, capacity = HELD_GROUPS_MAX, findJobs, isFinished } = options
   const [batch] = checked.batches
   const reader = openRecords(batch, options.decompressedBytesMax)
   const bytes = reader.buffer.subarray(reader.position, reader.end)
@@ -65,18 +70,20 @@ export function holdEarly(checked: ValidatedRecords, options: HoldOptions): Held
   const producerId = batch.isTransactional ? batch.producerId : -1
   const hasIds = findJobs !== undefined && bytes.includes(jobIdBytes)
   const { baseOffset } = batch
-  const commands = hasIds ? new CommandPlan({ table: findJobs(), now, baseOffset, producerId, isFinished }) : undefined
+  const commands = hasIds
+    ? new CommandPlan({ table: findJobs(), now, baseOffset, capacity, producerId, isFinished })
+    : undefined
   const due: RecordPart[] = []
   const early = new Map<number, RecordPart[]>()
   const errors: RecordError[] = []
   for (let i = 0; i < batch.count && errors.length < RECORD_ERRORS_MAX; i++) {
     reader.next()
     const part = recordPart(batch, reader)
-    const hasRoom = early.size + (commands?.growth ?? 0) < groupsMax
+    const free = groupsMax - early.size - (commands?.growth ?? 0)
     const headers = commands && readHeaders(reader)
     const command = headers && parseJobCommand(headers)
     if (commands && headers && command) {
-      const refusal = commands.add(command, { part, headers }, { hasRoom })
+      const refusal = commands.add(command, { part, headers }, { free })
       if (refusal?.errorCode === ErrorCode.INVALID_RECORD) errors.push({ batchIndex: i, message: refusal.message })
       else if (refusal !== undefined) return { records: { ...checked, ...refusal }, groups: NOTHING }
       continue
@@ -90,7 +97,7 @@ export function holdEarly(checked: ValidatedRecords, options: HoldOptions): Held
     const dueMs = time?.ms ?? now
     const group = dueMs <= now ? due : early.get(dueMs)
     if (group !== undefined) group.push(part)
-    else if (hasRoom) early.set(dueMs, [part])
+    else if (free > 0) early.set(dueMs, [part])
     else errors.push({ batchIndex: i, message: LIMIT_REACHED })
   }
 
@@ -116,12 +123,13 @@ function rewrite(checked: ValidatedRecords, source: Buffer, sorted: Sorted, { no
   }))
   const earlier = [...discarded].filter(({ offset }) => offset >= 0)
   const discardedOffsets = earlier.map(({ offset }) => offset)
-  for (const { entry, part } of held) {
+  for (const { entry, part, raises } of held) {
     const { dueMs, id, rule } = entry
+    const priority = commands?.raised.get(entry) ?? entry.priority
     const offset = baseOffset + toHold.length
-    toHold.push({ dueMs, producerId, id, rule, records: batchFrom(source, [part], batch) })
+    toHold.push({ dueMs, producerId, id, rule, priority, raises, records: batchFrom(source, [part], batch) })
     if (discarded.has(entry)) discardedOffsets.push(offset)
-    else groups.push({ offset, dueMs, originOffset, producerId, id, rule })
+    else groups.push({ offset, dueMs, originOffset, producerId, id, rule, priority })
   }
 
   const rest = rebuildBatch(batch, source, due, { baseOffset: originOffset })
@@ -136,7 +144,7 @@ function rewrite(checked: ValidatedRecords, source: Buffer, sorted: Sorted, { no
     records: { ...checked, records, batches, lastOffset: batches[batches.length - 1].lastOffset },
     groups,
     effects: locateEffects(held, { firstOffset: baseOffset + times.length, originOffset }),
-    ...(held.length > 0 && { discarded: earlier })
+    ...(held.length > 0 && { discarded: earlier, raised: commands?.raised })
   }
 }
 

@@ -1,5 +1,6 @@
 // The value of an OPEN record of version 1, which lists the pending and running ids too (docs/internals/job-ids.md).
 // Its numbers are float64, which is exact for offsets and times, and several times faster to convert than int64.
+// If a job has a priority, one byte for each group follows the running ids, where release 0.11 has stopped reading.
 import { DecodeError } from '@odradek/base'
 import type { Pause } from '@odradek/world'
 import type { HeldGroup } from './held-group.ts'
@@ -55,7 +56,9 @@ export function encodeIdList(
     }
     parts.push(bytes.subarray(from))
   }
-  return Buffer.concat([...parts, encodeGroups(groups.slice(reused)).bytes, encodeRunning(running)])
+  parts.push(encodeGroups(groups.slice(reused)).bytes, encodeRunning(running))
+  if (groups.some(({ priority }) => priority)) parts.push(Buffer.from(groups.map(({ priority = 0 }) => priority)))
+  return Buffer.concat(parts)
 }
 
 function encodeGroups(groups: readonly HeldGroup[]): EncodedGroups {
@@ -124,12 +127,13 @@ export function decodeIdList(bytes: Buffer): IdList<Iterable<HeldGroup>> {
     const offset = reader.number()
     running.set(reader.string() ?? '', offset)
   }
-  return { groups: decodeGroups(new ListReader(bytes)), running }
+  return { groups: decodeGroups(new ListReader(bytes), bytes.subarray(reader.skip(0))), running }
 }
 
-function* decodeGroups(reader: ListReader): Generator<HeldGroup> {
-  for (let left = reader.number(); left > 0; left--) {
-    yield {
+function* decodeGroups(reader: ListReader, priorities: Buffer): Generator<HeldGroup> {
+  const count = reader.number()
+  for (let at = 0; at < count; at++) {
+    const group = {
       offset: reader.number(),
       dueMs: reader.number(),
       originOffset: reader.number(),
@@ -137,6 +141,7 @@ function* decodeGroups(reader: ListReader): Generator<HeldGroup> {
       id: reader.string(),
       rule: reader.string()
     }
+    yield priorities.at(at) ? { ...group, priority: priorities[at] } : group
   }
 }
 

@@ -1,8 +1,10 @@
 // Releases a queue's jobs with ids when workers ask for them (docs/internals/job-ids.md). A released job cannot be
 // replaced or cancelled, so it is released as late as possible, and never to wait behind a backlog, a pause or a
 // limit. During a backlog, the jobs with ids get a turn: a fetch waits for their release, and takes them first.
-import { iterateBatches, RecordBatchBuilder, toReleasedHeaders } from '@odradek/protocol'
+
+import { iterateBatches, RecordBatchBuilder, toReleasedHeaders, withJobPriority } from '@odradek/protocol'
 import { deliveryOptions } from './deliver-at.ts'
+import { OVERTAKES_MAX } from './due-entries.ts'
 import { APPEND_BYTES, APPEND_GROUPS, type HeldRecords } from './held-records.ts'
 import type { JobEntry } from './job-table.ts'
 import { ScheduleRunner } from './schedule-runner.ts'
@@ -19,6 +21,7 @@ export interface WorkerProgress {
   readonly isFragmented?: boolean
   /** The number of jobs that the queue's pause and limits allow to start now. */
   readonly allowance?: number
+  readonly concurrencyPerGroup?: number | undefined
 }
 
 /** A release normally takes one round of replication. After this long, fetches take the backlog instead. */
@@ -34,6 +37,8 @@ export class JobReleases {
   #wantedInTurn = 0
   /** The number of jobs with ids that are next, ahead of the backlog. Undefined until this leader's first fetch. */
   #credit: number | undefined
+  /** The number of jobs that may overtake the backlog without credit, while a job with a priority is ready. */
+  #urgentTurns = OVERTAKES_MAX
   /** Jobs that the next run may release without a waiting fetch. */
   #wantedLater = 0
   /** Releases that fetches cannot read yet. */
@@ -54,8 +59,7 @@ export class JobReleases {
   /** Registers a fetch that has found no records, and waits for up to `count`. Returns the function that ends the wait. */
   ask(progress: WorkerProgress, count: number): () => void {
     this.#wanted += count
-    this.#hasBacklog = false
-    this.#credit = 0
+    this.#endBacklog()
     this.#onDemand(progress)
     return () => {
       this.#wanted -= count
@@ -64,10 +68,29 @@ export class JobReleases {
 
   /** For a fetch that has found no records, and does not wait. */
   askOnce(progress: WorkerProgress, count: number): void {
-    this.#hasBacklog = false
-    this.#credit = 0
+    this.#endBacklog()
     if (this.#countUnreadable() === 0) this.#wantedLater = Math.max(this.#wantedLater, count)
     this.#onDemand(progress)
+  }
+
+  #endBacklog(): void {
+    this.#hasBacklog = false
+    this.#credit = 0
+    this.#urgentTurns = OVERTAKES_MAX
+  }
+
+  /** The number of held jobs that are next, ahead of the backlog. */
+  get #turns(): number {
+    return Math.max(this.#credit ?? 0, this.#isUrgent ? this.#urgentTurns : 0)
+  }
+
+  get #isUrgent(): boolean {
+    return this.#held.jobs.hasUrgentJob(this.#held.world.clock.now())
+  }
+
+  get #isDue(): boolean {
+    const nowMs = this.#held.world.clock.now()
+    return this.#held.jobs.findNextJobMs(nowMs) <= nowMs
   }
 
   /**
@@ -82,20 +105,23 @@ export class JobReleases {
     if (jobs.isEmpty || !isServing) return undefined
 
     this.#progress = progress
-    const isDue = jobs.nextJobMs <= world.clock.now()
+    jobs.concurrencyPerGroup = progress.concurrencyPerGroup ?? Infinity
+    const isDue = this.#isDue
     // With a daily rate, a leader may hand out only one job. A fixed choice would then starve one kind.
     this.#credit ??= isDue && this.#isLimited && partition.leaderEpoch > 0 ? world.random.below(2) : 0
-    const hasTurn = isDue && this.#credit > 0 && this.#canOvertake
+    const hasTurn = isDue && this.#turns > 0 && this.#canOvertake
     // In a limited queue, any fetch could take the place that a job was released for.
     const isReleasing = (hasWaited || this.#isLimited) && this.#countUnreadable() > 0
     if (!hasTurn && !isReleasing) return undefined
 
     if (!isWorker || this.#isReleaseSlow) {
       if (!hasTurn || (isWorker && this.#isLimited)) return undefined
-      this.#wantedLater = Math.max(this.#wantedLater, this.#credit)
+      this.#wantedLater = Math.max(this.#wantedLater, this.#credit, Math.min(count, this.#turns))
       this.#wake()
       return undefined
     }
+    // An urgent job also overtakes a backlog of which no job has been acquired yet.
+    this.#hasBacklog ||= this.#isUrgent
     if (this.findPreferred((offset) => progress.isAvailable(offset)) !== undefined) return undefined
 
     this.#wantedInTurn += count
@@ -107,7 +133,8 @@ export class JobReleases {
 
   /** Like `askInTurn`, while the acknowledgements of a worker's fetch are being stored, so that the two writes overlap. */
   askEarly(count: number): (() => void) | undefined {
-    if (!this.#credit || this.#progress === undefined || this.#isLimited) return undefined
+    if (this.#progress === undefined || this.#held.jobs.isEmpty || this.#turns === 0 || this.#isLimited)
+      return undefined
     return this.askInTurn(this.#progress, { count, isWorker: true, hasWaited: false })
   }
 
@@ -138,6 +165,7 @@ export class JobReleases {
       ordinary--
     }
     this.#hasBacklog ||= ordinary > 0
+    if (ordinary > 0) this.#urgentTurns = OVERTAKES_MAX * ordinary
     if (this.#held.jobs.isEmpty) return
 
     this.#credit = Math.min(APPEND_GROUPS, (this.#credit ?? 0) + Math.max(0, ordinary))
@@ -157,10 +185,10 @@ export class JobReleases {
   }
 
   #onDemand(progress: WorkerProgress): void {
-    const { jobs, world } = this.#held
+    const { jobs } = this.#held
     this.#progress = progress
     this.#finishJobs()
-    if (jobs.nextJobMs > world.clock.now()) {
+    if (!this.#isDue) {
       this.#credit = 0
       this.#wantedLater = 0
     }
@@ -169,18 +197,22 @@ export class JobReleases {
 
   #finishJobs(): void {
     const progress = this.#progress
-    if (progress !== undefined) this.#held.jobs.finish(progress.deliveredEnd, (offset) => progress.isFinished(offset))
+    if (progress === undefined) return
+
+    const { jobs } = this.#held
+    jobs.concurrencyPerGroup = progress.concurrencyPerGroup ?? Infinity
+    jobs.finish(progress.deliveredEnd, (offset) => progress.isFinished(offset))
   }
 
   /** When `run` has work next, or Infinity. */
   get nextMs(): number {
-    const { jobs } = this.#held
-    return Math.min(this.schedules.nextMs, this.#quota() > 0 ? jobs.nextJobMs : Infinity)
+    const { jobs, world } = this.#held
+    return Math.min(this.schedules.nextMs, this.#quota() > 0 ? jobs.findNextJobMs(world.clock.now()) : Infinity)
   }
 
   #quota(): number {
     const unreadable = this.#countUnreadable()
-    const inTurn = Math.min(this.#credit ?? 0, this.#wantedInTurn - unreadable)
+    const inTurn = Math.min(this.#turns, this.#wantedInTurn - unreadable)
     const overtaking = this.#canOvertake ? Math.max(this.#wantedLater, inTurn) : 0
     return Math.min(APPEND_GROUPS, this.#countPlaces(), Math.max(overtaking, this.#wanted - unreadable))
   }
@@ -239,12 +271,13 @@ export class JobReleases {
       builder ??= new RecordBatchBuilder(
         deliveryOptions(held.partition.log.config, compression, held.world.clock.now())
       )
-      builder.append(group.dueMs, key, value, toReleasedHeaders(headers))
+      builder.append(group.dueMs, key, value, toReleasedHeaders(withJobPriority(headers, group.priority)))
       ids.push(group.id)
     }
     if (groups.length === 0) return
 
     const firstOffset = held.deliver(groups, builder?.close(), ids)
+    for (const group of groups) held.jobs.onReleased(group)
     ids.forEach((id, index) => {
       held.jobs.start(id, firstOffset + index)
       this.#unfetched.add(firstOffset + index)
@@ -252,5 +285,6 @@ export class JobReleases {
     const atMs = held.world.clock.monotonicMs()
     this.#unreadable.push({ endOffset: firstOffset + ids.length, count: ids.length, atMs })
     this.#credit = Math.max(0, (this.#credit ?? 0) - ids.length)
+    this.#urgentTurns = Math.max(0, this.#urgentTurns - ids.length)
   }
 }

@@ -3,14 +3,13 @@
 // An id has at most one pending job, one running job and one schedule. A job is pending while its record is held, and
 // running from its release until the group's acknowledgement of that record is stored. A kept retry is a job under a
 // name of its own (`nameKeptRetry`). It runs as its id, and blocks the id's pending job while it waits.
-import { assert, Heap } from '@odradek/base'
+import { assert } from '@odradek/base'
 import { findRunningId, type JobCommand } from '@odradek/protocol'
-import type { HeldGroup } from './held-group.ts'
+import { DueEntries } from './due-entries.ts'
+import type { HeldGroup, JobEntry } from './held-group.ts'
+import { GroupCounts } from './job-capacity.ts'
 
-/** A held job, or a schedule if it has a `rule`. */
-export interface JobEntry extends HeldGroup {
-  readonly id: string
-}
+export type { JobEntry }
 
 /**
  * - `idle`: no job is pending or running.
@@ -70,16 +69,26 @@ export function isJobEntry(group: HeldGroup): group is JobEntry {
 }
 
 export class JobTable {
-  readonly #jobs = new DueEntries((entry) => this.#isBlocked(entry))
-  readonly #schedules = new DueEntries(() => false)
+  /** The limit on the running jobs of each group. */
+  concurrencyPerGroup = Infinity
+  readonly #jobs = new DueEntries({
+    isBlocked: (entry) => this.#isBlocked(entry),
+    countPlaces: (group) => (group === '' ? Infinity : this.concurrencyPerGroup - this.#runningByGroup.get(group))
+  })
+  readonly #schedules = new DueEntries({ isBlocked: () => false, countPlaces: () => Infinity })
+  readonly #heldByGroup = new GroupCounts()
+  readonly #runningByGroup = new GroupCounts()
   /** The kept retries of each id, sorted by name. They are in `#jobs` too. */
   readonly #keptRetries = new Map<string, JobEntry[]>()
   readonly #undecided = new Set<JobEntry>()
   /** The offset of each running job's record, in ascending order. */
   readonly #running: Map<string, number>
 
-  constructor(running = new Map<string, number>()) {
+  /** With `nowMs`, jobs that are already due skip the heap of later ones, which makes a load cheaper. */
+  constructor(running = new Map<string, number>(), nowMs = -Infinity) {
     this.#running = running
+    this.#jobs.advance(nowMs)
+    for (const name of running.keys()) this.#runningByGroup.add(name, 1)
   }
 
   get isEmpty(): boolean {
@@ -103,6 +112,10 @@ export class JobTable {
     if (job === undefined) return this.#running.has(id) ? 'running' : 'idle'
     if (this.#undecided.has(job)) return 'undecided'
     return this.#isBlocked(job) ? 'blocked' : 'pending'
+  }
+
+  countHeld(group: string): number {
+    return this.#heldByGroup.get(group)
   }
 
   hasKeptRetry(id: string): boolean {
@@ -132,6 +145,7 @@ export class JobTable {
     const entries = entry.rule === undefined ? this.#jobs : this.#schedules
     assert(!entries.byId.has(entry.id), 'an id has at most one pending job and one schedule')
     entries.byId.set(entry.id, entry)
+    this.#heldByGroup.add(entry.id, 1)
     const id = findRunningId(entry.id)
     if (id !== entry.id) {
       const retries = this.#keptRetries.get(id) ?? []
@@ -147,6 +161,7 @@ export class JobTable {
     const { byId } = entry.rule === undefined ? this.#jobs : this.#schedules
     assert(byId.get(entry.id) === entry, 'an entry is released, replaced or cancelled once')
     byId.delete(entry.id)
+    this.#heldByGroup.add(entry.id, -1)
     this.#undecided.delete(entry)
 
     const id = findRunningId(entry.id)
@@ -164,6 +179,12 @@ export class JobTable {
     const isIdle = this.state(name) === 'idle' && !this.#running.has(id)
     assert(isIdle, 'an id is released only after its previous job has finished')
     this.#running.set(id, offset)
+    this.#runningByGroup.add(id, 1)
+  }
+
+  /** Uses up the turn of the priority and the group of a job from the last `listReady`. */
+  onReleased(entry: JobEntry): void {
+    this.#jobs.onReleased(entry)
   }
 
   /** Ends the running jobs before `endOffset` that are finished, which unblocks their ids. */
@@ -173,11 +194,12 @@ export class JobTable {
       if (!isFinished(offset)) continue
 
       this.#running.delete(id)
+      this.#runningByGroup.add(id, -1)
       this.#enqueueNext(id)
     }
   }
 
-  /** The jobs that may be released at `nowMs`, earliest first. They stay in the table. */
+  /** The jobs that may be released at `nowMs`, in the order of their turns. They stay in the table. */
   listReady(nowMs: number, countMax: number): JobEntry[] {
     return this.#jobs.listDue(nowMs, countMax)
   }
@@ -186,13 +208,26 @@ export class JobTable {
     return this.#schedules.listDue(nowMs, countMax)
   }
 
-  /** The earliest due time of the jobs that are not blocked, or Infinity. */
-  get nextJobMs(): number {
-    return this.#jobs.findFirst()?.dueMs ?? Infinity
+  /** When a job may be released next: at most `nowMs` if one is ready, and Infinity if time alone releases none. */
+  findNextJobMs(nowMs: number): number {
+    this.#jobs.advance(nowMs)
+    return this.#jobs.nextMs
+  }
+
+  /** True if a job with a priority may be released. */
+  hasUrgentJob(nowMs: number): boolean {
+    this.#jobs.advance(nowMs)
+    return this.#jobs.findReady(1) !== undefined
+  }
+
+  /** True if a job could be released, but for the limit of its group. */
+  isHeldByGroup(nowMs: number): boolean {
+    this.#jobs.advance(nowMs)
+    return this.#jobs.hasLaneAtLimit
   }
 
   get nextScheduleMs(): number {
-    return this.#schedules.findFirst()?.dueMs ?? Infinity
+    return this.#schedules.nextMs
   }
 }
 
@@ -205,58 +240,4 @@ function countBefore(sorted: readonly JobEntry[], { id }: JobEntry): number {
     else high = middle
   }
   return low
-}
-
-/** The heap is rebuilt when it has this many more elements than twice the number of entries. */
-const STALE_MAX = 1024
-
-const compareDue = (a: JobEntry, b: JobEntry): number => a.dueMs - b.dueMs || a.offset - b.offset
-
-/** Entries by id and by due time. Removed and blocked entries leave the heap when they reach its top. */
-class DueEntries {
-  readonly byId = new Map<string, JobEntry>()
-  readonly #isBlocked: (entry: JobEntry) => boolean
-  #heap = new Heap(compareDue)
-  #heapSize = 0
-
-  constructor(isBlocked: (entry: JobEntry) => boolean) {
-    this.#isBlocked = isBlocked
-  }
-
-  /** An entry may be in the heap more than once. */
-  enqueue(entry: JobEntry): void {
-    this.#heap.add(entry)
-    if (++this.#heapSize <= 2 * this.byId.size + STALE_MAX) return
-
-    // An id that is replaced again and again with a long delay would otherwise fill the memory.
-    this.#heap = new Heap(compareDue)
-    this.#heapSize = this.byId.size
-    for (const each of this.byId.values()) this.#heap.add(each)
-  }
-
-  findFirst(): JobEntry | undefined {
-    for (let first = this.#heap.first; first !== undefined; first = this.#heap.first) {
-      if (this.byId.get(first.id) === first && first.producerId < 0 && !this.#isBlocked(first)) return first
-      this.#take()
-    }
-    return undefined
-  }
-
-  listDue(nowMs: number, countMax: number): JobEntry[] {
-    const due = new Set<JobEntry>()
-    while (due.size < countMax) {
-      const first = this.findFirst()
-      if (first === undefined || first.dueMs > nowMs) break
-      due.add(first)
-      this.#take()
-    }
-
-    for (const entry of due) this.enqueue(entry)
-    return [...due]
-  }
-
-  #take(): void {
-    this.#heap.take()
-    this.#heapSize--
-  }
 }

@@ -65,6 +65,8 @@ export async function endsWithEmptyBatch(log: PartitionLog, endOffset: number, p
 function apply(open: OpenGroups, ids: FoundIds, record: Change, batch: RecordBatch): void {
   if (record.type === 'held') {
     open.set(record.group.offset, record.group)
+    const raised = open.get(record.raises ?? -1)
+    if (raised !== undefined) open.set(raised.offset, { ...raised, priority: record.group.priority })
   } else {
     for (const offset of record.offsets) open.delete(offset)
     record.releasedIds?.forEach((name, index) => {

@@ -3,6 +3,7 @@
 //
 // One loop does all work that reads the log, so deliveries, releases of jobs with ids and moves never overlap. Only
 // clients' appends and DeleteRecords can change the pending records while the loop waits for a read.
+
 import {
   ErrorCode,
   findQueueCandidate,
@@ -21,13 +22,12 @@ import { deliveryOptions } from './deliver-at.ts'
 import type { HeldGroup } from './held-group.ts'
 import { APPEND_BYTES, APPEND_GROUPS, HeldRecords } from './held-records.ts'
 import { type Held, holdEarly } from './hold-early.ts'
+import { HELD_GROUPS_MAX } from './job-capacity.ts'
 import { JobReleases } from './job-releases.ts'
 import type { JobTable } from './job-table.ts'
 import { RetentionMoves } from './retention-moves.ts'
 
 const LOGGER = 'kafka.server.DeliveryAtTime'
-/** The largest number of groups in a partition, about 50 MB of memory. */
-const GROUPS_MAX = 250_000
 /** The longest time between two checks, because the clock may change and retention continues. */
 const REVIEW_MS = 60_000
 const RETRY_MS = 1_000
@@ -53,7 +53,7 @@ export class PartitionDelivery {
   #timer: TimerHandle | undefined
   #timerAtMs = Number.POSITIVE_INFINITY
 
-  constructor(world: World, partition: Partition, groupsMax = GROUPS_MAX) {
+  constructor(world: World, partition: Partition, groupsMax = HELD_GROUPS_MAX) {
     const { topic } = partition
     this.#world = world
     this.#groupsMax = groupsMax
@@ -100,6 +100,7 @@ export class PartitionDelivery {
           leaderEpoch,
           decompressedBytesMax: decompressedBytesMax(log.config),
           groupsMax: this.#groupsMax - this.#countOpen(),
+          capacity: this.#groupsMax,
           findJobs: this.releases && (() => this.#loadedJobs),
           isFinished: (offset) => (this.workers?.isLoaded ? this.workers.isFinished(offset) : undefined)
         })
@@ -114,9 +115,10 @@ export class PartitionDelivery {
       return hasSucceeded(() => held.listIds()) ? this.append(records, { ...options, validated }) : result
     if (outcome === undefined || result.errorCode !== ErrorCode.NONE || result.duplicate) return result
 
-    const { groups, discarded = [] } = outcome
+    const { groups, discarded = [], raised = [] } = outcome
     for (const [offset, effect] of outcome.effects ?? []) this.effects.add(offset, effect)
     held.remove(discarded)
+    for (const [entry, priority] of raised) held.raise(entry, priority)
     for (const group of groups) held.add(group)
     if (groups.length > 0 && held.state === 'loaded') {
       // The first group is the earliest one without an id, and may be due before the one that waits for a commit.
@@ -144,7 +146,9 @@ export class PartitionDelivery {
   }
 
   /** Undefined while the state is being loaded. */
-  get jobs(): Pick<JobTable, 'find' | 'running' | 'isEmpty' | 'nextJobMs' | 'hasKeptRetry'> | undefined {
+  get jobs():
+    | Pick<JobTable, 'find' | 'running' | 'isEmpty' | 'findNextJobMs' | 'isHeldByGroup' | 'hasKeptRetry'>
+    | undefined {
     this.#forgetDeletedJobs()
     return this.#loadedJobs
   }

@@ -3,7 +3,7 @@
 
 import { hasRemoteStorage } from '@odradek/config'
 import { checkTieredTopics, type MetadataImage } from '@odradek/metadata'
-import { QUEUE_LIMITS_FEATURE } from '@odradek/protocol'
+import { QUEUE_LIMITS_FEATURE, QUEUE_LIMITS_VERSIONS } from '@odradek/protocol'
 import type { RemoteStorage } from '@odradek/remote'
 import type { PartitionLog } from '@odradek/storage'
 import { PeerConnection } from '@odradek/transport'
@@ -114,7 +114,7 @@ export class Membership {
       config,
       clusterId,
       metadata,
-      features: new Map([...supportedFeatures, [QUEUE_LIMITS_FEATURE, { minVersion: 0, maxVersion: 1 }]]),
+      features: new Map([...supportedFeatures, [QUEUE_LIMITS_FEATURE, QUEUE_LIMITS_VERSIONS]]),
       previousBrokerEpoch: logs.previousBrokerEpoch,
       // A single directory replaces all earlier ones.
       usedDirectories: config.logDirs.length > 1 ? logs.usedDirectories : [],

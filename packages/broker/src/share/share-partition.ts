@@ -172,6 +172,10 @@ export class SharePartition implements FetchSource, WorkerProgress {
     return count
   }
 
+  get concurrencyPerGroup(): number | undefined {
+    return this.#options.limiter?.settings?.concurrencyPerGroup
+  }
+
   /** What keeps the next job from starting, whether or not there is one. */
   get heldBy(): HoldReason | undefined {
     const { limiter } = this.#options

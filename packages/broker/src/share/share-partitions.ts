@@ -159,8 +159,11 @@ export class SharePartitions {
     const shared = partition?.isLeader ? this.find(topic, partition) : undefined
     if (partition === undefined || shared === undefined) return undefined
 
-    const hasDueJob = (findDelivery(partition)?.jobs?.nextJobMs ?? Infinity) <= this.#cluster.world.clock.now()
-    return hasDueJob || shared.countAvailable(partition.log.lastStableOffset) > 0 ? shared.heldBy : undefined
+    const nowMs = this.#cluster.world.clock.now()
+    const jobs = findDelivery(partition)?.jobs
+    const hasDueJob = (jobs?.findNextJobMs(nowMs) ?? Infinity) <= nowMs
+    if (hasDueJob || shared.countAvailable(partition.log.lastStableOffset) > 0) return shared.heldBy
+    return jobs?.isHeldByGroup(nowMs) ? (shared.heldBy ?? 'group') : undefined
   }
 
   #led({ topicId, partition: index }: SharedTopicPartition): Partition | number {

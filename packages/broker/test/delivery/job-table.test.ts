@@ -133,7 +133,7 @@ test('ready jobs are listed once, by due time, however often their ids were repl
   }
 
   const list = (countMax: number) => table.listReady(100, countMax).map(({ id }) => id)
-  assert.deepEqual([list(1), list(5), table.nextJobMs], [['replaced'], ['replaced', 'running'], 20])
+  assert.deepEqual([list(1), list(5), table.findNextJobMs(20)], [['replaced'], ['replaced', 'running'], 20])
 })
 
 test('a list of ids is read as it was written, and a truncated one is refused', () => {

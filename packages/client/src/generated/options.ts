@@ -650,6 +650,8 @@ export interface TopicConfigs {
   readonly 'odradek.key.schema.validation'?: 'none' | 'id' | 'decode' | (string & {})
   /** The most records that the share group with the name of the topic may have acquired at once. The topic must have one partition. */
   readonly 'odradek.queue.concurrency'?: string | null
+  /** The most jobs of one group, such as a tenant, that the queue with this topic runs at once. */
+  readonly 'odradek.queue.group.concurrency'?: string | null
   /** Pauses the share group with the name of the topic: true, false, or for:MS. It is stored as SINCE..UNTIL, in milliseconds since the Unix epoch. */
   readonly 'odradek.queue.pause'?: string | null
   /** JOBS/MS: the most records that the share group with the name of the topic may acquire in any window of MS milliseconds. The topic must have one partition. */

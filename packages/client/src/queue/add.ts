@@ -14,6 +14,7 @@ import { type AddProgress, type Command, type Turn, toAddCommand, withId } from 
 import { hasErrorCode, type QueueContext } from './context.ts'
 import { type JobRecord, toDueTime, toRecord, withDueTime } from './new-jobs.ts'
 import type { NewJob } from './options.ts'
+import { isOrdered } from './order/options.ts'
 import type { QueuePool } from './pool.ts'
 import type { Placement } from './results/records.ts'
 import { sendJobs } from './send-jobs.ts'
@@ -75,8 +76,8 @@ async function writeInTime<In>(
 ): Promise<RecordMetadata[]> {
   const { cluster, layout } = host.context
   const progress = { writes: 0 }
-  const hasIds = call.command !== undefined || jobs.some(({ id }) => id !== undefined)
-  const turn = hasIds ? host.pool.commandOrder.takeTurn(layout.name) : undefined
+  const hasIds = call.command !== undefined || jobs.some((job) => job.id !== undefined || isOrdered(job))
+  const turn = hasIds && call.isOwnProducer ? host.pool.commandOrder.takeTurn(layout.name) : undefined
   try {
     if (call.timeoutMs === undefined) return await write(host, jobs, call, progress, turn)
     return await cluster.within('add()', call, (signal) => write(host, jobs, { ...call, signal }, progress, turn))
@@ -103,16 +104,21 @@ async function write<In>(
   const { context, setup, pool } = host
   const { producer, isOwnProducer, signal, ticketing } = call
   const nowMs = context.cluster.world.clock.now()
-  const commands = jobs.map((job) => call.command ?? toAddCommand(job))
-  const hasIds = turn !== undefined
-  if (hasIds && !isOwnProducer) throw invalidConfig('A job with an id cannot be added in a transaction')
+  const commands = jobs.map((job) => call.command ?? toAddCommand(job, () => pool.nextLineageId()))
+  const hasIds = commands.some((command) => command !== undefined)
+  const heldKind = jobs.some(isOrdered) ? 'ordered' : 'identified'
+  // A generated id is unique, so an open transaction that holds it delays no other call.
+  if (!isOwnProducer && jobs.some(({ id }) => id !== undefined))
+    throw invalidConfig('A job with an id cannot be added in a transaction')
 
   const serialized = jobs.map((job, at) => {
     const command = commands[at]
     const record = command?.text === 'cancel' ? CANCELLATION : toRecord(job, host.serde, context.layout.topic)
-    return command === undefined ? record : withId(record, command.id)
+    return command === undefined ? record : withId(record, command)
   })
-  const dueTimes = jobs.map((job) => toDueTime(job, nowMs) ?? (job.id === undefined ? undefined : AT_ONCE))
+  const dueTimes = jobs.map(
+    (job) => toDueTime(job, nowMs) ?? (job.id !== undefined || isOrdered(job) ? AT_ONCE : undefined)
+  )
   if (ticketing !== undefined) {
     const header = { key: TICKET_HEADER, value: await unlessAborted(ticketing.create(), signal) }
     serialized[0] = { ...serialized[0], headers: [header, ...(serialized[0].headers ?? [])] }
@@ -131,11 +137,11 @@ async function write<In>(
   }
 
   let written: Promise<RecordMetadata[]>
-  if (turn && setup.canSkipCheck({ isOverlapping: turn.previous !== undefined }) && jobs.length === 1) {
+  if (turn && setup.canSkipCheck(heldKind, { isOverlapping: turn.previous !== undefined }) && jobs.length === 1) {
     const clockLeadMs = dueTimes[0]?.isRelative ? await unlessAborted(readClockLeadMs(context.cluster), signal) : 0
-    written = Promise.resolve(await sendUnchecked(host, () => send(clockLeadMs), signal))
+    written = Promise.resolve(await sendUnchecked(host, heldKind, () => send(clockLeadMs), signal))
   } else {
-    const kind = hasIds ? 'identified' : dueTimes.some((due) => due !== undefined) ? 'delayed' : 'immediate'
+    const kind = hasIds ? heldKind : dueTimes.some((due) => due !== undefined) ? 'delayed' : 'immediate'
     const { clockLeadMs } = await unlessAborted(setup.prepareAdding(kind), signal)
     if (turn?.previous !== undefined) await unlessAborted(turn.previous, signal)
     written = send(clockLeadMs)
@@ -149,7 +155,7 @@ async function write<In>(
   if (!isOwnProducer && jobs.length > 0) await unlessAborted(setup.requireOwnTopic(topicId), signal)
   if (ticketing !== undefined) {
     const [{ partition, offset }] = results
-    await unlessAborted(ticketing.onAdded({ topicId, partition, offset, id: jobs[0].id }), signal)
+    await unlessAborted(ticketing.onAdded({ topicId, partition, offset, id: commands[0]?.id }), signal)
   }
   return results
 }
@@ -157,10 +163,11 @@ async function write<In>(
 /** Sends a command, and checks the topic only if the write is slow or rejected. The caller holds its turn throughout. */
 async function sendUnchecked<In>(
   { context, setup }: AddHost<In>,
+  kind: 'identified' | 'ordered',
   send: () => Promise<RecordMetadata[]>,
   signal: AbortSignal | undefined
 ): Promise<RecordMetadata[]> {
-  const check = () => unlessAborted(setup.prepareAdding('identified'), signal)
+  const check = () => unlessAborted(setup.prepareAdding(kind), signal)
   try {
     const written = send()
     // Unless brokers create topics automatically, a write to a deleted topic waits until the check has created it.

@@ -1,16 +1,21 @@
 // Builds and sends the commands of jobs with ids and of schedules (docs/internals/job-ids.md). They all go to one
 // partition, in the order of the calls. The leader evaluates cron expressions and time zones.
+
 import {
   abbreviateCronNames,
   describeAmbiguity,
   describeOtherReadings,
   ErrorCode,
+  formatJobName,
   formatScheduleRule,
   JOB_COMMAND_BYTES_MAX,
   JOB_GUARD,
   JOB_ID_BYTES_MAX,
   JOB_ID_HEADER,
   JOB_ID_PARTITION,
+  JOB_PRIORITY_HEADER,
+  ORDERED_SUFFIX,
+  parseJobName,
   parseJobRefusal,
   toCommandHeaders
 } from '@odradek/protocol'
@@ -22,9 +27,12 @@ import { raw } from '../topic.ts'
 import { hasErrorCode, type QueueContext } from './context.ts'
 import type { JobRecord } from './new-jobs.ts'
 import type { JobOptions, ScheduleOptions } from './options.ts'
+import { checkOrder, isOrdered, nameJob, noJobOrder } from './order/options.ts'
 
 export interface Command {
+  /** The job's name, which includes its group. */
   readonly id: string
+  readonly priority?: number | undefined
   /** The value of the command header. */
   readonly text: string
   readonly onWritten?: (offset: number) => void
@@ -56,20 +64,28 @@ export function checkId(id: unknown): string {
   throw invalidConfig(`The id of a job has at most ${JOB_ID_BYTES_MAX} bytes, not ${bytes}: use a hash of a longer one`)
 }
 
-/** Undefined for a job without an id. */
-export function toAddCommand({ id, ifPending }: JobOptions): Command | undefined {
+/** Undefined for a job that the leader does not hold. */
+export function toAddCommand(job: JobOptions, createToken: () => string): Command | undefined {
+  const { id, ifPending, priority, group } = job
+  checkOrder(job)
   if (id === undefined) {
     if (ifPending !== undefined) throw invalidConfig('ifPending needs an id')
-    return undefined
+    return isOrdered(job)
+      ? { id: formatJobName({ group, token: createToken() }), priority, text: `keep${ORDERED_SUFFIX}` }
+      : undefined
   }
   if (ifPending !== undefined && !IF_PENDING.includes(ifPending)) {
     throw invalidConfig(`ifPending must be 'keep', 'replace' or 'update', not ${quoted(ifPending)}`)
   }
-  return { id: checkId(id), text: ifPending ?? 'keep' }
+  return {
+    id: nameJob(checkId(id), job),
+    priority,
+    text: (ifPending ?? 'keep') + (isOrdered(job) ? ORDERED_SUFFIX : '')
+  }
 }
 
 export function toScheduleCommand(id: string, { cron, timeZone, everyMs, strict }: ScheduleOptions): Command {
-  checkId(id)
+  nameJob(checkId(id), {})
   if (strict !== undefined && strict !== true) {
     throw invalidConfig(
       `strict cannot be ${quoted(strict)}, because an ambiguous schedule could run at the wrong times. Remove the option`
@@ -103,8 +119,9 @@ export function toScheduleCommand(id: string, { cron, timeZone, everyMs, strict 
   return { id, text }
 }
 
-export function withId(record: JobRecord, id: string): JobRecord {
-  return { ...record, headers: [...(record.headers ?? []), { key: JOB_ID_HEADER, value: id }] }
+export function withId(record: JobRecord, { id, priority }: Command): JobRecord {
+  const ofPriority = priority ? [{ key: JOB_PRIORITY_HEADER, value: String(priority) }] : []
+  return { ...record, headers: [...(record.headers ?? []), ...ofPriority, { key: JOB_ID_HEADER, value: id }] }
 }
 
 export interface Turn {
@@ -154,20 +171,28 @@ export async function sendCommands(
   const results = await Promise.allSettled(deliveries)
   return results.map((result, at) => {
     if (result.status === 'fulfilled') return result.value
-    throw explainRefusal(result.reason, { queue: context.layout.name, id: commands[at].command.id }, progress)
+    throw explainRefusal(result.reason, context.layout.name, commands[at].command, progress)
   })
 }
 
-function explainRefusal(cause: unknown, details: { queue: string; id: string }, progress: AddProgress): unknown {
+function explainRefusal(cause: unknown, queue: string, command: Command, progress: AddProgress): unknown {
   if (!hasErrorCode(cause, ErrorCode.INVALID_RECORD)) return cause
 
   const outcome = progress.writes > 0 ? 'unknown' : 'not-done'
   const refusal = parseJobRefusal(cause.message)
   if (refusal?.kind === 'invalid') {
+    // The command is valid, so the leader does not know its suffix.
+    if (command.text.endsWith(ORDERED_SUFFIX)) return withOutcome(noJobOrder('the leader of the queue'), outcome)
     return withOutcome(new KafkaError(ErrorCode.INVALID_CONFIG, { message: refusal.message, cause }), outcome)
   }
-  if (refusal?.kind === 'full') {
-    const message = `The queue ${details.queue} cannot take the id ${JSON.stringify(details.id)}: it has reached its limit of 250,000 pending ids, schedules and delivery times. Cancel some jobs, wait until they have run, or use several queues`
+  if (refusal?.kind === 'full' || refusal?.kind === 'crowded') {
+    const details = { queue, ...parseJobName(command.id) }
+    const job = details.id === undefined ? 'the job' : `the id ${JSON.stringify(details.id)}`
+    const problem =
+      refusal.kind === 'full'
+        ? 'it has reached its limit of 250,000 pending ids, schedules, delivery times, and jobs with a priority or group'
+        : `it is nearly full, and the group ${JSON.stringify(details.group)} already has 1,000 or more pending jobs`
+    const message = `The queue ${queue} cannot take ${job}: ${problem}. Cancel some jobs, wait until they have run, or use several queues`
     return withOutcome(new KafkaError(cause.errorCode, { message, cause, reason: 'JOB_IDS_FULL', details }), outcome)
   }
   // Foreign text: a leader whose topic has no delays quotes the guard.

@@ -1,5 +1,6 @@
-// Checks that every broker supports job ids, because any of them may become the leader of the queue. It skips a
+// Checks that every broker supports job ids, or priorities and groups, because any of them may become the leader of the queue. It skips a
 // broker that does not respond, so that a broker's outage does not stop the queue.
+
 import {
   DescribeConfigsRequest,
   DescribeConfigsResponse,
@@ -9,15 +10,26 @@ import {
 } from '@odradek/protocol'
 import type { Cluster } from '../network/cluster.ts'
 import { noJobIds } from './commands.ts'
+import { noJobOrder } from './order/options.ts'
 
 const TIMEOUT_MS = 2000
 /** A broker that does not respond is asked again after this time, so that it does not delay every call. */
 const SILENT_MS = 60_000
 
-/** For each broker, the time before which it need not be asked. */
-const checksByClient = new WeakMap<Cluster, Map<number, number>>()
+interface Feature {
+  readonly tag: ExtensionTag
+  readonly refuse: (broker: string) => Error
+  /** For each broker, the time before which it need not be asked. */
+  readonly checksByClient: WeakMap<Cluster, Map<number, number>>
+}
 
-export async function requireJobIds(cluster: Cluster): Promise<void> {
+const IDS: Feature = { tag: ExtensionTag.JOB_IDS, refuse: noJobIds, checksByClient: new WeakMap() }
+const ORDER: Feature = { tag: ExtensionTag.JOB_ORDER, refuse: noJobOrder, checksByClient: new WeakMap() }
+
+export const requireJobIds = (cluster: Cluster): Promise<void> => requireFeature(cluster, IDS)
+export const requireJobOrder = (cluster: Cluster): Promise<void> => requireFeature(cluster, ORDER)
+
+async function requireFeature(cluster: Cluster, { tag, refuse, checksByClient }: Feature): Promise<void> {
   const { clock } = cluster.world
   const checked = checksByClient.get(cluster) ?? new Map<number, number>()
   checksByClient.set(cluster, checked)
@@ -27,7 +39,7 @@ export async function requireJobIds(cluster: Cluster): Promise<void> {
 
   const checks = unchecked.map(async (node) => {
     const response = await askForSupport(cluster, node)
-    if (response !== undefined && !hasExtension(response, ExtensionTag.JOB_IDS)) throw noJobIds(`broker ${node}`)
+    if (response !== undefined && !hasExtension(response, tag)) throw refuse(`broker ${node}`)
     checked.set(node, response === undefined ? clock.monotonicMs() + SILENT_MS : Infinity)
   })
   await Promise.all(checks)

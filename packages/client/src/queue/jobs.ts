@@ -1,6 +1,15 @@
 // The public job types, and the conversion from records to jobs.
 import { isUtf8 } from 'node:buffer'
-import { JOB_ID_HEADER, parseOccurrenceMs, type RecordHeader, readJobId, TICKET_HEADER } from '@odradek/protocol'
+import {
+  JOB_ID_HEADER,
+  JOB_PRIORITY_HEADER,
+  parseJobName,
+  parseOccurrenceMs,
+  type RecordHeader,
+  readJobId,
+  readJobPriority,
+  TICKET_HEADER
+} from '@odradek/protocol'
 import type { Deserializer } from '../serdes/serde.ts'
 import { readTicket } from './results/records.ts'
 import { type JobOrigin, RETRY_HEADER, readRetryState, withoutRetryHeader } from './retry-header.ts'
@@ -10,6 +19,9 @@ export interface Job<V> {
   readonly id: string
   /** The `id` that `add` or `schedule` gave the job. */
   readonly customId?: string
+  /** Absent for the default of 0. */
+  readonly priority?: number
+  readonly group?: string
   /** The ticket that `submit` has returned for the job. */
   readonly ticket?: string
   /** The name of the queue. A worker always sets it. */
@@ -23,7 +35,8 @@ export interface Job<V> {
   readonly timestamp: number
 }
 
-export interface ListedJob<V> extends Pick<Job<V>, 'customId' | 'ticket' | 'key' | 'rawKey' | 'headers' | 'timestamp'> {
+export interface ListedJob<V>
+  extends Pick<Job<V>, 'customId' | 'priority' | 'group' | 'ticket' | 'key' | 'rawKey' | 'headers' | 'timestamp'> {
   /** Undefined if the queue's serde cannot deserialize the value. */
   readonly value: V | undefined
   readonly rawValue: Buffer | null
@@ -51,7 +64,7 @@ export interface FailedJob<V> extends ListedJob<V> {
 
 export interface JobStatus<V> {
   /** The job that waits for its time, for a worker, or for the running job. `dueAt` is in ms since the epoch. */
-  readonly pending?: { readonly value: V | undefined; readonly dueAt: number }
+  readonly pending?: { readonly value: V | undefined; readonly dueAt: number; readonly priority?: number }
   /** True from the moment at which a job is handed to the workers until it has finished or thrown. A kept retry counts. */
   readonly isRunning: boolean
 }
@@ -76,6 +89,15 @@ export interface JobCounts {
   readonly failed: number
   /** False on Apache Kafka, where `waiting` also counts active jobs, aborted jobs and transaction markers. */
   readonly isExact: boolean
+}
+
+export interface JobBreakdown {
+  /** The priorities above 0 that have waiting jobs, highest first. */
+  readonly priorities: readonly { readonly priority: number; readonly waiting: number }[]
+  /** The 100 groups with the most jobs, largest first. */
+  readonly groups: readonly ({ readonly group: string } & Pick<JobCounts, 'waiting' | 'active' | 'delayed'>)[]
+  /** The number of groups that have waiting, active or delayed jobs. */
+  readonly groupCount: number
 }
 
 export interface RawJob extends Pick<Job<unknown>, 'headers' | 'timestamp'> {
@@ -108,11 +130,22 @@ export async function toListedJob<V>(raw: RawJob, serde: Deserializer<V>, topic:
   return withTicket(withCustomId({ key: toKeyText(key), rawKey: key, value, rawValue, headers, timestamp }))
 }
 
-/** Moves the id out of the headers, so that a handler can pass them on to a different job. */
-export function withCustomId<T extends Pick<Job<unknown>, 'headers'>>(job: T): T & Pick<Job<unknown>, 'customId'> {
-  const customId = readJobId(job.headers)
-  if (customId === undefined) return job
-  return { ...job, customId, headers: job.headers.filter(({ key }) => key !== JOB_ID_HEADER) }
+/** Moves the id, group and priority out of the headers, so that a handler can pass them on to a different job. */
+export function withCustomId<T extends Pick<Job<unknown>, 'headers'>>(
+  job: T
+): T & Pick<Job<unknown>, 'customId' | 'priority' | 'group'> {
+  const name = readJobId(job.headers)
+  if (name === undefined) return job
+
+  const { id: customId, group } = parseJobName(name)
+  const priority = readJobPriority(job.headers)
+  return {
+    ...job,
+    ...(customId !== undefined && { customId }),
+    ...(priority && { priority }),
+    ...(group !== undefined && { group }),
+    headers: job.headers.filter(({ key }) => key !== JOB_ID_HEADER && key !== JOB_PRIORITY_HEADER)
+  }
 }
 
 /** Moves the ticket out of the headers, for the same reason. */

@@ -31,8 +31,8 @@ export async function readJobStatus<V>(lookup: Lookup<V>, jobId: string): Promis
   const { pending: record, isRunning } = await askForJob(lookup, jobId)
   if (record === undefined) return { isRunning }
 
-  const { value } = await toListedJob(record, lookup.serde, lookup.context.layout.topic)
-  return { pending: { value, dueAt: record.deliverAt }, isRunning }
+  const { value, priority } = await toListedJob(record, lookup.serde, lookup.context.layout.topic)
+  return { pending: { value, dueAt: record.deliverAt, ...(priority && { priority }) }, isRunning }
 }
 
 export async function readSchedule<V>(lookup: Lookup<V>, scheduleId: string): Promise<Schedule<V> | undefined> {
@@ -85,12 +85,9 @@ async function readSchedules<V>(
   return { schedules, limitMet: delayedLimit, hasMore: delayed > delayedRecords.length }
 }
 
-/** Undefined if the queue does not exist yet, so that a program can look before it adds. */
-async function ask(
-  { context, signal }: Omit<Lookup<unknown>, 'serde'>,
-  query: Omit<BacklogQuery, 'isQueue'>,
-  permission: string
-) {
+type Query = Omit<BacklogQuery, 'isQueue'>
+
+export function askLeader({ context, signal }: Omit<Lookup<unknown>, 'serde'>, query: Query, permission: string) {
   const { cluster, layout } = context
   const read = async () => {
     await describeTopics(cluster, [layout.topic], { signal })
@@ -98,9 +95,13 @@ async function ask(
     const [report] = (await askLeaders(cluster, partitions, { ...query, isQueue: true }, { signal })).values()
     return report
   }
+  return explainDenial(context, permission, read())
+}
 
+/** Undefined if the queue does not exist yet, so that a program can look before it adds. */
+async function ask(lookup: Omit<Lookup<unknown>, 'serde'>, query: Query, permission: string) {
   try {
-    const report = await explainDenial(context, permission, read())
+    const report = await askLeader(lookup, query, permission)
     // A leader that ignores `sortsById` would return the same page forever.
     if (report.runningJobs >= 0 && (!query.sortsById || report.schedules >= 0)) return report
   } catch (error) {

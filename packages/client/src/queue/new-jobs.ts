@@ -1,6 +1,12 @@
 // Converts new jobs to records. All jobs of a call are converted before any is sent, so one invalid job means that none
 // are added.
-import { DELIVER_AT_HEADER, JOB_COMMAND_HEADER, JOB_ID_HEADER, parseDeliverAt } from '@odradek/protocol'
+import {
+  DELIVER_AT_HEADER,
+  JOB_COMMAND_HEADER,
+  JOB_ID_HEADER,
+  JOB_PRIORITY_HEADER,
+  parseDeliverAt
+} from '@odradek/protocol'
 import { invalidConfig, quoted } from '../options.ts'
 import { copyBytes, toHeaders } from '../producer/prepared-record.ts'
 import type { Header } from '../producer/types.ts'
@@ -44,6 +50,9 @@ export function toRecord<In>(job: NewJob<In>, serde: Serializer<In>, topic: stri
   if (isDelayed(record)) throw invalidConfig(`Delay a job with delayMs or at, not with the header ${DELIVER_AT_HEADER}`)
   if (headers?.some((header) => header.key === JOB_ID_HEADER || header.key === JOB_COMMAND_HEADER)) {
     throw invalidConfig(`Name a job with the option id, not with the header ${JOB_ID_HEADER}`)
+  }
+  if (headers?.some((header) => header.key === JOB_PRIORITY_HEADER)) {
+    throw invalidConfig(`Use the option priority, not the header ${JOB_PRIORITY_HEADER}`)
   }
   return record
 }

@@ -11,6 +11,8 @@ import type { CallOptions } from '../types.ts'
 export interface LimitChanges {
   /** The most jobs that run at once, over all workers. */
   readonly concurrency?: number | null | undefined
+  /** The most jobs of one `group` that run at once, over all workers. */
+  readonly concurrencyPerGroup?: number | null | undefined
   /** At most `jobs` start in any window of `perMs`, over all workers. */
   readonly rate?: QueueRate | null | undefined
 }
@@ -61,6 +63,18 @@ export interface JobOptions {
    * `'update'` gives the new job the time of the pending one. Default `'keep'`.
    */
   readonly ifPending?: 'keep' | 'replace' | 'update'
+  /** From 0 to 9. A higher priority runs sooner. Default 0. Not supported on Apache Kafka, where the call rejects. */
+  readonly priority?: number | undefined
+  /**
+   * The tenant or entity of the job, in up to 100 bytes. Groups take turns, and each has its own ids. Not supported on
+   * Apache Kafka, where the call rejects.
+   */
+  readonly group?: string | undefined
+}
+
+export interface JobIdOptions extends CallOptions {
+  /** The `group` with which the job was added. */
+  readonly group?: string | undefined
 }
 
 export interface ScheduleOptions extends Pick<JobOptions, 'key' | 'headers'>, CallOptions {
@@ -92,6 +106,10 @@ export interface AddOptions extends JobOptions, AddManyOptions {}
 export interface CountsOptions extends CallOptions {
   /** Adds `retrying` to the result: how many of the delayed jobs are retries. This reads up to 10,000 delayed jobs. */
   readonly retrying?: boolean
+  /** Counts only the jobs of this group. This reads the failed jobs. */
+  readonly group?: string | undefined
+  /** Adds `priorities`, `groups` and `groupCount` to the result. */
+  readonly breakdown?: boolean
 }
 
 export interface ListJobsOptions extends CallOptions {
@@ -126,7 +144,16 @@ const queueNames: NamesOf<QueueOptions & { results: unknown }> = {
   limits: true,
   interceptorClasses: true
 }
-const jobNames: NamesOf<JobOptions> = { key: true, headers: true, delayMs: true, at: true, id: true, ifPending: true }
+const jobNames: NamesOf<JobOptions> = {
+  key: true,
+  headers: true,
+  delayMs: true,
+  at: true,
+  id: true,
+  ifPending: true,
+  priority: true,
+  group: true
+}
 
 export const newJobNames: NamesOf<NewJob<unknown>> = { ...jobNames, value: true }
 export const addManyNames: NamesOf<AddManyOptions> = { transaction: true, ...callNames }
@@ -205,11 +232,21 @@ export function checkCallOptions(what: string, options: CallOptions): CallOption
   return withTimeouts(what, options)
 }
 
-export function checkCountsOptions(options: CountsOptions): CallOptions & { readonly retrying: boolean } {
-  requireOptions('counts()', options, { ...callNames, retrying: true })
-  const { retrying = false } = options
-  if (typeof retrying !== 'boolean') throw invalidConfig(`retrying must be true or false, not ${quoted(retrying)}`)
-  return { ...options, retrying }
+export function checkJobIdOptions(what: string, options: JobIdOptions): JobIdOptions {
+  requireOptions(what, options, { ...callNames, group: true })
+  return options
+}
+
+export function checkCountsOptions(options: CountsOptions): CountsOptions {
+  requireOptions('counts()', options, { ...callNames, retrying: true, group: true, breakdown: true })
+  const { retrying = false, breakdown = false } = options
+  for (const [name, value] of Object.entries({ retrying, breakdown })) {
+    if (typeof value !== 'boolean') throw invalidConfig(`${name} must be true or false, not ${quoted(value)}`)
+  }
+  if (options.group !== undefined && (retrying || breakdown)) {
+    throw invalidConfig('counts() takes group without retrying and breakdown')
+  }
+  return options
 }
 
 export function checkListOptions(what: string, options: ListJobsOptions): CallOptions & { readonly limit: number } {

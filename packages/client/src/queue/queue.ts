@@ -32,6 +32,7 @@ import {
 import {
   type DelayedJob,
   type FailedJob,
+  type JobBreakdown,
   type JobCounts,
   type JobStatus,
   jobId,
@@ -60,12 +61,14 @@ import {
   type CountsOptions,
   checkCallOptions,
   checkCountsOptions,
+  checkJobIdOptions,
   checkListFailedOptions,
   checkListOptions,
   checkListSchedulesOptions,
   checkQueueOptions,
   checkSelection,
   type FailedJobSelection,
+  type JobIdOptions,
   jobHints,
   type LimitChanges,
   type ListFailedOptions,
@@ -80,6 +83,8 @@ import {
   scheduleHints,
   scheduleNames
 } from './options.ts'
+import { countGroup, readBreakdown } from './order/counts.ts'
+import { checkGroup, nameJob } from './order/options.ts'
 import { readParkedJobs } from './parked-jobs.ts'
 import type { QueueConnections, QueuePool } from './pool.ts'
 import { readBacklog, readProgress, trimFinishedJobs } from './progress.ts'
@@ -189,27 +194,31 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
    * Removes the pending job and the schedule with this id. A running job continues. Resolves to true if it has removed
    * either, to false if there was none, and to undefined if the leader cannot tell, for example after a failover.
    */
-  async cancel(id: string, options: CallOptions = {}): Promise<boolean | undefined> {
+  async cancel(id: string, options: JobIdOptions = {}): Promise<boolean | undefined> {
     const readJobs = () => {
-      checkCallOptions('cancel()', options)
+      checkJobIdOptions('cancel()', options)
       return [{ value: undefined as In }]
     }
     const written = { id, offset: -1 }
     const onWritten = (offset: number) => {
       written.offset = offset
     }
-    await this.#add(options, readJobs, () => ({ id: checkId(id), text: 'cancel', onWritten }))
+    await this.#add(options, readJobs, () => {
+      written.id = nameJob(checkId(id), options)
+      return { id: written.id, text: 'cancel', onWritten }
+    })
 
     // The cancellation has taken effect, so a timeout or a signal ends only the lookup.
-    const asking = this.#within('cancel()', options, (signal) =>
-      unlessAborted(readEffect(this.#context, written), signal)
-    )
+    const { group: _, ...call } = options
+    const asking = this.#within('cancel()', call, (signal) => unlessAborted(readEffect(this.#context, written), signal))
     return (await asking.catch(() => undefined))?.hasRemoved
   }
 
   /** Reports the pending job with this id, and whether one is running. */
-  get(id: string, options: CallOptions = {}): Promise<JobStatus<V>> {
-    return this.#within('get()', options, (signal) => readJobStatus(this.#lookup(signal), checkId(id)))
+  async get(id: string, options: JobIdOptions = {}): Promise<JobStatus<V>> {
+    const { group, ...call } = checkJobIdOptions('get()', options)
+    const name = nameJob(checkId(id), { group })
+    return this.#within('get()', call, (signal) => readJobStatus(this.#lookup(signal), name))
   }
 
   /** Resolves to the schedule with this id, or to undefined. */
@@ -284,9 +293,15 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
 
   /** Counts the waiting, active, delayed and failed jobs. `{ retrying: true }` also counts the delayed retries. */
   counts(options: CountsOptions & { readonly retrying: true }): Promise<JobCounts & { readonly retrying: number }>
+  counts(options: CountsOptions & { readonly breakdown: true }): Promise<JobCounts & JobBreakdown>
   counts(options?: CountsOptions): Promise<JobCounts>
   async counts(options: CountsOptions = {}): Promise<JobCounts> {
-    const { retrying, ...call } = checkCountsOptions(options)
+    const { retrying, group, breakdown, ...call } = checkCountsOptions(options)
+    if (group !== undefined) {
+      checkGroup(group)
+      return this.#within('counts()', call, (signal) => countGroup(this.#context, group, signal))
+    }
+
     const limit = retrying ? BACKLOG_LIMIT_MAX : 0
     return this.#within('counts()', call, async (signal) => {
       // The states are read in the order in which a job passes through them, so that none is missed.
@@ -294,9 +309,17 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
         signal,
         limit
       })
+      const details = breakdown ? await readBreakdown(this.#context, signal) : {}
       const parked = await readParkedJobs(this.#context, 0, signal)
       const failed = await countFailedJobs(this.#context, signal)
-      const counts = { waiting: waiting + parked.waiting, active: acquired + parked.acquired, delayed, failed, isExact }
+      const counts = {
+        waiting: waiting + parked.waiting,
+        active: acquired + parked.acquired,
+        delayed,
+        failed,
+        isExact,
+        ...details
+      }
       if (!retrying) return counts
 
       // A job beyond the end of the list counts as a retry, so that a program that waits for 0 never stops too early.

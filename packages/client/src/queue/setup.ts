@@ -16,14 +16,14 @@ import { illegalState, KafkaError } from '../errors.ts'
 import { readPermissions } from '../share/worker/companion-topic.ts'
 import { type ClockReading, describeWithClock } from './broker-clock.ts'
 import { explainDenial, hasErrorCode, permissionError, type QueueContext, REQUEST_BYTES_MAX, warn } from './context.ts'
-import { requireJobIds } from './id-support.ts'
+import { requireJobIds, requireJobOrder } from './id-support.ts'
 import { type SettingChanges, setsLimit, toLimitSettings } from './limits/options.ts'
 import type { QueueOptions } from './options.ts'
 import { failedTopicSettings, KEEP_RECORDS, READ_ALL_JOBS, resultsTopicSettings } from './settings.ts'
 
 type Settings = Readonly<Record<string, string>>
 type Entries = ReadonlyMap<string, ConfigEntry>
-type JobKind = 'immediate' | 'delayed' | 'identified' | 'retried' | 'failed' | 'submitted'
+type JobKind = 'immediate' | 'delayed' | 'identified' | 'ordered' | 'retried' | 'failed' | 'submitted'
 type Shape = Pick<QueueOptions, 'partitions' | 'replicationFactor' | 'failedRetentionMs' | 'limits'> & {
   readonly results?: { readonly retentionMs?: number }
 }
@@ -53,7 +53,15 @@ const ERROR_BYTES = 16 * 1024
  * applies to a job with an id, except as in `canSkipCheck`. Retried and failed jobs also need one, because no further
  * check may follow.
  */
-const CHECK_VALID_MS = { immediate: 5000, delayed: 0, identified: 0, retried: 0, failed: 0, submitted: 5000 }
+const CHECK_VALID_MS = {
+  immediate: 5000,
+  delayed: 0,
+  identified: 0,
+  ordered: 0,
+  retried: 0,
+  failed: 0,
+  submitted: 5000
+}
 /** For this long after two calls with ids have overlapped, further overlaps are expected. */
 const CONCURRENT_MS = 1000
 
@@ -80,7 +88,7 @@ export class Setup {
   #hasCheckedGroup = false
   #hasSetRetention = false
   #hasSetResultsRetention = false
-  #guardedUntilMs = -Infinity
+  readonly #guardedUntilMs = { identified: -Infinity, ordered: -Infinity }
   #concurrentUntilMs = -Infinity
 
   constructor(context: QueueContext, shape: Shape) {
@@ -102,7 +110,7 @@ export class Setup {
     if (last !== undefined && clock.monotonicMs() < last.untilMs) return last.done
 
     const reading = { clockLeadMs: 0 }
-    const needsClock = kind === 'delayed' || kind === 'identified'
+    const needsClock = kind === 'delayed' || kind === 'identified' || kind === 'ordered'
     const done = this.#checkForAdding(kind, needsClock ? reading : undefined).then(() => reading)
     this.#checks.set(kind, { done, untilMs: Infinity })
     done.then(
@@ -116,10 +124,10 @@ export class Setup {
    * True if a call with an id may rely on a recent check, because the leader rejects its command if the topic no longer
    * holds jobs. Later calls have to wait for that response, so concurrent calls share a check and a batch instead.
    */
-  canSkipCheck({ isOverlapping }: { readonly isOverlapping: boolean }): boolean {
+  canSkipCheck(kind: 'identified' | 'ordered', { isOverlapping }: { readonly isOverlapping: boolean }): boolean {
     const nowMs = this.#context.cluster.world.clock.monotonicMs()
     if (isOverlapping) this.#concurrentUntilMs = nowMs + CONCURRENT_MS
-    return nowMs < this.#guardedUntilMs && nowMs >= this.#concurrentUntilMs
+    return nowMs < this.#guardedUntilMs[kind] && nowMs >= this.#concurrentUntilMs
   }
 
   /**
@@ -159,16 +167,17 @@ export class Setup {
       entries = await this.prepareAll()
     }
     await this.#compareShape()
-    if (kind !== 'identified' && kind !== 'delayed') return
+    if (kind !== 'identified' && kind !== 'ordered' && kind !== 'delayed') return
 
     const { cluster } = this.#context
     if (kind === 'identified') await requireJobIds(cluster)
+    if (kind === 'ordered') await requireJobOrder(cluster)
     if (!entries.has(DELAY_SETTING)) {
       const message = 'delayMs and at need brokers of Odradek: Apache Kafka would run the job at once'
       throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message })
     }
     await this.#correct(this.#jobs, entries, { required: DELAYS, preferred: {} })
-    if (kind === 'identified') this.#guardedUntilMs = cluster.world.clock.monotonicMs() + CHECK_VALID_MS.immediate
+    if (kind !== 'delayed') this.#guardedUntilMs[kind] = cluster.world.clock.monotonicMs() + CHECK_VALID_MS.immediate
   }
 
   /**

@@ -79,7 +79,7 @@ const orReason = (items: Schema): Schema => ({
   anyOf: [listOf(items), { type: 'string', description: 'The reason for a refusal' }]
 })
 const partition = { topic: text, partition: integer }
-const holdReason = oneOf('pause', 'concurrency', 'rate')
+const holdReason = oneOf('pause', 'concurrency', 'rate', 'group')
 const position = { partition: integer, offset: integer }
 
 const clusterSchemas = {
@@ -287,6 +287,7 @@ const topicSchemas = {
   QueueLimits: objectOf<QueueLimits>({
     pause: orNull(named('QueuePause')),
     concurrency: orNull(integer),
+    concurrencyPerGroup: orNull(integer),
     rate: orNull(named('QueueRate')),
     heldBy: orNull(holdReason)
   }),

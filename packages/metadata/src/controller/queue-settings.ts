@@ -2,6 +2,7 @@
 // requested pause into a period of its own clock, and stores no setting that a leader would ignore.
 import {
   formatPause,
+  GROUP_LIMIT_VERSION,
   PAUSE_SETTINGS,
   parseConcurrency,
   parsePause,
@@ -26,6 +27,7 @@ interface Circumstances {
 const { concurrency, jobs, perMs, pauseMs } = QUEUE_LIMITS_MAX
 const EXPECTED: Readonly<Record<string, string>> = {
   [QueueSetting.CONCURRENCY]: `an integer from 1 to ${concurrency}`,
+  [QueueSetting.GROUP_CONCURRENCY]: `an integer from 1 to ${concurrency}`,
   [QueueSetting.RATE]: `JOBS/MS, such as 100/60000, with 1 to ${jobs} jobs in 1 to ${perMs} ms`,
   [QueueSetting.PAUSE]: `true, false, or for:MS with 1 to ${pauseMs} ms`,
   [QueueSetting.WORKER_PAUSE]: `for:MS with 1 to ${pauseMs} ms`
@@ -77,11 +79,16 @@ function resolveValue(
 
 /** A fenced broker counts too, because it may return and become the leader. */
 export function queueSupportProblem(image: MetadataImage, changed: Changes): ApiError | undefined {
-  const name = QUEUE_SETTINGS.find((each) => changed.get(each) != null)
-  const old = name && [...image.brokers.values()].find((broker) => !broker.supportedFeatures.has(QUEUE_LIMITS_FEATURE))
+  const name = [QueueSetting.GROUP_CONCURRENCY, ...QUEUE_SETTINGS].find((each) => changed.get(each) != null)
+  if (name === undefined) return undefined
+
+  const [version, release] = name === QueueSetting.GROUP_CONCURRENCY ? [GROUP_LIMIT_VERSION, '0.12'] : [1, '0.11']
+  const old = image.brokers
+    .values()
+    .find(({ supportedFeatures }) => (supportedFeatures.get(QUEUE_LIMITS_FEATURE)?.maxVersion ?? 0) < version)
   if (!old) return undefined
 
-  const problem = `Broker ${old.id} would ignore ${name}, because it does not run Odradek 0.11 or later`
+  const problem = `Broker ${old.id} would ignore ${name}, because it does not run Odradek ${release} or later`
   return apiError('INVALID_CONFIG', `${problem}. Upgrade it, or unregister it if it no longer exists.`)
 }
 

@@ -23,7 +23,7 @@ export function parsePauseMs(text: string): number {
 }
 
 /** `none` removes a limit, and an omitted limit stays. */
-export function parseLimits({ concurrency, rate }: Record<keyof LimitChanges, string | undefined>): LimitChanges {
+export function parseLimits({ concurrency, rate }: Record<'concurrency' | 'rate', string | undefined>): LimitChanges {
   const parse = <T>(text: string | undefined, parseValue: (text: string) => T) => {
     if (text === undefined) return undefined
     return text.trim() === 'none' ? null : parseValue(text)

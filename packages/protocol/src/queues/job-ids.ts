@@ -8,13 +8,15 @@ export const JOB_ID_HEADER = 'odradek.job.id'
 /** Is followed by a guard: a `deliverAt` that is not a time, so that a leader without job ids rejects the record. */
 export const JOB_COMMAND_HEADER = 'odradek.job.command'
 export const JOB_GUARD = 'a job command'
+/** Ends the command of a job with a priority or a group, so that a leader of release 0.11 rejects it. */
+export const ORDERED_SUFFIX = ' ordered'
 export const JOB_ID_BYTES_MAX = 128
 export const JOB_COMMAND_BYTES_MAX = 512
 /** All jobs with ids are in this partition of the queue's topic. */
 export const JOB_ID_PARTITION = 0
 
 /** The headers of the control records HELD and DELIVERED. */
-export const JobLabel = { ID: 'id', RULE: 'rule' } as const
+export const JobLabel = { ID: 'id', RULE: 'rule', PRIORITY: 'priority', RAISES: 'raises' } as const
 
 const RETRY_HEADER = 'queue.retry'
 const OPENING_BRACE = 0x7b
@@ -98,7 +100,8 @@ export function parseJobCommand(headers: readonly Header[]): JobCommand | 'inval
   const { value } = headers[at]
   if (id === undefined || value === null || value.length > JOB_COMMAND_BYTES_MAX) return 'invalid'
   const text = value.toString()
-  if (text === 'keep' || text === 'replace' || text === 'update' || text === 'cancel') return { action: text, id }
+  const action = text.endsWith(ORDERED_SUFFIX) ? text.slice(0, -ORDERED_SUFFIX.length) : text
+  if (action === 'keep' || action === 'replace' || action === 'update' || action === 'cancel') return { action, id }
   if (text === 'keep-retry') {
     const failedOffset = parseFailedOffset(String(headers.findLast(({ key }) => key === RETRY_HEADER)?.value))
     return { action: 'retry', id, failedOffset }
@@ -137,8 +140,8 @@ export function isOccurrence(headers: readonly Header[]): boolean {
   return /^s\d+-\d+ \d+ 0 /.test(String(headers.findLast(({ key }) => key === RETRY_HEADER)?.value))
 }
 
-/** Why a leader rejected a command. `neighbour` means that only other records of the batch were at fault. */
-export type JobRefusal = 'full' | 'invalid' | 'neighbour'
+/** Why a leader rejected a command. `crowded` means that the job's group holds too many jobs, and `neighbour` that only other records of the batch were at fault. */
+export type JobRefusal = 'full' | 'crowded' | 'invalid' | 'neighbour'
 
 /** Produce has one error code for a whole batch, so the cause is a prefix of the record's error message. */
 export function formatJobRefusal(kind: JobRefusal, message: string): string {
@@ -146,7 +149,7 @@ export function formatJobRefusal(kind: JobRefusal, message: string): string {
 }
 
 export function parseJobRefusal(text: string): { readonly kind: JobRefusal; readonly message: string } | undefined {
-  const match = /\[job (full|invalid|neighbour)\] (.*)$/s.exec(text)
+  const match = /\[job (full|crowded|invalid|neighbour)\] (.*)$/s.exec(text)
   return match === null ? undefined : { kind: match[1] as JobRefusal, message: match[2] }
 }
 

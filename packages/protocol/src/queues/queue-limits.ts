@@ -4,6 +4,7 @@ import { extensionCodec } from '../codec.ts'
 
 export const QueueSetting = {
   CONCURRENCY: 'odradek.queue.concurrency',
+  GROUP_CONCURRENCY: 'odradek.queue.group.concurrency',
   RATE: 'odradek.queue.rate',
   PAUSE: 'odradek.queue.pause',
   WORKER_PAUSE: 'odradek.queue.worker.pause'
@@ -14,6 +15,9 @@ export const PAUSE_SETTINGS: readonly string[] = [QueueSetting.PAUSE, QueueSetti
 
 /** A broker that enforces the settings lists this feature in its registration. It is never finalized. */
 export const QUEUE_LIMITS_FEATURE = 'odradek.queue.limits'
+/** The version of that feature from which a broker enforces GROUP_CONCURRENCY. */
+export const GROUP_LIMIT_VERSION = 2
+export const QUEUE_LIMITS_VERSIONS = { minVersion: 0, maxVersion: GROUP_LIMIT_VERSION } as const
 
 const DAY_MS = 86_400_000
 /** The largest values. A leader remembers the time of each start in a window, so `jobs` bounds its memory. */
@@ -38,18 +42,20 @@ export interface PausePeriod {
 
 export interface QueueSettings {
   readonly concurrency: number | undefined
+  readonly concurrencyPerGroup?: number | undefined
   readonly rate: QueueRate | undefined
   readonly pause: PausePeriod | undefined
   readonly workerPause: PausePeriod | undefined
 }
 
-export const HOLD_REASONS = ['pause', 'concurrency', 'rate'] as const
+export const HOLD_REASONS = ['pause', 'concurrency', 'rate', 'group'] as const
 export type HoldReason = (typeof HOLD_REASONS)[number]
 
 /** Ignores invalid values, which the controller does not store. */
 export function readQueueSettings(texts: ReadonlyMap<string, string | null>): QueueSettings {
   return {
     concurrency: parseConcurrency(texts.get(QueueSetting.CONCURRENCY) ?? ''),
+    concurrencyPerGroup: parseConcurrency(texts.get(QueueSetting.GROUP_CONCURRENCY) ?? ''),
     rate: parseRate(texts.get(QueueSetting.RATE) ?? ''),
     pause: parsePause(texts.get(QueueSetting.PAUSE) ?? ''),
     workerPause: parsePause(texts.get(QueueSetting.WORKER_PAUSE) ?? '')

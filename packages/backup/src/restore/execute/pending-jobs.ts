@@ -3,7 +3,15 @@
 
 import { findJobsTopic, SET_ASIDE_STATE_HEADER, type Uuid } from '@odradek/base'
 import { countRetries, readRetryState } from '@odradek/client/internal'
-import { decodeRecords, ExtensionValue, encodeBatch, JobLabel, type KafkaRecord, RecordBatch } from '@odradek/protocol'
+import {
+  decodeRecords,
+  ExtensionValue,
+  encodeBatch,
+  JobLabel,
+  type KafkaRecord,
+  RecordBatch,
+  readJobPriority
+} from '@odradek/protocol'
 import { coversTopic } from '../../catalog/coverage.ts'
 import type { Job } from '../../job.ts'
 import { appendBatches, type LogName } from '../../leaders.ts'
@@ -98,7 +106,9 @@ function encodeIds({ log, jobs }: Selection, timestamp: number): RecordBatch[] {
 
     const key = encodeControlKey(ExtensionValue.HELD_RECORDS)
     const value = encodeHeldValue(dueMs, encodeBatch({ records: [record] }))
-    const headers = [{ key: JobLabel.ID, value: Buffer.from(id) }]
+    const headers = [{ key: JobLabel.ID as string, value: Buffer.from(id) }]
+    const priority = readJobPriority(record.headers)
+    if (priority) headers.push({ key: JobLabel.PRIORITY, value: Buffer.from(String(priority)) })
     return encode(offset, { key, value, headers, timestamp }, { isControl: true })
   })
 

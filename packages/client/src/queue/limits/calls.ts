@@ -72,6 +72,7 @@ export async function readLimits(context: QueueContext, signal: AbortSignal): Pr
       ? { by: pause.by, since: pause.sinceMs, until: pause.untilMs < Infinity ? pause.untilMs : null }
       : null,
     concurrency: settings.concurrency ?? null,
+    concurrencyPerGroup: settings.concurrencyPerGroup ?? null,
     rate: settings.rate ?? null,
     heldBy: pause ? 'pause' : (HOLD_REASONS.find((reason) => reason === heldBy) ?? null)
   }
@@ -99,7 +100,11 @@ async function alter({ cluster, layout }: QueueContext, changes: SettingChanges,
     .catch((cause) => {
       // The values are valid, so a controller rejects them only if it, a broker or the topic cannot support them.
       if (!hasErrorCode(cause, ErrorCode.INVALID_CONFIG)) throw cause
-      const message = `The queue ${layout.name} cannot have this pause or limit, which needs Odradek 0.11 or later on every node, and for a limit one partition. ${cause.message}`
+      const needs =
+        changes[QueueSetting.GROUP_CONCURRENCY] == null
+          ? '0.11 or later on every node, and for a limit one partition'
+          : '0.12 or later on every node'
+      const message = `The queue ${layout.name} cannot have this pause or limit, which needs Odradek ${needs}. ${cause.message}`
       throw new KafkaError(cause.errorCode, { message: setsLimit(changes) ? `${message} ${REMEDY}` : message, cause })
     })
 

@@ -28,6 +28,7 @@ export interface QueuePause {
 export interface QueueLimits {
   readonly pause: QueuePause | null
   readonly concurrency: number | null
+  readonly concurrencyPerGroup: number | null
   readonly rate: QueueRate | null
   /** The pause, or the limit that keeps a waiting job from starting now. */
   readonly heldBy: HoldReason | null
@@ -43,12 +44,15 @@ export function setsLimit(changes: SettingChanges): boolean {
 }
 
 export function toLimitSettings(limits: LimitChanges, what = 'setLimits()'): SettingChanges {
-  requireOptions(what, limits, { concurrency: true, rate: true }, { limiter: 'rate' })
-  const { concurrency, rate } = limits ?? {}
+  requireOptions(what, limits, { concurrency: true, concurrencyPerGroup: true, rate: true }, { limiter: 'rate' })
+  const { concurrency, concurrencyPerGroup: perGroup, rate } = limits ?? {}
   const changes: Record<string, string | null> = {}
 
   if (concurrency != null) requireWithin('concurrency', concurrency, QUEUE_LIMITS_MAX.concurrency)
   if (concurrency !== undefined) changes[QueueSetting.CONCURRENCY] = concurrency === null ? null : String(concurrency)
+
+  if (perGroup != null) requireWithin('concurrencyPerGroup', perGroup, QUEUE_LIMITS_MAX.concurrency)
+  if (perGroup !== undefined) changes[QueueSetting.GROUP_CONCURRENCY] = perGroup === null ? null : String(perGroup)
 
   if (rate != null) {
     if (typeof rate !== 'object') throw invalidConfig(`rate must be { jobs, perMs } or null, not ${quoted(rate)}`)

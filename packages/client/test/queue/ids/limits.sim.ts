@@ -6,8 +6,12 @@ import { hostOf, PORT, SimCluster } from '../../../../../test/cluster/sim-cluste
 
 type Delivery = { close(): void; constructor: new (...parameters: unknown[]) => Delivery }
 
-/** Gives the queue's partition a leader with room for three entries. */
-function scenario(title: string, body: (queue: Queue<string>, delivery: Delivery) => Promise<void>): void {
+/** Gives the queue's partition a leader with room for few entries. */
+function scenario(
+  title: string,
+  body: (queue: Queue<string>, delivery: Delivery) => Promise<void>,
+  capacity = 3
+): void {
   sweepSeeds(title, { seeds: 1 }, async (sim) => {
     const settings = { 'share.coordinator.state.topic.num.partitions': '1' }
     const [broker] = (await SimCluster.start(sim, { brokers: 1, isCombined: true, settings })).brokers
@@ -18,7 +22,7 @@ function scenario(title: string, body: (queue: Queue<string>, delivery: Delivery
     const partition = broker.server?.replicas.get('sync.jobs', 0) ?? assert.fail()
     const original = partition.clientLog as unknown as Delivery
     original.close()
-    const delivery = new original.constructor(broker.node.world, partition, 3)
+    const delivery = new original.constructor(broker.node.world, partition, capacity)
     Object.assign(partition, { clientLog: delivery })
     await sim.complete(body(queue, delivery))
   })
@@ -83,3 +87,22 @@ scenario('a leader without ids stores no command', async (queue, delivery) => {
   await assert.rejects(queue.schedule('a', 'v', { everyMs: 1000 }), unsupported)
   assert.deepEqual([await queue.listWaiting(), await queue.listDelayed()], [[], []])
 })
+
+scenario(
+  'neither one group nor a bulk locks the others out',
+  async (queue) => {
+    // At this capacity, the last 100 places are for groups with fewer than two jobs, and priorities have 50 more.
+    const add = (length: number, options: object) => queue.addMany(Array(length).fill({ value: 'v', ...options }))
+    const full = { reason: 'JOB_IDS_FULL' }
+    await assert.rejects(add(450, { group: 'noisy' }), { ...full, details: { queue: 'sync', group: 'noisy' } })
+    assert.equal((await queue.counts({ group: 'noisy' })).waiting, 400)
+    await assert.rejects(add(1, { group: 'noisy', priority: 9 }), full)
+    await add(2, { group: 'quiet' })
+
+    await queue.addMany(Array.from({ length: 98 }, (_, at) => ({ value: 'v', id: String(at) })))
+    await assert.rejects(add(1, { id: 'more' }), full)
+    await add(50, { priority: 1 })
+    await assert.rejects(add(1, { priority: 1 }), full)
+  },
+  500
+)

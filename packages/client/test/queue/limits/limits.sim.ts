@@ -15,7 +15,7 @@ interface Scene {
 }
 
 const HOUR_MS = 3_600_000
-const NO_LIMITS = { pause: null, concurrency: null, rate: null, heldBy: null }
+const NO_LIMITS = { pause: null, concurrency: null, concurrencyPerGroup: null, rate: null, heldBy: null }
 const config = { 'offsets.topic.num.partitions': 1, 'share.coordinator.state.topic.num.partitions': 1 }
 
 function scenario(title: string, body: (scene: Scene) => Promise<void>, { brokers = 1, partitions = 1 } = {}): void {

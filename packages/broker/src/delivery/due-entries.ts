@@ -1,0 +1,220 @@
+// The order in which a queue's held jobs are released (docs/internals/job-order.md). It uses no clock.
+//
+// An entry waits in a heap until it is due, and then in the lane of its priority and group. The lanes of a priority
+// form a ring. Removed and blocked entries leave a heap when they reach its top, and an entry may be in it twice.
+import { Heap } from '@odradek/base'
+import { findJobGroup, JOB_PRIORITY_MAX } from '@odradek/protocol'
+import type { JobEntry } from './held-group.ts'
+
+/** After this many jobs in a row have overtaken a lower priority, one job of a lower priority is next. */
+export const OVERTAKES_MAX = 9
+/** The heaps are rebuilt when they have this many more elements than twice the number of entries. */
+const STALE_MAX = 1024
+
+interface Lane {
+  readonly group: string
+  heap: Heap<JobEntry>
+}
+
+interface Rules {
+  isBlocked(entry: JobEntry): boolean
+  /** The number of further jobs that the group may start. */
+  countPlaces(group: string): number
+}
+
+const createHeap = () => new Heap<JobEntry>((a, b) => a.dueMs - b.dueMs || a.offset - b.offset)
+
+export class DueEntries {
+  readonly byId = new Map<string, JobEntry>()
+  readonly #rules: Rules
+  #upcoming = createHeap()
+  /** For each priority, the lanes by group, in the order of their turns. */
+  readonly #rings = Array.from({ length: JOB_PRIORITY_MAX + 1 }, () => new Map<string, Lane>())
+  #elementCount = 0
+  #nowMs = -Infinity
+  /** No entry in a lane is due later. */
+  #latestDueMs = -Infinity
+  /** The priorities, starting with the one that has waited longest for a release. */
+  readonly #byWait = new Set(this.#rings.keys())
+  #overtakes = 0
+  /** For each entry of the last list, the value of `#overtakes` after its release. */
+  #listed = new Map<JobEntry, number>()
+
+  constructor(rules: Rules) {
+    this.#rules = rules
+  }
+
+  enqueue(entry: JobEntry): void {
+    this.#place(entry)
+    // An id that is replaced again and again with a long delay would otherwise fill the memory.
+    if (this.#elementCount > 2 * this.byId.size + STALE_MAX) this.#rebuild()
+  }
+
+  /** Moves the entries that are due into their lanes, or back if the clock was set back. */
+  advance(nowMs: number): void {
+    this.#nowMs = nowMs
+    if (nowMs < this.#latestDueMs) this.#rebuild()
+
+    for (let first = this.#findFirst(this.#upcoming); first && first.dueMs <= nowMs; ) {
+      this.#take(this.#upcoming)
+      this.#place(first)
+      first = this.#findFirst(this.#upcoming)
+    }
+  }
+
+  /** The due time of an entry that was ready at the last `advance`, or else the next due time, or Infinity. */
+  get nextMs(): number {
+    const upcomingMs = this.#findFirst(this.#upcoming)?.dueMs ?? Infinity
+    return Math.min(upcomingMs, this.findReady(0)?.dueMs ?? Infinity)
+  }
+
+  get hasLaneAtLimit(): boolean {
+    const isAtLimit = ({ group }: Lane) => this.#rules.countPlaces(group) <= 0
+    return this.#rings.some((_, priority) => this.#listLanes(priority).some(isAtLimit))
+  }
+
+  /** Any entry with at least this priority that may be released. */
+  findReady(priorityMin: number): JobEntry | undefined {
+    for (let priority = JOB_PRIORITY_MAX; priority >= priorityMin; priority--) {
+      if (this.#rings[priority].size === 0) continue
+
+      const lane = this.#listLanes(priority).find(({ group }) => this.#rules.countPlaces(group) > 0)
+      if (lane !== undefined) return lane.heap.first
+    }
+    return undefined
+  }
+
+  /** The entries in the order of their release. Only `onReleased` uses up a turn, because a release may take fewer. */
+  listDue(nowMs: number, countMax: number): JobEntry[] {
+    this.advance(nowMs)
+    const starts = new Map<string, number>()
+    const hasPlace = ({ group }: Lane) => this.#rules.countPlaces(group) > (starts.get(group) ?? 0)
+    const levels = this.#rings
+      .flatMap((ring, priority) => (ring.size === 0 ? [] : { priority, turns: this.#listTurns(priority, hasPlace) }))
+      .map((level) => ({ ...level, lane: level.turns.next().value }))
+      .reverse()
+
+    const byWait = new Set(this.#byWait)
+    let overtakes = this.#overtakes
+    this.#listed = new Map()
+    while (this.#listed.size < countMax) {
+      // A job of another priority may have taken the group's last place.
+      for (const level of levels) {
+        if (level.lane !== undefined && !hasPlace(level.lane)) level.lane = level.turns.next().value
+      }
+      const waiting = levels.filter(({ lane }) => lane !== undefined)
+      const priorities = waiting.map(({ priority }) => priority)
+      const choice = choosePriority(priorities, { overtakes, byWait })
+      const level = waiting.find(({ priority }) => priority === choice.priority)
+      const entry = level?.lane?.heap.first
+      if (level?.lane === undefined || entry === undefined) break
+
+      const { group, heap } = level.lane
+      while (this.#findFirst(heap) === entry) this.#take(heap)
+      overtakes = choice.overtakes
+      this.#listed.set(entry, overtakes)
+      starts.set(group, (starts.get(group) ?? 0) + 1)
+      moveToEnd(byWait, level.priority)
+      level.lane = level.turns.next().value
+    }
+
+    const due = [...this.#listed.keys()]
+    for (const entry of due) this.#place(entry)
+    return due
+  }
+
+  /** Uses up the turn of an entry of the last list. */
+  onReleased(entry: JobEntry): void {
+    const { priority = 0 } = entry
+    this.#overtakes = this.#listed.get(entry) ?? 0
+    moveToEnd(this.#byWait, priority)
+
+    const ring = this.#rings[priority]
+    const lane = ring.get(findJobGroup(entry.id))
+    if (lane === undefined || ring.size === 1) return
+    ring.delete(lane.group)
+    ring.set(lane.group, lane)
+  }
+
+  /** Yields the lanes of a ring, round after round. The caller takes an entry from each. */
+  *#listTurns(priority: number, hasPlace: (lane: Lane) => boolean): Generator<Lane, undefined> {
+    for (let round: Iterable<Lane> = this.#listLanes(priority); ; ) {
+      const served: Lane[] = []
+      for (const lane of round) {
+        if (!hasPlace(lane) || this.#findFirst(lane.heap) === undefined) continue
+        served.push(lane)
+        yield lane
+      }
+      if (served.length === 0) return undefined
+      round = served
+    }
+  }
+
+  /** Yields the lanes that have an entry, and deletes the others. */
+  *#listLanes(priority: number): Generator<Lane> {
+    const ring = this.#rings[priority]
+    for (const lane of ring.values()) {
+      if (this.#findFirst(lane.heap) === undefined) ring.delete(lane.group)
+      else yield lane
+    }
+  }
+
+  #place(entry: JobEntry): void {
+    this.#elementCount++
+    if (entry.dueMs > this.#nowMs) {
+      this.#upcoming.add(entry)
+      return
+    }
+
+    const ring = this.#rings[entry.priority ?? 0]
+    const group = findJobGroup(entry.id)
+    const lane = ring.get(group) ?? { group, heap: createHeap() }
+    ring.set(group, lane)
+    lane.heap.add(entry)
+    this.#latestDueMs = Math.max(this.#latestDueMs, entry.dueMs)
+  }
+
+  /** The groups keep their places in the rings. */
+  #rebuild(): void {
+    this.#upcoming = createHeap()
+    this.#elementCount = 0
+    this.#latestDueMs = -Infinity
+    for (const lane of this.#rings.flatMap((ring) => [...ring.values()])) lane.heap = createHeap()
+    for (const entry of this.byId.values()) this.#place(entry)
+
+    for (const ring of this.#rings) {
+      for (const { group, heap } of ring.values()) {
+        if (heap.first === undefined) ring.delete(group)
+      }
+    }
+  }
+
+  #findFirst(heap: Heap<JobEntry>): JobEntry | undefined {
+    for (let first = heap.first; first !== undefined; first = heap.first) {
+      if (this.byId.get(first.id) === first && first.producerId < 0 && !this.#rules.isBlocked(first)) return first
+      this.#take(heap)
+    }
+    return undefined
+  }
+
+  #take(heap: Heap<JobEntry>): void {
+    heap.take()
+    this.#elementCount--
+  }
+}
+
+/** `waiting` has the priorities with a ready job, highest first. Returns the next one, and the new `overtakes`. */
+function choosePriority(
+  waiting: readonly number[],
+  { overtakes, byWait }: { readonly overtakes: number; readonly byWait: ReadonlySet<number> }
+): { priority: number | undefined; overtakes: number } {
+  const [highest] = waiting
+  if (waiting.length <= 1) return { priority: highest, overtakes: 0 }
+  if (overtakes < OVERTAKES_MAX) return { priority: highest, overtakes: overtakes + 1 }
+  return { priority: byWait.values().find((each) => each !== highest && waiting.includes(each)), overtakes: 0 }
+}
+
+function moveToEnd(set: Set<number>, value: number): void {
+  set.delete(value)
+  set.add(value)
+}
