@@ -46,6 +46,7 @@ const ROWS: Record<string, Row> = {
   'add-delayed': { peers: ['BullMQ'], prepare: prepareQueue, target: PLAIN_ADD },
   'add-concurrent': { peers: ['BullMQ'], prepare: prepareQueue },
   process: { peers: ['BullMQ'], prepare: prepareQueue },
+  priority: { peers: ['BullMQ'], prepare: prepareQueue, target: { ratio: 1, party: 'BullMQ' } },
   sink: { peers: ['Debezium'], prepare: prepareSink, target: { ratio: 1, party: 'Debezium' } }
 }
 
@@ -70,9 +71,17 @@ if (values.old !== undefined) builds.push({ name: 'old', package: resolve(values
 /** Returns the median of each party. */
 async function measureRow(row: string): Promise<Map<string, number>> {
   await using stack = new AsyncDisposableStack()
-  const { bootstrapServers: brokers } = stack.use(await startBroker({ builtPackage }))
+  const { bootstrapServers: brokers, pid: brokerPid } = stack.use(await startBroker({ builtPackage }))
   const kafka = stack.use(new Kafka({ brokers }))
-  const measure = await ROWS[row].prepare({ row, scale: Number(values.scale), builtPackage, brokers, kafka, stack })
+  const measure = await ROWS[row].prepare({
+    row,
+    scale: Number(values.scale),
+    builtPackage,
+    brokers,
+    brokerPid,
+    kafka,
+    stack
+  })
 
   const parties = [...builds, ...(values.alone ? [] : ROWS[row].peers.map((name) => ({ name })))]
   const samples = parties.map((): number[] => [])

@@ -14,6 +14,7 @@ export interface Load {
   /** The CPU time of the warm-up and of the measurement, if the row has no backlog. */
   readonly phaseSeconds?: number
   readonly redis?: Redis
+  readonly brokerPid?: number
   readonly stateDir?: string
 }
 
@@ -59,6 +60,19 @@ export async function measureCalls(
 
   await runPhase()
   report(...(await runPhase()))
+}
+
+/** Runs `round` three times, and measures the last two, including the CPU time of the server. */
+export async function measureWithServer(serverPid: number, round: (records: number) => Promise<void>): Promise<never> {
+  const { cpuSeconds } = await import('../support.ts')
+  const readBoth = () => readCpuSeconds() + cpuSeconds(serverPid)
+  const records = Math.ceil(load.records / 3)
+
+  await round(records)
+  const startSeconds = readBoth()
+  await round(records)
+  await round(records)
+  report(readBoth() - startSeconds, 2 * records)
 }
 
 /**

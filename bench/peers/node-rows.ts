@@ -30,8 +30,8 @@ export const prepareConsumer: Prepare = async ({ row, scale, brokers, kafka }) =
   return (party, id) => runProgram('client.ts', { row, party, id, brokers, records })
 }
 
-export const prepareQueue: Prepare = async ({ row, scale, brokers, stack }) => {
+export const prepareQueue: Prepare = async ({ row, scale, brokers, brokerPid, stack }) => {
   const redis = await startRedis(stack, 'everysec')
   const size = { records: Math.round(24_000 * scale), phaseSeconds: 0.6 * scale }
-  return (party, id) => runProgram('queue.ts', { row, party, id, brokers, redis, ...size })
+  return (party, id) => runProgram('queue.ts', { row, party, id, brokers, brokerPid, redis, ...size })
 }

@@ -7,7 +7,8 @@ import type { Redis } from './redis.ts'
 
 export interface Queue {
   add(order: Order, delayMs?: number): Promise<unknown>
-  addMany(orders: Order[]): Promise<unknown>
+  /** A priority is from 1 to 9, and the highest runs first. */
+  addMany(orders: Order[], pickPriority?: (index: number) => number): Promise<unknown>
   work(handle: (order: Order) => Promise<void>): unknown
   /** Also stops the workers. */
   close(): Promise<unknown>
@@ -36,7 +37,8 @@ export function openOdradek(name: string, kafka: Kafka): Queue {
   const recommended = { backoff: { initialMs: 5000, maxMs: 3_600_000 }, timeoutMs: 20_000 }
   return {
     add: (order, delayMs) => queue.add(order, { delayMs }),
-    addMany: (orders) => queue.addMany(orders.map((value) => ({ value }))),
+    addMany: (orders, pickPriority) =>
+      queue.addMany(orders.map((value, at) => (pickPriority ? { value, priority: pickPriority(at) } : { value }))),
     work: (handle) => queue.work((job) => handle(job.value), { concurrency, attempts, ...recommended }),
     close: () => kafka.close()
   }
@@ -49,7 +51,10 @@ export function openBullMq(name: string, { port, clientFolder }: Redis): Queue {
   const opened: Closable[] = [queue]
   return {
     add: (order, delay) => queue.add('job', order, { delay }),
-    addMany: (orders) => queue.addBulk(orders.map((data) => ({ name: 'job', data }))),
+    addMany: (orders, pickPriority) =>
+      queue.addBulk(
+        orders.map((data, at) => ({ name: 'job', data, opts: pickPriority && { priority: 10 - pickPriority(at) } }))
+      ),
     work: (handle) => opened.push(new Worker(name, (job) => handle(job.data), { connection, concurrency })),
     close: () => Promise.all(opened.map((each) => each.close()))
   }

@@ -1,7 +1,7 @@
 // The queue rows of bench/peers.ts. Neither party waits for the disk.
 import assert from 'node:assert/strict'
 import { setImmediate } from 'node:timers/promises'
-import { load, loadModule, measureBacklog, measureCalls } from './meter.ts'
+import { load, loadModule, measureBacklog, measureCalls, measureWithServer } from './meter.ts'
 import { pickOrder } from './orders.ts'
 import { openBullMq, openOdradek } from './queue-clients.ts'
 
@@ -11,10 +11,30 @@ const queue =
     ? openBullMq(id, redis)
     : openOdradek(id, new (loadModule<typeof import('odradek')>('odradek').Kafka)({ brokers }))
 
-if (load.row === 'process') {
-  for (let added = 0; added < load.records; added += 500) {
-    await queue.addMany(Array.from({ length: 500 }, (_, at) => pickOrder(added + at)))
+async function addBacklog(records: number, pickPriority?: (index: number) => number): Promise<void> {
+  for (let added = 0; added < records; added += 500) {
+    const orders = Array.from({ length: Math.min(500, records - added) }, (_, at) => pickOrder(added + at))
+    await queue.addMany(orders, pickPriority)
   }
+}
+
+if (load.row === 'priority') {
+  let round = { left: 0, added: Promise.withResolvers<void>(), finished: Promise.withResolvers<void>() }
+  void queue.work(async (order) => {
+    assert.ok(order.items.length > 0)
+    // The handlers wait until the backlog is complete, so that the server has to order all of it.
+    await round.added.promise
+    await setImmediate()
+    if (--round.left === 0) round.finished.resolve()
+  })
+  await measureWithServer(Number(party.name === 'BullMQ' ? redis?.pid : load.brokerPid), async (records) => {
+    round = { left: records, added: Promise.withResolvers(), finished: Promise.withResolvers() }
+    await addBacklog(records, (index) => 1 + (index % 9))
+    round.added.resolve()
+    await round.finished.promise
+  })
+} else if (load.row === 'process') {
+  await addBacklog(load.records)
   const count = measureBacklog()
   await queue.work(async (order) => {
     assert.ok(order.items.length > 0)

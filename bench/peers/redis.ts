@@ -8,6 +8,7 @@ import { startProcess } from './row.ts'
 
 export interface Redis {
   readonly port: number
+  readonly pid: number
   /** The folder in which BullMQ and ioredis are installed. */
   readonly clientFolder: string
 }
@@ -30,7 +31,7 @@ export async function startRedis(stack: AsyncDisposableStack, appendfsync: 'ever
   const args = ['--bind', '127.0.0.1', '--port', `${port}`, ...persistence]
   const { child } = stack.use(startProcess(join(installed, 'env/bin/redis-server'), args))
   for await (const line of createInterface(child.stdout)) {
-    if (line.includes('Ready to accept connections')) return { port, clientFolder }
+    if (line.includes('Ready to accept connections')) return { port, pid: Number(child.pid), clientFolder }
   }
   throw new Error('Redis exited during startup')
 }

@@ -18,6 +18,7 @@ export interface Setup {
   readonly scale: number
   readonly builtPackage: string
   readonly brokers: string
+  readonly brokerPid: number
   readonly kafka: Kafka
   readonly stack: AsyncDisposableStack
 }

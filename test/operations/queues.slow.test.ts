@@ -346,3 +346,36 @@ test('queue delete --results also deletes the results topic', async () => {
   await succeeds('odradek queue delete archives --results')
   await eventually(async () => assert.ok(!(await admin.listTopics()).has('archives.jobs.results')))
 })
+
+test('priorities and groups are listed, counted and limited, and a job is cancelled only in its group', async () => {
+  await using queue = kafka.queue<string>('tenants', { partitions: 2 })
+  await queue.addMany([
+    { value: 'plain' },
+    { value: 'ungrouped', id: 'sync' },
+    { value: 'urgent', priority: 7 },
+    { value: 'of ann', id: 'sync', group: '<ann>', priority: 2 },
+    { value: 'of bob', id: 'sync', group: 'bob' },
+    { value: 'later', group: 'bob', delayMs: 86_400_000 }
+  ])
+
+  assert.match(await succeeds('odradek queue priorities tenants -o table'), /7 +1\n *2 +1\n *0 +3\n/)
+  assert.match(await succeeds('odradek queue groups tenants -o table'), /bob +1 +0 +1\n<ann> +1 +0 +0\n/)
+  assert.match(await succeeds('odradek queue jobs tenants -o table'), /sync +<ann> +2 +waiting/)
+  assert.match(await succeeds('GET /api/queues/tenants/breakdown'), /"groupCount": ?2/)
+  assert.match(await succeeds('GET /queues/tenants?state=breakdown'), /Priority.*Group.*bob.*ann/s)
+  const page = await succeeds('GET /queues/tenants')
+  assert.match(page, /name="group" value="bob"/)
+  assert.doesNotMatch(page, /<ann>/)
+
+  await succeeds('odradek queue cancel tenants sync --group <ann>')
+  await succeeds('POST /queues/tenants/cancel id=sync&group=bob')
+  assert.match(await succeeds('POST /api/queues/tenants/cancel {"id":"sync","group":"bob"}'), /"hadJob": ?false/)
+  assert.deepEqual((await queue.listWaiting()).map(({ value }) => value).sort(), ['plain', 'ungrouped', 'urgent'])
+
+  assert.match(await succeeds('odradek queue limit tenants --concurrency-per-group 3'), /"concurrencyPerGroup": ?3/)
+  assert.match(await succeeds('GET /queues/tenants'), /Limit per group: 3/)
+  await succeeds('POST /api/queues/tenants/limits {"concurrencyPerGroup":2}')
+  assert.match(await succeeds('odradek queue ls tenants'), /"concurrencyPerGroup": ?2/)
+  await succeeds('POST /queues/tenants/limits concurrency=&concurrencyPerGroup=&rate=')
+  assert.equal((await queue.limits()).concurrencyPerGroup, null)
+})

@@ -92,3 +92,25 @@ test('on Apache Kafka, the calls for pauses and limits fail with the reason', { 
   ]
   for (const call of calls) await assert.rejects(call(), /Odradek 0\.11 or later/)
 })
+
+test('the metrics count waiting jobs by priority and by group', async () => {
+  await using broker = await startKafka({ config: { 'odradek.metrics.listener': '127.0.0.1:0' } })
+  await using kafka = new Kafka({ brokers: broker.bootstrapServers, logger: {} })
+  const queue = kafka.queue<string>('sms')
+  await queue.setLimits({ concurrencyPerGroup: 5 })
+  await queue.addMany([
+    ...['ann', 'ann', 'ann', 'bob'].map((group) => ({ value: 'now', group })),
+    { value: 'urgent', priority: 4 },
+    { value: 'later', group: 'cem', priority: 4, delayMs: HOUR_MS }
+  ])
+
+  const [node] = broker.brokers
+  assert.ok(node instanceof BrokerInProcess)
+  const text = await (await fetch(`http://127.0.0.1:${node.server?.metricsPort}/metrics`)).text()
+  assert.deepEqual(text.match(/^odradek_queue_\w*(group|priority).*/gm), [
+    'odradek_queue_group_concurrency_limit{queue="sms"} 5',
+    'odradek_queue_priority_waiting_jobs{queue="sms",priority="4"} 1',
+    'odradek_queue_waiting_groups{queue="sms"} 2',
+    'odradek_queue_largest_group_waiting_jobs{queue="sms"} 3'
+  ])
+})

@@ -43,7 +43,7 @@ import { serveMetrics } from './metrics-endpoint.ts'
 import { type MeasuredListeners, networkFamilies } from './network-metrics.ts'
 import { logSizeFamilies, partitionFamilies } from './partition-metrics.ts'
 import { counter, type Family, formatFamilies, gauge, labelled, type Sample } from './prometheus-text.ts'
-import { failedJobSamples, queueLimitFamilies } from './queue-metrics.ts'
+import { failedJobSamples, queueLimitFamilies, queueOrderFamilies } from './queue-metrics.ts'
 import { QuorumMetrics } from './quorum-metrics.ts'
 import { quotaFamilies } from './quota-metrics.ts'
 import { type RemoteEnds, remoteEnds } from './remote-ends.ts'
@@ -219,6 +219,7 @@ export class NodeMetrics {
     }
     yield { name: 'odradek_queue_failed_jobs', type: 'gauge', samples: failedJobs }
     yield* queueLimitFamilies(broker)
+    yield* queueOrderFamilies(broker)
     yield* shareFamilies(broker.sharing)
     yield* transactionFamilies(broker, transactionStates)
     yield* broker.scrubber?.metrics() ?? []

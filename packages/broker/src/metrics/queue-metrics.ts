@@ -5,9 +5,12 @@ import {
   findActivePause,
   findQueueCandidate,
   HOLD_REASONS,
+  JOB_ID_PARTITION,
   readQueueSettings
 } from '@odradek/protocol'
+import { breakDownJobs } from '../backlog/job-breakdown.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
+import { findDelivery } from '../delivery/deliveries.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import { shareSettings } from '../share/share-settings.ts'
 import type { Sharing } from '../share/sharing.ts'
@@ -20,22 +23,23 @@ const TIMEOUT_MS = 2000
 export function* queueLimitFamilies(
   broker: ClusterView & { readonly replicas: ReplicaManager; readonly sharing: Sharing }
 ): Generator<Family> {
-  const [paused, concurrencies, jobs, windows, held]: Sample[][] = [[], [], [], [], []]
+  const [paused, concurrencies, perGroup, jobs, windows, held]: Sample[][] = [[], [], [], [], [], []]
   for (const { name, partitions } of broker.replicas.topics()) {
     const names = findQueueCandidate(name)
     if (names?.topic !== name || !partitions[0]?.isLeader) continue
 
     const labels = { queue: names.name }
     const settings = readQueueSettings(broker.image.configs(CONFIG_RESOURCE_TOPIC, name))
-    const { concurrency, rate } = settings
+    const { concurrency, concurrencyPerGroup, rate } = settings
     const isPaused = findActivePause(settings, broker.world.clock.now()) !== undefined
     paused.push({ labels, value: Number(isPaused) })
     if (concurrency !== undefined) concurrencies.push({ labels, value: concurrency })
+    if (concurrencyPerGroup !== undefined) perGroup.push({ labels, value: concurrencyPerGroup })
     if (rate !== undefined) {
       jobs.push({ labels, value: rate.jobs })
       windows.push({ labels, value: rate.perMs / 1000 })
     }
-    if (!isPaused && concurrency === undefined && rate === undefined) continue
+    if (!isPaused && (concurrency ?? concurrencyPerGroup ?? rate) === undefined) continue
 
     const heldBy = isPaused ? 'pause' : broker.sharing.partitions.findHoldReason(name)
     for (const reason of HOLD_REASONS) held.push({ labels: { ...labels, reason }, value: Number(reason === heldBy) })
@@ -43,9 +47,38 @@ export function* queueLimitFamilies(
 
   yield { name: 'odradek_queue_paused', type: 'gauge', samples: paused }
   yield { name: 'odradek_queue_concurrency_limit', type: 'gauge', samples: concurrencies }
+  yield { name: 'odradek_queue_group_concurrency_limit', type: 'gauge', samples: perGroup }
   yield { name: 'odradek_queue_rate_limit_jobs', type: 'gauge', samples: jobs }
   yield { name: 'odradek_queue_rate_limit_window_seconds', type: 'gauge', samples: windows }
   yield { name: 'odradek_queue_held_back', type: 'gauge', samples: held }
+}
+
+/** Only for queues that have such jobs now. No label has a group's name, because their number is unbounded. */
+export function* queueOrderFamilies(
+  broker: Pick<ClusterView, 'world'> & { readonly replicas: ReplicaManager }
+): Generator<Family> {
+  const [byPriority, groupCounts, largest]: Sample[][] = [[], [], []]
+  for (const { name, partitions } of broker.replicas.topics()) {
+    const partition = partitions[JOB_ID_PARTITION]
+    const delivery = partition && findDelivery(partition)
+    const queue = findQueueCandidate(name)?.name
+    if (queue === undefined || delivery?.jobs?.isEmpty !== false) continue
+
+    const snapshot = { held: delivery.listWaiting() ?? [], running: new Map(), unfinished: [] }
+    const { waitingByPriority, groups } = breakDownJobs({ ...snapshot, nowMs: broker.world.clock.now() })
+    for (const [priority, value] of waitingByPriority.entries()) {
+      if (priority > 0 && value > 0) byPriority.push({ labels: { queue, priority: String(priority) }, value })
+    }
+
+    const backlogs = Array.from(groups.values(), ({ waiting }) => waiting).filter((waiting) => waiting > 0)
+    if (backlogs.length === 0) continue
+    groupCounts.push({ labels: { queue }, value: backlogs.length })
+    largest.push({ labels: { queue }, value: backlogs.reduce((most, waiting) => Math.max(most, waiting)) })
+  }
+
+  yield { name: 'odradek_queue_priority_waiting_jobs', type: 'gauge', samples: byPriority }
+  yield { name: 'odradek_queue_waiting_groups', type: 'gauge', samples: groupCounts }
+  yield { name: 'odradek_queue_largest_group_waiting_jobs', type: 'gauge', samples: largest }
 }
 
 export async function failedJobSamples(

@@ -12,6 +12,7 @@ import {
   listJobs,
   listQueueNames,
   listSchedules,
+  readJobBreakdown,
   resolveFailedJobs
 } from '@odradek/operations/queues'
 import { HttpError } from '../http.ts'
@@ -55,6 +56,16 @@ export const queueApiRoutes: readonly QueueRoute[] = [
   },
   {
     method: 'GET',
+    path: '/api/queues/{queue}/breakdown',
+    permission: 'broker: Read topic',
+    about: 'The waiting jobs of a queue by priority, and the counts of its 100 largest groups',
+    response: named('JobBreakdown'),
+    run: async ({ clients, params: { queue }, request: { signal } }) => ({
+      body: await readJobBreakdown(clients, { queue, signal })
+    })
+  },
+  {
+    method: 'GET',
     path: '/api/queues/{queue}/errors',
     permission: 'broker: Read topic',
     about: 'The failed jobs of a queue, grouped by their error, largest group first',
@@ -80,11 +91,16 @@ export const queueApiRoutes: readonly QueueRoute[] = [
     path: '/api/queues/{queue}/cancel',
     permission: 'broker: Write topic',
     about: 'Cancels the pending job and the schedule of an id',
-    fields: { id: { type: 'string', description: 'the id that add() or schedule() gave' } },
+    fields: {
+      id: { type: 'string', description: 'the id that add() or schedule() gave' },
+      group: { type: 'string', description: 'the group with which the job was added' }
+    },
     required: ['id'],
     response: named('Cancellation'),
-    run: async ({ clients, params: { queue }, fields: { id } }) => ({
-      body: (await cancelJobs(clients, { queue, ids: [String(id)] }))[0]
+    run: async ({ clients, params: { queue }, fields: { id, group } }) => ({
+      body: (
+        await cancelJobs(clients, { queue, ids: [String(id)], group: group == null ? undefined : String(group) })
+      )[0]
     })
   },
   forFailedJobs('retry', 'Runs failed jobs again'),
@@ -104,6 +120,7 @@ export const queueApiRoutes: readonly QueueRoute[] = [
     about: 'Sets limits for all workers. Null removes a limit, and an omitted limit stays',
     fields: {
       concurrency: { type: ['integer', 'null'], description: 'the most jobs that run at once' },
+      concurrencyPerGroup: { type: ['integer', 'null'], description: 'the most jobs of one group that run at once' },
       rate: { type: ['object', 'null'], description: '{ jobs, perMs }: the most jobs that start in any window' }
     },
     response: named('QueueLimits'),
@@ -140,11 +157,16 @@ function readNumber(value: unknown, name: string): number {
   throw new HttpError(400, `${name} must be a number, without quotes`)
 }
 
-function readLimits({ concurrency, rate }: Readonly<Record<string, unknown>>): LimitChanges {
-  if (concurrency === undefined && rate === undefined) throw new HttpError(400, 'Give a concurrency or a rate')
+function readLimits({ concurrency, concurrencyPerGroup, rate }: Readonly<Record<string, unknown>>): LimitChanges {
+  if ([concurrency, concurrencyPerGroup, rate].every((value) => value === undefined)) {
+    throw new HttpError(400, 'Give a concurrency, a concurrencyPerGroup or a rate')
+  }
+
+  const readCount = (value: unknown, name: string) =>
+    value === undefined || value === null ? value : readNumber(value, name)
   return {
-    concurrency:
-      concurrency === undefined || concurrency === null ? concurrency : readNumber(concurrency, 'concurrency'),
+    concurrency: readCount(concurrency, 'concurrency'),
+    concurrencyPerGroup: readCount(concurrencyPerGroup, 'concurrencyPerGroup'),
     rate: rate === undefined || rate === null ? rate : readRate(rate)
   }
 }

@@ -42,7 +42,17 @@ import type {
   Unsearched,
   User
 } from '@odradek/operations'
-import type { Cancellation, ErrorGroup, ErrorGroups, JobRow, QueueRow, ScheduleRow } from '@odradek/operations/queues'
+import type {
+  Cancellation,
+  ErrorGroup,
+  ErrorGroups,
+  JobBreakdown,
+  JobGroupRow,
+  JobRow,
+  PriorityRow,
+  QueueRow,
+  ScheduleRow
+} from '@odradek/operations/queues'
 import type { Undecoded } from '@odradek/operations/undecoded'
 
 export interface Schema {
@@ -278,6 +288,7 @@ const topicSchemas = {
     problem: optional(text),
     pause: optional(named('QueuePause')),
     concurrency: optional(integer),
+    concurrencyPerGroup: optional(integer),
     rate: optional(named('QueueRate')),
     heldBy: optional(holdReason),
     limitsProblem: optional(text)
@@ -294,6 +305,8 @@ const topicSchemas = {
   Job: objectOf<JobRow>({
     id: optional(text),
     customId: optional(text),
+    priority: optional(integer),
+    group: optional(text),
     ticket: optional(text),
     state: oneOf('waiting', 'active', 'delayed', 'failed'),
     time,
@@ -303,6 +316,11 @@ const topicSchemas = {
     error: optional(text),
     cause: optional(text),
     stack: optional(text)
+  }),
+  JobBreakdown: objectOf<JobBreakdown>({
+    priorities: listOf(objectOf<PriorityRow>({ priority: integer, waiting: integer })),
+    groups: listOf(objectOf<JobGroupRow>({ group: text, waiting: integer, active: integer, delayed: integer })),
+    groupCount: integer
   }),
   ErrorGroups: objectOf<ErrorGroups>({
     groups: listOf(

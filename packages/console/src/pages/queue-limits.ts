@@ -15,15 +15,23 @@ export const queueLimitRoutes: readonly Route<Redirect>[] = [
   }),
   createRoute('resume', (queue) => queue.resume()),
   createRoute('limits', (queue, form) => {
-    if (!form.has('concurrency') && !form.has('rate')) throw new HttpError(400, 'Specify a concurrency or a rate')
+    if (!['concurrency', 'concurrencyPerGroup', 'rate'].some((name) => form.has(name))) {
+      throw new HttpError(400, 'Specify a concurrency or a rate')
+    }
     const read = (name: string) => (form.has(name) ? form.get(name)?.trim() || 'none' : undefined)
-    return queue.setLimits(parseLimits({ concurrency: read('concurrency'), rate: read('rate') }))
+    return queue.setLimits(
+      parseLimits({
+        concurrency: read('concurrency'),
+        concurrencyPerGroup: read('concurrencyPerGroup'),
+        rate: read('rate')
+      })
+    )
   })
 ]
 
-/** The state that a form replaces: Save sets both limits, and the other forms set the pause. */
-const replacedBy = (step: string, { pause, concurrency, rate }: QueueRow | QueueLimits) =>
-  step === 'limits' ? [concurrency, rate?.jobs, rate?.perMs] : [pause?.since, pause?.until]
+/** The state that a form replaces: Save sets all limits, and the other forms set the pause. */
+const replacedBy = (step: string, { pause, concurrency, concurrencyPerGroup, rate }: QueueRow | QueueLimits) =>
+  step === 'limits' ? [concurrency, concurrencyPerGroup, rate?.jobs, rate?.perMs] : [pause?.since, pause?.until]
 
 function createRoute(step: string, change: (queue: Queue, form: URLSearchParams) => Promise<void>): Route<Redirect> {
   return {
@@ -43,16 +51,16 @@ function createRoute(step: string, change: (queue: Queue, form: URLSearchParams)
 }
 
 /** For the list of queues. The pause or limit that holds jobs back is highlighted. */
-export function limitTags({ pause, concurrency, rate, heldBy }: QueueRow): Html {
+export function limitTags({ pause, concurrency, concurrencyPerGroup, rate, heldBy }: QueueRow): Html {
   const tag = (reason: QueueRow['heldBy'], text: string): Html =>
     heldBy === reason
       ? html` <span class="tag warning">${text}${reason !== 'pause' && ',\u00a0reached'}</span>`
       : html` <span class="tag">${text}</span>`
-  return html`${pause && tag('pause', 'paused')}${concurrency !== undefined && tag('concurrency', `${number(concurrency)}\u00a0at\u00a0once`)}${rate && tag('rate', describeRate(rate))}`
+  return html`${pause && tag('pause', 'paused')}${concurrency !== undefined && tag('concurrency', `${number(concurrency)}\u00a0at\u00a0once`)}${concurrencyPerGroup !== undefined && tag('group', `${number(concurrencyPerGroup)}\u00a0per\u00a0group`)}${rate && tag('rate', describeRate(rate))}`
 }
 
 export function limitSection(row: QueueRow): Html {
-  const { name, pause, concurrency, rate, limitsProblem } = row
+  const { name, pause, concurrency, concurrencyPerGroup, rate, limitsProblem } = row
   const open = (step: string) =>
     html`<form method="post" action="${rooted(address('queues', name, step))}">${shownInput(replacedBy(step, row))}`
 
@@ -60,6 +68,7 @@ export function limitSection(row: QueueRow): Html {
   const pauseForm = html`${open('pause')}<label>For<input name="for" placeholder="until resumed"></label>
 <button class="main">Pause</button><p class="hint">Write a time such as <code>30min</code> or <code>2h</code>. Running jobs finish, and jobs can still be added.</p></form>`
   const limitsForm = html`${open('limits')}<label>Concurrency<input name="concurrency" inputmode="numeric" size="8" placeholder="none" value="${concurrency === undefined ? '' : String(concurrency)}"></label>
+<label>Concurrency per group<input name="concurrencyPerGroup" inputmode="numeric" size="8" placeholder="none" value="${String(concurrencyPerGroup ?? '')}"></label>
 <label>Rate<input name="rate" size="12" placeholder="none" value="${rate && describeRate(rate)}"></label>
 <button class="main">Save</button><p class="hint">The limits apply to all workers together. Write a rate such as <code>100/min</code> or <code>5/10s</code>. An empty field removes its limit.</p></form>`
 
@@ -80,8 +89,8 @@ export function pauseNote({ pause }: QueueRow): Part {
   return html`<p class="note warning"><strong>Paused${pause.by === 'worker' && ' by a worker'}</strong> since ${timeAt(pause.since)}. No job starts until ${end}.</p>`
 }
 
-export function limitNote({ concurrency, rate, heldBy }: QueueRow): Part {
-  if (concurrency === undefined && rate === undefined) return false
-  const isHeld = heldBy === 'concurrency' || heldBy === 'rate'
-  return html`<p class="note">${concurrency !== undefined && `Concurrency limit: ${number(concurrency)}. `}${rate && `Rate limit: ${describeRate(rate)}. `}${isHeld && html`<strong>The ${heldBy} limit is holding jobs back.</strong>`}</p>`
+export function limitNote({ concurrency, concurrencyPerGroup, rate, heldBy }: QueueRow): Part {
+  if ((concurrency ?? concurrencyPerGroup ?? rate) === undefined) return false
+  const isHeld = heldBy !== undefined && heldBy !== 'pause'
+  return html`<p class="note">${concurrency !== undefined && `Concurrency limit: ${number(concurrency)}. `}${concurrencyPerGroup !== undefined && `Limit per group: ${number(concurrencyPerGroup)}. `}${rate && `Rate limit: ${describeRate(rate)}. `}${isHeld && html`<strong>The ${heldBy} limit is holding jobs back.</strong>`}</p>`
 }

@@ -16,6 +16,7 @@ import {
   listSchedules,
   type QueueRow,
   queueNotices,
+  readJobBreakdown,
   resolveFailedJobs,
   type ScheduleRow
 } from '@odradek/operations/queues'
@@ -66,7 +67,14 @@ export const queueRoutes: readonly Route<Page | Redirect>[] = [
 
 const JOBS_SHOWN = 100
 const QUESTION_ERROR_LENGTH_MAX = 300
-const TABS = { waiting: 'Waiting', delayed: 'Delayed', failed: 'Failed', errors: 'Errors', schedules: 'Schedules' }
+const TABS = {
+  waiting: 'Waiting',
+  delayed: 'Delayed',
+  failed: 'Failed',
+  errors: 'Errors',
+  schedules: 'Schedules',
+  breakdown: 'Priorities and groups'
+}
 
 interface TabContent {
   readonly content?: Html
@@ -140,6 +148,7 @@ async function queuePage({ clients, params: { queue }, query, request: { signal 
   const noun = state === 'schedules' ? state : 'jobs'
   const showTab = async (): Promise<TabContent> => {
     if (state === 'errors') return { content: errorGroupTable(queue, await listErrorGroups(clients, wanted)) }
+    if (state === 'breakdown') return { content: await breakdownTables(clients, wanted) }
     if (state === 'schedules') {
       return showFirst(
         (limit) => listSchedules(clients, { ...wanted, limit }),
@@ -198,6 +207,23 @@ async function showFirst<Row extends JobRow | ScheduleRow>(
 const wrapped = (text: Part): Html => html`<span class="job-text">${text}</span>`
 const valueCell = (value: JobRow['value']): Html => html`<div class="job-text job-value">${shown(value)}</div>`
 
+async function breakdownTables(clients: Call['clients'], query: { queue: string; signal: AbortSignal }): Promise<Html> {
+  try {
+    const { priorities, groups, groupCount } = await readJobBreakdown(clients, query)
+    const byPriority = priorities.map(({ priority, waiting }) => [number(priority), number(waiting)])
+    const byGroup = groups.map(({ group, waiting, active, delayed }) => [
+      wrapped(group),
+      ...[waiting, active, delayed].map((count) => number(count))
+    ])
+    return html`${table(['Priority', '#Waiting'], byPriority, 'No job is waiting.')}
+${table(['Group', '#Waiting', '#Active', '#Delayed'], byGroup, 'No job has a group.')}
+${groupCount > groups.length && html`<p class="hint">These are the ${groups.length} largest of ${number(groupCount)} groups.</p>`}`
+  } catch (error) {
+    if (!(error instanceof KafkaError && error.code === 'UNSUPPORTED_VERSION')) throw error
+    return empty('These brokers do not support priorities and groups.')
+  }
+}
+
 function scheduleTable(queue: string, schedules: readonly ScheduleRow[]): Html {
   const rows = schedules.map((each) => [
     wrapped(each.id),
@@ -209,9 +235,10 @@ function scheduleTable(queue: string, schedules: readonly ScheduleRow[]): Html {
   return table(['Id', 'Schedule', 'Next run', 'Value', ''], rows, 'There are no schedules.')
 }
 
-function cancelButton(queue: string, fields: { id: string; state: string }): Html {
+function cancelButton(queue: string, fields: { id: string; state: string; group?: string }): Html {
   const what = fields.state === 'schedules' ? 'the schedule and any pending job' : 'the pending job'
-  const question = `Cancel ${what} of ${fields.id}? A running job continues.`
+  const inGroup = fields.group === undefined ? '' : ` in the group ${fields.group}`
+  const question = `Cancel ${what} of ${fields.id}${inGroup}? A running job continues.`
   return confirmButton('Cancel', { path: address('queues', queue, 'cancel'), fields, question })
 }
 
@@ -220,17 +247,25 @@ function jobTable({ name, failed }: QueueRow, state: string, jobs: readonly JobR
   const hasIds = jobs.some(({ customId }) => customId !== undefined)
   const ifIds = <T>(cell: T): T[] => (hasIds ? [cell] : [])
   const hasTickets = jobs.some(({ ticket }) => ticket !== undefined)
-  const headings = [...ifIds('Custom id'), 'Key', 'Value', ...(hasTickets ? ['Ticket'] : [])]
-  const cells = ({ time, customId, ticket, key, value }: JobRow): Part[] => [
+  const hasGroups = jobs.some(({ group }) => group !== undefined)
+  const hasPriorities = jobs.some(({ priority }) => priority !== undefined)
+  const ordering = [...(hasGroups ? ['Group'] : []), ...(hasPriorities ? ['#Priority'] : [])]
+  const headings = [...ifIds('Custom id'), ...ordering, 'Key', 'Value', ...(hasTickets ? ['Ticket'] : [])]
+  const cells = ({ time, customId, group, priority = 0, ticket, key, value }: JobRow): Part[] => [
     timeAt(time),
     ...ifIds(wrapped(customId)),
+    ...(hasGroups ? [wrapped(group)] : []),
+    ...(hasPriorities ? [number(priority)] : []),
     wrapped(key ?? ''),
     valueCell(value),
     ...(hasTickets ? [ticket !== undefined && ticketLink(name, ticket)] : [])
   ]
   const withCancel = (job: JobRow): Part[] => {
+    const { group } = job
     const button =
-      job.customId !== undefined && job.state !== 'active' && cancelButton(name, { id: job.customId, state })
+      job.customId !== undefined &&
+      job.state !== 'active' &&
+      cancelButton(name, { id: job.customId, state, ...(group !== undefined && { group }) })
     return [...cells(job), ...ifIds(button)]
   }
 
@@ -287,9 +322,11 @@ async function cancel({ clients, params: { queue }, request }: Call): Promise<Pa
   const id = form.get('id')
   if (!id) throw new HttpError(400, 'Specify the id of a job or a schedule')
 
+  const wanted = { queue, ids: [id], group: form.get('group') ?? undefined }
+
   // A job's row does not show that its id also has a schedule.
   const isFromJob = ['waiting', 'delayed'].includes(form.get('state') ?? '') && !form.has('confirmed')
-  if (isFromJob && (await cancelJobs(clients, { queue, ids: [id], isDryRun: true }))[0].hadSchedule) {
+  if (isFromJob && (await cancelJobs(clients, { ...wanted, isDryRun: true }))[0].hadSchedule) {
     return confirmationPage({
       title: `Cancel ${id}`,
       effect: 'This id also has a schedule, which is deleted together with the job.',
@@ -300,7 +337,7 @@ async function cancel({ clients, params: { queue }, request }: Call): Promise<Pa
     })
   }
 
-  const [{ hadJob, hadSchedule, isRunning }] = await cancelJobs(clients, { queue, ids: [id] })
+  const [{ hadJob, hadSchedule, isRunning }] = await cancelJobs(clients, wanted)
   const state = Object.keys(TABS).find((each) => each === form.get('state')) ?? 'waiting'
   return { location: `${statePath(queue, state)}&hadJob=${hadJob}&hadSchedule=${hadSchedule}&isRunning=${isRunning}` }
 }

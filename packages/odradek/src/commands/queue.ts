@@ -1,4 +1,4 @@
-// odradek queue: ls, jobs, errors, schedules, cancel, retry, discard, pause, resume, limit, empty, delete.
+// odradek queue: ls, jobs, priorities, groups, errors, schedules, cancel, retry, discard, pause, resume, limit, empty, delete.
 import type { QueueLimits } from '@odradek/client'
 import { queueLayout } from '@odradek/client/internal'
 import {
@@ -21,6 +21,7 @@ import {
   parseLimits,
   parsePauseMs,
   type QueueClients,
+  readJobBreakdown,
   resolveFailedJobs,
   type ScheduleRow,
   tryBacklog
@@ -36,7 +37,15 @@ export const queue = (args: readonly string[], io: CommandIo): Promise<number> =
 
 const CELL_LENGTH_MAX = 60
 const SCHEDULE_FIELDS = ['id', 'cron', 'timeZone', 'everyMs', 'nextRunAt', 'value']
-const LIMIT_COLUMNS = ['pause', 'concurrency', 'rate', 'heldBy']
+
+/** Those of the fields that any row has. */
+function findPresent<Row>(rows: readonly Row[], ...fields: (keyof Row & string)[]): string[] {
+  return fields.filter((field) => rows.some((row) => row[field] != null))
+}
+
+function listLimitColumns(rows: readonly Partial<QueueLimits>[]): string[] {
+  return ['pause', 'concurrency', ...findPresent(rows, 'concurrencyPerGroup'), 'rate', 'heldBy']
+}
 
 function withQueues(run: (clients: QueueClients, args: Arguments, io: CommandIo) => Promise<number>): Verb['run'] {
   return (args, io) =>
@@ -72,8 +81,11 @@ const ls: Verb = {
         ...counts,
         ...(isTable && toLimitCells(counts))
       }))
-      const hasLimits = queues.some(({ pause, concurrency, rate }) => pause ?? concurrency ?? rate)
-      return { rows, columns: ['queue', 'waiting', 'active', 'delayed', 'failed', ...(hasLimits ? LIMIT_COLUMNS : [])] }
+      const hasLimits = findPresent(queues, 'pause', 'concurrency', 'concurrencyPerGroup', 'rate').length > 0
+      return {
+        rows,
+        columns: ['queue', 'waiting', 'active', 'delayed', 'failed', ...(hasLimits ? listLimitColumns(queues) : [])]
+      }
     })
     return isComplete ? 0 : 1
   })
@@ -112,11 +124,56 @@ const jobs: Verb = {
         if (some.length === limit) io.err(`there may be more than these ${limit} ${state} jobs: ${advice}\n`)
         found.push(...some)
       }
-      const hasCustomIds = found.some(({ customId }) => customId !== undefined)
       return {
         rows: isTable ? found.map(toTableRow) : found.map(toJsonRow),
-        columns: ['id', ...(hasCustomIds ? ['customId'] : []), 'state', 'time', 'key', 'value', 'error']
+        columns: [
+          'id',
+          ...findPresent(found, 'customId', 'group', 'priority'),
+          'state',
+          'time',
+          'key',
+          'value',
+          'error'
+        ]
       }
+    })
+  })
+}
+
+const priorities: Verb = {
+  spec: {
+    usage: 'queue priorities NAME',
+    about: 'Counts the waiting jobs of a queue by priority, highest first.',
+    options: outputOption,
+    least: 1,
+    most: 1
+  },
+  run: withQueues((clients, args, io) =>
+    show(args, io, async () => {
+      const found = await readJobBreakdown(clients, { queue: args.rest[0], signal: io.signal })
+      return { rows: found.priorities.map((row) => ({ ...row })), columns: ['priority', 'waiting'] }
+    })
+  )
+}
+
+const groups: Verb = {
+  spec: {
+    usage: 'queue groups NAME',
+    about: 'Counts the jobs of a queue by their group, for the 100 largest groups.',
+    options: outputOption,
+    least: 1,
+    most: 1
+  },
+  run: withQueues((clients, args, io) => {
+    const isTable = ['table', 'wide'].includes(outputForm(args, io))
+
+    return show(args, io, async () => {
+      const found = await readJobBreakdown(clients, { queue: args.rest[0], signal: io.signal })
+      if (found.groupCount > found.groups.length) {
+        io.err(`these are the ${found.groups.length} largest of ${found.groupCount} groups\n`)
+      }
+      const rows = found.groups.map((row) => ({ ...row, ...(isTable && { group: toIdText(row.group) }) }))
+      return { rows, columns: ['group', 'waiting', 'active', 'delayed'] }
     })
   })
 }
@@ -195,7 +252,10 @@ const cancel: Verb = {
     usage: 'queue cancel NAME ID...',
     about:
       'Cancels the pending job and the schedule of each id that add() or schedule() gave. A running job continues.',
-    options: { 'dry-run': { help: 'shows what would be cancelled, and changes nothing' } },
+    options: {
+      group: { value: 'GROUP', help: 'the group with which the jobs were added' },
+      'dry-run': { help: 'shows what would be cancelled, and changes nothing' }
+    },
     exitCodes: { 1: 'the command failed, or an id has neither a pending job nor a schedule' },
     least: 2,
     most: Number.POSITIVE_INFINITY
@@ -203,13 +263,19 @@ const cancel: Verb = {
   run: withQueues(async (clients, args, io) => {
     const [name, ...given] = args.rest
     const isDryRun = args.has('dry-run')
-    const results = await cancelJobs(clients, { queue: name, ids: [...new Set(given)], isDryRun })
+    const results = await cancelJobs(clients, {
+      queue: name,
+      ids: [...new Set(given)],
+      group: args.text('group'),
+      isDryRun
+    })
 
     for (const result of results) {
       const id = toIdText(result.id)
       const what = describeCancelled(result)
       if (what !== '') io.out(`${isDryRun ? 'would cancel' : 'cancelled'} ${what} of ${id}\n`)
-      else io.err(`${id} has neither a pending job nor a schedule: see customId in odradek queue jobs ${name}\n`)
+      else
+        io.err(`${id} has neither a pending job nor a schedule: see customId and group in odradek queue jobs ${name}\n`)
       if (result.isRunning) io.err(`a job of ${id} is running: it continues, and is retried if it fails\n`)
     }
     return results.every((result) => describeCancelled(result) !== '') ? 0 : 1
@@ -256,6 +322,7 @@ const limit: Verb = {
     about: 'Sets or removes the given limits for all workers of a queue, and shows its pause and limits.',
     options: {
       concurrency: { value: 'N', help: 'the most jobs that run at once, or none' },
+      'concurrency-per-group': { value: 'N', help: 'the most jobs of one group that run at once, or none' },
       rate: {
         value: 'JOBS/DURATION',
         help: 'the most jobs that start in that time, such as 100/min or 5/10s, or none'
@@ -268,15 +335,19 @@ const limit: Verb = {
   run: withQueues(async (clients, args, io) => {
     const [name] = args.rest
     const isTable = ['table', 'wide'].includes(outputForm(args, io))
-    const changes = parseLimits({ concurrency: args.text('concurrency'), rate: args.text('rate') })
-    if (args.has('concurrency') || args.has('rate'))
+    const changes = parseLimits({
+      concurrency: args.text('concurrency'),
+      concurrencyPerGroup: args.text('concurrency-per-group'),
+      rate: args.text('rate')
+    })
+    if (Object.values(changes).some((change) => change !== undefined))
       await controlQueue(clients, name, (queue) => queue.setLimits(changes))
 
     return show(args, io, async () => {
       const limits = await controlQueue(clients, name)
       return {
         rows: [{ queue: name, ...limits, ...(isTable && toLimitCells(limits)) }],
-        columns: ['queue', ...LIMIT_COLUMNS]
+        columns: ['queue', ...listLimitColumns([limits])]
       }
     })
   })
@@ -294,10 +365,11 @@ function toJsonRow({ value, ...job }: JobRow | ScheduleRow) {
   return { ...job, ...(value?.base64 === undefined ? { value: value?.text ?? null } : { valueBase64: value.base64 }) }
 }
 
-function toTableRow({ customId, time, key, value, error, cause, stack, ...job }: JobRow) {
+function toTableRow({ customId, group, time, key, value, error, cause, stack, ...job }: JobRow) {
   return {
     ...job,
     ...(customId !== undefined && { customId: toIdText(customId) }),
+    ...(group !== undefined && { group: toIdText(group) }),
     time: new Date(time).toJSON(),
     key: toCell(key),
     value: toCell(value?.text ?? value?.base64),
@@ -390,6 +462,8 @@ function forWholeQueue(
 export const verbs: Readonly<Record<string, Verb>> = {
   ls,
   jobs,
+  priorities,
+  groups,
   errors,
   schedules,
   cancel,

@@ -58,6 +58,12 @@ async function holdFindings(
     return hold('is paused', `No job starts during a pause. To end it, run odradek queue resume ${name}`)
   }
   if (!limits?.heldBy) return []
+  if (limits.heldBy === 'group') {
+    return hold(
+      `has a group of jobs at its concurrency limit of ${limits.concurrencyPerGroup}`,
+      `More workers would not help that group. See odradek queue groups ${name}. To change the limit, run odradek queue limit ${name} --concurrency-per-group VALUE`
+    )
+  }
 
   const limit = limits.heldBy === 'rate' && limits.rate ? describeRate(limits.rate) : limits.concurrency
   return hold(

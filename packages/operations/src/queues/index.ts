@@ -1,4 +1,5 @@
 export { queueNotices } from '../checkup/queues.ts'
+export { type JobBreakdown, type JobGroupRow, type PriorityRow, readJobBreakdown } from './breakdown.ts'
 export type { ErrorGroup, ErrorGroups } from './error-groups.ts'
 export { type FailedJobsAction, listErrorGroups, resolveFailedJobs } from './failed-jobs.ts'
 export { describeSkippedJobs, requireNoFailedJob, requireNoQueueGroups } from './guards.ts'

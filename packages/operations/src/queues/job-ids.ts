@@ -43,20 +43,23 @@ export async function listSchedules(
 /** Writes nothing for an id that has neither a pending job nor a schedule. */
 export async function cancelJobs(
   clients: QueueClients,
-  wanted: { queue: string; ids: readonly string[]; isDryRun?: boolean }
+  wanted: { queue: string; ids: readonly string[]; group?: string | undefined; isDryRun?: boolean }
 ): Promise<Cancellation[]> {
   await using queue = await openExisting(clients, wanted.queue)
+
+  const options = wanted.group === undefined ? {} : { group: wanted.group }
 
   // Look all ids up first, so that an invalid one changes nothing.
   const found: Cancellation[] = []
   for (const id of wanted.ids) {
-    const { pending, isRunning } = await queue.get(id)
-    const schedule = await queue.getSchedule(id)
+    const { pending, isRunning } = await queue.get(id, options)
+    // A schedule has no group.
+    const schedule = wanted.group === undefined ? await queue.getSchedule(id) : undefined
     found.push({ id, hadJob: pending !== undefined, hadSchedule: schedule !== undefined, isRunning })
   }
 
   for (const { id, hadJob, hadSchedule } of wanted.isDryRun ? [] : found) {
-    if (hadJob || hadSchedule) await queue.cancel(id)
+    if (hadJob || hadSchedule) await queue.cancel(id, options)
   }
   return found
 }

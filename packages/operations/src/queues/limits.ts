@@ -23,13 +23,17 @@ export function parsePauseMs(text: string): number {
 }
 
 /** `none` removes a limit, and an omitted limit stays. */
-export function parseLimits({ concurrency, rate }: Record<'concurrency' | 'rate', string | undefined>): LimitChanges {
+export function parseLimits(texts: Record<keyof LimitChanges, string | undefined>): LimitChanges {
+  const { concurrency, concurrencyPerGroup, rate } = texts
   const parse = <T>(text: string | undefined, parseValue: (text: string) => T) => {
     if (text === undefined) return undefined
     return text.trim() === 'none' ? null : parseValue(text)
   }
   return {
     concurrency: parse(concurrency, (text) => parseCount(text, 'The concurrency', QUEUE_LIMITS_MAX.concurrency)),
+    concurrencyPerGroup: parse(concurrencyPerGroup, (text) =>
+      parseCount(text, 'The concurrency per group', QUEUE_LIMITS_MAX.concurrency)
+    ),
     rate: parse(rate, parseTypedRate)
   }
 }

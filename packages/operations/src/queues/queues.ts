@@ -26,9 +26,10 @@ export interface QueueRow {
   readonly isExact?: boolean
   /** Why the counts are missing. */
   readonly problem?: string
-  /** Each of these four is absent if it does not apply. */
+  /** Each of these five is absent if it does not apply. */
   readonly pause?: NonNullable<QueueLimits['pause']>
   readonly concurrency?: number
+  readonly concurrencyPerGroup?: number
   readonly rate?: NonNullable<QueueLimits['rate']>
   readonly heldBy?: NonNullable<QueueLimits['heldBy']>
   /** Why the pause and the limits are unknown. */
@@ -40,6 +41,9 @@ export interface JobRow {
   readonly id?: string
   /** The `id` that `add` or `schedule` gave the job. */
   readonly customId?: string
+  /** Absent for 0. */
+  readonly priority?: number
+  readonly group?: string
   /** The ticket that `submit` has returned for the job. */
   readonly ticket?: string
   readonly state: JobState | 'active'
@@ -118,10 +122,14 @@ export async function countQueues(
 /** Brokers that do not support pauses and limits enforce none. */
 async function readLimitFields(queue: Queue, signal: AbortSignal): Promise<Partial<QueueRow>> {
   try {
-    const { pause, concurrency, rate, heldBy } = await queue.limits({ timeoutMs: COUNT_TIMEOUT_MS, signal })
+    const { pause, concurrency, concurrencyPerGroup, rate, heldBy } = await queue.limits({
+      timeoutMs: COUNT_TIMEOUT_MS,
+      signal
+    })
     return {
       ...(pause && { pause }),
       ...(concurrency !== null && { concurrency }),
+      ...(concurrencyPerGroup !== null && { concurrencyPerGroup }),
       ...(rate && { rate }),
       ...(heldBy && { heldBy })
     }
@@ -146,8 +154,10 @@ export async function listJobs(clients: QueueClients, query: JobQuery): Promise<
   }
 
   await using queue = await openExisting(clients, query.queue)
-  const contents = ({ customId, ticket, key, rawValue }: ListedJob<unknown>) => ({
+  const contents = ({ customId, priority, group, ticket, key, rawValue }: ListedJob<unknown>) => ({
     ...(customId !== undefined && { customId }),
+    ...(priority !== undefined && { priority }),
+    ...(group !== undefined && { group }),
     ...(ticket !== undefined && { ticket }),
     key,
     value: toContent(rawValue, valueBytesMax)

@@ -24,7 +24,7 @@ import { describeShape } from './topics.ts'
 
 type States = ReadonlyMap<string, TopicState | typeof MISSING>
 
-const NO_LIMITS = { concurrency: null, rate: null }
+const NO_LIMITS = { concurrency: null, concurrencyPerGroup: null, rate: null }
 
 /** Returns the topics of existing queues, whose partitions, replicas and limits are planned like those of any topic. */
 export async function planQueues(
