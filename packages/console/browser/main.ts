@@ -1,18 +1,17 @@
 // The script of the pages. They are rendered on the server and work without it. `npm run generate` bundles this folder
 // into src/generated/assets.ts.
 import { prepareCharts } from './charts.ts'
-import { all, colourValues, parsePage } from './dom.ts'
+import { all, colourValues } from './dom.ts'
 import { prepareForms, sendForms } from './forms.ts'
 import { offerJump } from './jump.ts'
 import { LiveRecords } from './live.ts'
 import { offerLogout } from './logout.ts'
 import { offerRanges } from './ranges.ts'
 import { openRowsInPlace, searchOn, showTrees } from './records.ts'
+import { keepFresh } from './refresh.ts'
 import { prepareTables } from './tables.ts'
 import { acceptTimes, showTimes } from './times.ts'
 import { continueTrail } from './trail.ts'
-
-const REFRESH_MS = 7000
 
 function prepare(root: ParentNode): void {
   showTimes(root)
@@ -42,23 +41,6 @@ function show(element: Element, old: Element): void {
   prepare(element)
 }
 
-/** A page is not replaced under the hands of its reader. */
-const isInUse = (main: Element): boolean =>
-  main.querySelector(':focus-visible, details[open], :checked[type=checkbox], [aria-busy=true], [role=alert]') !==
-    null || getSelection()?.type === 'Range'
-
-async function refresh(): Promise<void> {
-  const old = document.querySelector<HTMLElement>('[data-refresh]')
-  if (old !== null && !document.hidden && !isInUse(old)) {
-    const address = location.href
-    const page = await fetch(old.dataset.refresh || address).then(parsePage, () => undefined)
-    const main = page?.querySelector('[data-refresh]')
-    if (!main) old.querySelector('.as-of')?.classList.add('stale')
-    else if (old.isConnected && address === location.href && !isInUse(old)) show(main, old)
-  }
-  setTimeout(refresh, REFRESH_MS)
-}
-
 document.documentElement.classList.add('scripted')
 prepare(document)
 sendForms(show)
@@ -70,4 +52,4 @@ for (const link of all<HTMLElement>('nav [aria-current]', document))
 document
   .querySelector('select.cluster')
   ?.addEventListener('change', ({ target }) => location.assign((target as HTMLSelectElement).value))
-setTimeout(refresh, REFRESH_MS)
+keepFresh(show)

@@ -1,6 +1,15 @@
 // Manages connectors through the REST API of a Kafka Connect worker (Odradek or Apache Kafka).
 
-import { BRIEFLY, type Clients, isSecret, withoutLogin, withoutSecrets } from '@odradek/operations'
+import { counted, errorText } from '@odradek/base'
+import {
+  BRIEFLY,
+  type Checkup,
+  type Clients,
+  examineCluster,
+  isSecret,
+  withoutLogin,
+  withoutSecrets
+} from '@odradek/operations'
 import { HttpError } from './http.ts'
 
 export interface ConnectorTask {
@@ -35,6 +44,7 @@ export interface ConnectorSetting {
 }
 
 const TIMEOUT_MS = 15_000
+const EXAMPLES_MAX = 5
 const BODY_BYTES_MAX = 16 * 1024 * 1024
 
 type Json = { readonly [name: string]: Json } & readonly Json[] & string
@@ -88,6 +98,35 @@ export async function listFailedConnectors(clients: Clients): Promise<string[]> 
     .filter(([, { status }]) => [status.connector, ...status.tasks].some(({ state }) => state === 'FAILED'))
     .map(([name]) => name)
     .sort()
+}
+
+/** The doctor's checkup, plus the connectors of the console's worker. */
+export async function examineWithConnectors(clients: Clients): Promise<Checkup> {
+  const [checkup, failed] = await Promise.all([
+    examineCluster(clients),
+    clients.connectUrl === undefined ? [] : listFailedConnectors(clients).catch((error) => errorText(error))
+  ])
+  if (typeof failed === 'string')
+    return { ...checkup, unknown: [...checkup.unknown, { part: 'connectors', why: failed }] }
+  if (failed.length === 0) return checkup
+
+  const finding = {
+    check: 'connectors-failed',
+    severity: 'error' as const,
+    what: `${counted(failed.length, 'connector')} or ${failed.length === 1 ? 'its' : 'their'} tasks failed`,
+    advice: "The connector's page shows the error. Remove its cause, and restart the connector.",
+    examples: failed.slice(0, EXAMPLES_MAX)
+  }
+  return { ...checkup, findings: [finding, ...checkup.findings] }
+}
+
+/** True for a running source whose worker lists no topic for it. RUNNING does not mean that it has found its input. */
+export async function isSilentSource(clients: Clients, { name, type, state, tasks }: ConnectorRow): Promise<boolean> {
+  if (type !== 'source' || [{ state }, ...tasks].some((one) => one.state !== 'RUNNING')) return false
+
+  // The request fails if the worker does not track topics.
+  const found = await call(clients, 'GET', at(name, '/topics'), undefined, BRIEFLY.timeoutMs).catch(() => undefined)
+  return found?.[name]?.topics?.length === 0
 }
 
 export async function readConnector(clients: Clients, name: string): Promise<ConnectorRow> {

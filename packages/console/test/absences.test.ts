@@ -28,7 +28,7 @@ test('offsets outside the log are explained, and deleted records do not count as
   await admin.deleteRecords([{ ...orders, beforeOffset: 93 }])
 
   assert.match(await shown.page('/groups/ahead/checkup'), /beyond the end.*offset 500, which ends at 100/s)
-  assert.match(await shown.page('/groups/late'), /7 records behind. The lag also counts 83 deleted records/)
+  assert.match(await shown.page('/groups/late'), /7 records behind. The lag also counts 83 deleted offsets/)
   assert.match(await shown.page('/groups/late/checkup'), /late \(7 records\).*, 7 records behind/s)
   assert.doesNotMatch(await shown.page('/groups'), /over \d/)
 
@@ -75,7 +75,7 @@ test('the overview reports a queue whose failed jobs it may not count', async ()
   assert.match(await shown.page('/'), /Not checked: the failed jobs of .*1 queue/)
 })
 
-test('the overview reports failed connector tasks, and a worker that does not respond', async () => {
+test('the overview and the checkup report failed connector tasks, and a worker that does not respond', async () => {
   await using kafka = await startKafka({ logLevel: 'OFF' })
   await using client = new Kafka({ brokers: kafka.bootstrapServers })
   const status = (state: string) => ({ status: { connector: { state: 'RUNNING' }, tasks: [{ state }] } })
@@ -88,7 +88,11 @@ test('the overview reports failed connector tasks, and a worker that does not re
   await using shown = await startConsole(client, { connectUrl })
 
   const page = await shown.page('/')
+  const checkup = await shown.page('/checkup')
   await worker[Symbol.asyncDispose]()
   assert.match(page, /1 connector or its tasks failed.*\/connectors\/broken/)
   assert.match(await shown.page('/'), /Not checked: connectors/)
+  assert.match(checkup, /1 connector or its tasks failed.*broken/)
+  assert.doesNotMatch(checkup, /No problems/)
+  assert.match(await shown.page('/checkup'), /The check is incomplete.*Not checked: connectors/s)
 })

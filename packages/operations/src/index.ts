@@ -50,6 +50,7 @@ export {
 export { type Replayed, replay, replayAll, replayToGroup, type Skip, skipRecord } from './cluster/dead-letters.ts'
 export {
   describeGroup,
+  findUncommitted,
   firstCause,
   type Group,
   type GroupMember,

@@ -18,9 +18,9 @@ test('paging through a small memory yields the latest value of every key, in any
       rawValue: random.below(3) === 0 ? null : Buffer.from(`v${offset}`),
       header: () => undefined
     }))
-    const model = new Map<string, Buffer | null>()
+    const model = new Map<string, (typeof log)[number]>()
     for (const one of isVersioned ? log.toSorted((a, b) => a.timestamp - b.timestamp) : log) {
-      model.set(`${one.key}/${one.partition}`, one.rawValue)
+      model.set(`${one.key}/${one.partition}`, one)
     }
 
     const listed: string[] = []
@@ -28,10 +28,18 @@ test('paging through a small memory yields the latest value of every key, in any
       const latest: LatestRecords = new LatestRecords({ after, isVersioned, keysMax: 8 })
       for (const one of random.shuffle([...log])) latest.add(Buffer.from(one.key), one)
       assert.ok(latest.list().length <= 8)
-      listed.push(...latest.list().map(({ rawKey, partition, rawValue }) => `${rawKey}/${partition}=${rawValue}`))
+      listed.push(
+        ...latest
+          .list()
+          .map(({ rawKey, partition, rawValue, newer }) => `${rawKey}/${partition}=${rawValue} ${newer?.offset}`)
+      )
       after = latest.ceiling
     }
-    const expected = [...model].flatMap(([key, value]) => (value === null ? [] : `${key}=${value}`))
+    const expected = [...model].flatMap(([id, { key, partition, timestamp, rawValue }]) => {
+      const other = model.get(`${key}/${1 - partition}`)
+      const isNewer = other !== undefined && (other.timestamp - timestamp || other.partition - partition) > 0
+      return rawValue === null ? [] : `${id}=${rawValue} ${isNewer ? other.offset : undefined}`
+    })
     assert.deepEqual(listed.sort(), expected.sort(), `seed ${seed}`)
   }
 })

@@ -13,7 +13,6 @@ import {
   describeGroup,
   EXPORT_TYPES,
   emptyTopic,
-  examineCluster,
   examineGroup,
   exportRecords,
   firstCause,
@@ -50,6 +49,7 @@ import {
   wholeNumber
 } from '@odradek/operations'
 import { requireNoQueueGroups } from '@odradek/operations/queues'
+import { examineWithConnectors } from '../connect-worker.ts'
 import { HttpError, readFlag, readHeader } from '../http.ts'
 import type { Call } from '../router.ts'
 import { type Fields, type Operation, openApi } from './openapi.ts'
@@ -147,7 +147,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     permission: 'broker: filtered',
     about: 'All detected problems, with advice; takes a few seconds',
     response: named('Checkup'),
-    run: async ({ clients }) => ({ body: await examineCluster(clients) })
+    run: async ({ clients }) => ({ body: await examineWithConnectors(clients) })
   },
   {
     method: 'GET',

@@ -3,14 +3,13 @@ import {
   busiestTopics,
   type Checkup,
   type ClusterView,
-  examineCluster,
   type GroupLag,
   readBroker,
   readCluster,
   readSeries,
   timeOfLeader
 } from '@odradek/operations'
-import { listFailedConnectors } from '../connect-worker.ts'
+import { examineWithConnectors, listFailedConnectors } from '../connect-worker.ts'
 import { readFlag } from '../http.ts'
 import { withGroupGap } from '../list-gaps.ts'
 import type { Call, Route } from '../router.ts'
@@ -51,7 +50,7 @@ export const clusterRoutes: readonly Route<Page | Redirect>[] = [
     method: 'GET',
     path: '/checkup',
     permission: 'broker: filtered',
-    run: async ({ clients }) => checkupPage(await examineCluster(clients))
+    run: async ({ clients }) => checkupPage(await examineWithConnectors(clients))
   }
 ]
 

@@ -1,6 +1,7 @@
 // The connector pages. A connector's form is generated from the setting definitions of its class.
 
 import { parseRecordSuffix } from '@odradek/base'
+import type { Clients } from '@odradek/operations'
 import {
   type ConnectorRow,
   type ConnectorSetting,
@@ -8,6 +9,7 @@ import {
   connectorClasses,
   connectorSettings,
   createConnector,
+  isSilentSource,
   listConnectors,
   readConnector,
   runConnectorAction,
@@ -17,14 +19,24 @@ import { HttpError } from '../http.ts'
 import { requireAsShown, SHOWN_FIELD, shownInput } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html, ROOT, rooted } from './html.ts'
-import { address, confirmButton, counted, type Page, parseForm, type Redirect, stateTag, table } from './page-parts.ts'
+import {
+  address,
+  asOf,
+  confirmButton,
+  counted,
+  type Page,
+  parseForm,
+  type Redirect,
+  stateTag,
+  table
+} from './page-parts.ts'
 
 export const connectRoutes: readonly Route<Page | Redirect>[] = [
   {
     method: 'GET',
     path: '/connectors',
     permission: 'connect worker',
-    run: async ({ clients }) => listPage(...(await Promise.all([listConnectors(clients), connectorClasses(clients)])))
+    run: listPage
   },
   {
     method: 'GET',
@@ -43,7 +55,7 @@ export const connectRoutes: readonly Route<Page | Redirect>[] = [
     permission: 'connect worker',
     run: async ({ clients, params, isReadOnly }) => {
       const connector = await readConnector(clients, params.name)
-      return connectorPage(connector, await readShownSettings(clients, connector.config), isReadOnly)
+      return await connectorPage(clients, connector, await readShownSettings(clients, connector.config), isReadOnly)
     }
   },
   {
@@ -52,7 +64,7 @@ export const connectRoutes: readonly Route<Page | Redirect>[] = [
     permission: 'connect worker',
     run: async ({ clients, params: { name } }) => ({
       title: name,
-      main: statusPart(await readConnector(clients, name))
+      main: await statusPart(clients, await readConnector(clients, name))
     })
   },
   {
@@ -130,7 +142,8 @@ const classLabel = (name: string, classes: readonly string[]): string =>
     ? `${short(name)} (${name.split('.').slice(0, -1).join('.')})`
     : short(name)
 
-function listPage(connectors: readonly ConnectorRow[], classes: readonly string[]): Page {
+async function listPage({ clients }: Call): Promise<Page> {
+  const [connectors, classes] = await Promise.all([listConnectors(clients), connectorClasses(clients)])
   const rows = connectors.map(({ name, type, className, state, tasks }) => [
     html`<a href="${rooted(address('connectors', name))}">${name}</a>`,
     type,
@@ -140,8 +153,8 @@ function listPage(connectors: readonly ConnectorRow[], classes: readonly string[
   ])
   return {
     title: 'Connectors',
-    main: html`<h1>Connectors</h1>
-<div data-refresh>${table(['Connector', 'Kind', 'Class', 'State', 'Tasks'], rows, 'The worker has no connectors.')}</div>
+    main: html`<div data-refresh><h1>Connectors ${asOf(clients.world.clock.now())}</h1>
+${table(['Connector', 'Kind', 'Class', 'State', 'Tasks'], rows, 'The worker has no connectors.')}</div>
 <form class="changing" action="${ROOT}/new-connector"><label>New connector<select name="class">${classes.map((name) => html`<option value="${name}">${classLabel(name, classes)}</option>`)}</select></label>
 <button class="main">Continue</button></form>`
   }
@@ -194,9 +207,14 @@ function formPage(of: Subject, settings: readonly ConnectorSetting[]): Page {
   return { title: 'New connector', main: html`${head}${refusal}${settingsForm(of, settings)}` }
 }
 
-const connectorPage = (connector: ConnectorRow, settings: readonly ConnectorSetting[], isReadOnly = false): Page => ({
+const connectorPage = async (
+  clients: Clients,
+  connector: ConnectorRow,
+  settings: readonly ConnectorSetting[],
+  isReadOnly = false
+): Promise<Page> => ({
   title: connector.name,
-  main: html`${statusPart(connector)}<h2>Settings</h2>${isReadOnly ? table(['Setting', 'Value'], listValues(settings)) : settingsForm({ ...connector, isNew: false, stored: listValues(settings) }, settings)}`
+  main: html`${await statusPart(clients, connector)}<h2>Settings</h2>${isReadOnly ? table(['Setting', 'Value'], listValues(settings)) : settingsForm({ ...connector, isNew: false, stored: listValues(settings) }, settings)}`
 })
 
 /** The states in which each action has an effect. */
@@ -209,7 +227,8 @@ const STATES = {
 }
 
 /** The script refreshes only this part, so that edits to the form survive and the worker does not revalidate them. */
-function statusPart({ name, className, type, state, trace, tasks }: ConnectorRow): Html {
+async function statusPart(clients: Clients, connector: ConnectorRow): Promise<Html> {
+  const { name, className, type, state, trace, tasks } = connector
   const buttons = connectorActions
     .filter((action) => STATES[action].test(state))
     .map((action) => {
@@ -224,10 +243,16 @@ function statusPart({ name, className, type, state, trace, tasks }: ConnectorRow
     })
   const rows = tasks.map((task) => [task.id, stateTag(task.state), task.workerId])
   const failed = tasks.filter((task) => task.state === 'FAILED').length
-  return html`<div data-refresh="${rooted(address('connectors', name, 'status'))}"><h1>${name}</h1>
+  return html`<div data-refresh="${rooted(address('connectors', name, 'status'))}"><h1>${name} ${asOf(clients.world.clock.now())}</h1>
 <p>${type} of the class ${short(className)}, ${stateTag(state)} ${failed > 0 && html`<span class="tag error">${counted(failed, 'task')} failed</span>`}</p>
-${trace && failure(trace)}${tasks.map((task) => task.trace && failure(task.trace, task.id))}
+${(await isSilentSource(clients, connector)) && silenceNote(connector)}${trace && failure(trace)}${tasks.map((task) => task.trace && failure(task.trace, task.id))}
 <div class="buttons">${buttons}</div>${table(['Task', 'State', 'Worker'], rows, 'The connector has no tasks.')}</div>`
+}
+
+function silenceNote({ className, config }: ConnectorRow): Html {
+  const hasFile = short(className).startsWith('FileStreamSource') && Boolean(config.file)
+  const check = hasFile ? html`that <code>${config.file}</code> exists on the worker` : 'its settings'
+  return html`<p class="note warning">This source is running, but the worker reports no record from it yet. If you expect records, check ${check}, and read the worker's log.</p>`
 }
 
 /** Shows the root cause first. Only Odradek's workers identify the failed record. */

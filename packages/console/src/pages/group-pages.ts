@@ -5,6 +5,7 @@ import {
   BRIEFLY,
   describeGroup,
   findObstacles,
+  findUncommitted,
   type Group,
   type GroupPartition,
   groupPartitions,
@@ -60,8 +61,9 @@ export const groupRoutes: readonly Route<Page | Redirect>[] = [
     permission: 'broker: Describe group',
     run: async ({ clients, params, query, request }) => {
       const group = await describeGroup(clients.admin, params.group)
-      const [partitions, lags] = await Promise.all([
+      const [partitions, uncommitted, lags] = await Promise.all([
         groupPartitions(clients.admin, group),
+        findUncommitted(clients.admin, group),
         readSeries(clients, { kind: 'lag', name: params.group })
       ])
       const shareGroupId = group.type === 'share' ? params.group : undefined
@@ -83,6 +85,7 @@ export const groupRoutes: readonly Route<Page | Redirect>[] = [
         ))
       return groupPage(params.group, group, {
         partitions,
+        uncommitted,
         lags,
         late,
         hasOnlyMarkers,
@@ -130,6 +133,8 @@ ${isPartial && html`<p class="note warning">The newest rebalances may be missing
 
 interface GroupDetails {
   readonly partitions: readonly GroupPartition[]
+  /** The partitions with records but no committed offset. */
+  readonly uncommitted: readonly GroupPartition[]
   readonly lags: Series | undefined
   /** The assigned partitions whose first unread record is old. */
   readonly late: readonly Partition[]
@@ -147,13 +152,14 @@ interface GroupDetails {
 function groupPage(
   name: string,
   { kind, type, state, members, subtopologies, offsets }: Group,
-  { partitions, lags, late, hasOnlyMarkers, waitingCount, queue, gap, stores, query, nowMs }: GroupDetails
+  { partitions, uncommitted, lags, late, hasOnlyMarkers, waitingCount, queue, gap, stores, query, nowMs }: GroupDetails
 ): Page {
   const lag = totalLag(partitions)
   const lateKeys = new Set(late.map(topicPartitionKey))
   const lateTag = (topic: string, partition: number) =>
     lateKeys.has(topicPartitionKey({ topic, partition })) && html` <span class="tag warning">over 5 minutes</span>`
-  const rows = partitions.map(({ topic, partition, offset, end, lag: behind, member }) => [
+  const unassigned = uncommitted.flatMap((one) => (one.member ? [] : { ...one, offset: undefined, lag: undefined }))
+  const rows = [...unassigned, ...partitions].map(({ topic, partition, offset, end, lag: behind, member }) => [
     html`<a href="${rooted(address('topics', topic))}">${topic}</a>`,
     partition,
     offset === undefined
@@ -179,8 +185,8 @@ function groupPage(
   })
   const deletedCount = (lag ?? 0) - waitingCount
   const isCaughtUp = hasOnlyMarkers && lag !== undefined && deletedCount === 0
-  const [tone, reason] = explainLag(members.length, isCaughtUp ? 0 : lag, { partitions, late })
-  const deleted = deletedCount > 0 && `The lag also counts ${counted(deletedCount, 'deleted record')}. `
+  const [tone, reason] = explainLag(members.length, isCaughtUp ? 0 : lag, { partitions, uncommitted, late })
+  const deleted = deletedCount > 0 && `The lag also counts ${counted(deletedCount, 'deleted offset')}. `
   const why = tone === 'warning' && html` <a href="${rooted(address('groups', name, 'checkup'))}">Find the reason</a>`
   const hasOffsets = partitions.some(({ offset }) => offset !== undefined)
   const figures = {
@@ -233,7 +239,7 @@ const showAssignment = (partitions: readonly Partition[]): Part =>
 function explainLag(
   members: number,
   lag: number | undefined,
-  { partitions, late }: Pick<GroupDetails, 'partitions' | 'late'>
+  { partitions, uncommitted, late }: Pick<GroupDetails, 'partitions' | 'uncommitted' | 'late'>
 ): readonly [tone: string, text: string] {
   const named = (some: readonly Partition[]): string =>
     `${some.slice(0, 3).map(topicPartitionKey).join(', ')}${some.length > 3 ? ' and more' : ''}`
@@ -244,8 +250,14 @@ function explainLag(
       'warning',
       `The offset is beyond the end of ${named(beyond)}: consumers will continue according to auto.offset.reset.`
     ]
-  if (lag === 0 && partitions.some(({ offset, end }) => offset === undefined && end !== 0))
-    return ['', 'Some partitions have no committed offset yet.']
+  if (uncommitted.length > 0 && (lag === 0 || (members > 0 && late.length === 0))) {
+    const count = uncommitted.reduce((sum, one) => sum + (one.lag ?? 0), 0)
+    return [
+      'warning',
+      `It has no committed offset in ${named(uncommitted)}, where up to ${counted(count, 'record')} may be unread.`
+    ]
+  }
+  if (lag === 0 && partitions.some(({ end }) => end === undefined)) return ['', 'Some partitions do not respond.']
   if (lag === 0) return ['good', partitions.length === 0 ? '' : 'It has read everything.']
   if (members === 0) return ['warning', 'No consumer of this group is running.']
   const free = partitions.filter((one) => one.member === undefined && (one.lag ?? 0) > 0)

@@ -18,7 +18,7 @@ import { HttpError } from '../http.ts'
 import { requireAsShown, shownInput } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
 import { html, ROOT } from './html.ts'
-import { action, byteSize, confirmButton, type Page, parseForm, type Redirect, table } from './page-parts.ts'
+import { action, asOf, byteSize, confirmButton, type Page, parseForm, type Redirect, table } from './page-parts.ts'
 
 type Planner = (clients: Clients, fields: URLSearchParams) => Promise<readonly [title: string, task: Task]>
 
@@ -159,7 +159,7 @@ async function mayStopPage({ clients, query }: Call): Promise<Page> {
   return {
     title,
     isLive: true,
-    main: html`<h1>${title}</h1>${obstacles.map(({ what }) => html`<p class="note warning">${what}</p>`)}
+    main: html`<h1>${title} ${asOf(clients.world.clock.now())}</h1>${obstacles.map(({ what }) => html`<p class="note warning">${what}</p>`)}
 <div class="buttons"><a class="button changing" href="${ROOT}/nodes/demote?node=${id}">Move its leaders away…</a></div>`
   }
 }

@@ -7,6 +7,7 @@ import {
   examineGroup,
   findObstacles,
   findShareObstacles,
+  findUncommitted,
   firstCause,
   groupPartitions,
   OBSTACLES_MAX,
@@ -103,8 +104,9 @@ async function checkupPage({ clients, params: { group: name }, request }: Call):
   const [findings, obstacles, queues, gap] = await Promise.all([
     examineGroup(clients, name),
     // A user who may not read the topics still gets the findings.
-    groupPartitions(clients.admin, group, BRIEFLY)
-      .then((partitions) => {
+    Promise.all([groupPartitions(clients.admin, group, BRIEFLY), findUncommitted(clients.admin, group)])
+      .then((found) => {
+        const partitions = found.flat()
         const behindCount = partitions.filter(({ lag = 0 }) => lag > 0).length
         if (behindCount > OBSTACLES_MAX) {
           unchecked.push(`the next records of ${counted(behindCount - OBSTACLES_MAX, 'partition')} with less lag`)
@@ -188,7 +190,11 @@ async function resetPage({ clients, params: { group }, query }: Call): Promise<P
     now.filter(({ topic }) => topic === wanted.topic).map(({ partition, offset }) => [partition, offset])
   )
   const targets = await planReset(clients, wanted)
-  const steps = targets.map(({ partition, offset }) => offset - (offsets.get(partition) ?? offset))
+  const uncommitted = (await findUncommitted(clients.admin, described)).filter(({ topic }) => topic === wanted.topic)
+  const starts = new Map(uncommitted.map(({ partition, offset }) => [partition, offset]))
+  const steps = targets.map(
+    ({ partition, offset }) => offset - (offsets.get(partition) ?? starts.get(partition) ?? offset)
+  )
   const [skipped, repeated] = [1, -1].map((sign) => steps.reduce((sum, step) => sum + Math.max(0, sign * step), 0))
   const rows = targets.map(({ partition, offset, end }) => [
     partition,

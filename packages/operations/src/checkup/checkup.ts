@@ -9,7 +9,7 @@ import { backupFindings, heldBackupFindings, restoreFindings } from './backups.t
 import { brokerFindings, unreachableBrokerFindings, unreachableBrokers } from './brokers.ts'
 import { certificateFindings } from './certificates.ts'
 import { damageFindings } from './damage.ts'
-import type { Finding, Notice } from './finding.ts'
+import { errorsFirst, type Finding, type Notice } from './finding.ts'
 import { groupFindings } from './groups.ts'
 import { majorityFindings } from './majority.ts'
 import { openServiceFindings } from './open-services.ts'
@@ -160,9 +160,7 @@ async function runChecks(checks: Readonly<Record<string, Check>>): Promise<Check
   )
 
   return {
-    findings: results
-      .flatMap(({ findings }) => findings)
-      .toSorted((a, b) => Number(a.severity === 'warning') - Number(b.severity === 'warning')),
+    findings: results.flatMap(({ findings }) => findings).toSorted(errorsFirst),
     unknown: results.flatMap(({ unknown }) => unknown)
   }
 }

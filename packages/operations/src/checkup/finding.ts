@@ -27,6 +27,9 @@ export function createFinding(
   return examples.length === 0 ? [] : [{ check, severity, ...text(), examples: examples.slice(0, EXAMPLES_MAX) }]
 }
 
+export const errorsFirst = (a: Finding, b: Finding): number =>
+  Number(a.severity === 'warning') - Number(b.severity === 'warning')
+
 export const counted = (count: number, one: string, many: string): string => `${count} ${count === 1 ? one : many}`
 export const listed = (ids: Iterable<number>): string => [...new Set(ids)].sort((a, b) => a - b).join(', ')
 

@@ -143,6 +143,10 @@ function transientFindings(
   overtaken: readonly LaggingPartition[]
 ): Finding[] {
   const states = rebalancing.map(({ group }) => group.state)
+  // A consumer that commits the offset after its last record stands at the marker of that record's transaction.
+  const { lost = [], unsure = [] } = Object.groupBy(overtaken, ({ offset, committed }) =>
+    offset - committed > 1 ? 'lost' : 'unsure'
+  )
   return [
     ...createFinding('groups-rebalancing', 'warning', states, () => ({
       what: 'The group is rebalancing, so partitions that are being reassigned are not read',
@@ -153,10 +157,15 @@ function transientFindings(
       what: 'The next record belongs to an open transaction: read_committed consumers are blocked until it ends',
       advice: 'If this lasts, look for the oldest open transaction in that partition.'
     })),
-    ...createFinding('groups-records-deleted', 'warning', overtaken.map(formatPosition), () => ({
+    ...createFinding('groups-records-deleted', 'warning', lost.map(formatPosition), () => ({
       what: 'Records were deleted before the group had read them',
       advice:
         'Its consumers continue according to auto.offset.reset. Raise the retention of the topic if the group needs more time.'
+    })),
+    ...createFinding('groups-offset-deleted', 'warning', unsure.map(formatPosition), () => ({
+      what: "The group's next offset was deleted. It may have held an unread record, or only a transaction marker",
+      advice:
+        'If transactions write to the topic, probably nothing was lost. Its consumers continue according to auto.offset.reset.'
     }))
   ]
 }

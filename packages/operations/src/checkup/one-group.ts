@@ -2,7 +2,7 @@
 // queue's pause, and each partition that could not be checked.
 import { topicPartitionKey } from '@odradek/base'
 import { BRIEFLY, type Clients } from '../cluster/clients.ts'
-import { describeGroup, type GroupPartition, groupPartitions } from '../cluster/groups.ts'
+import { describeGroup, findUncommitted, type GroupPartition, groupPartitions } from '../cluster/groups.ts'
 import { describeRate } from '../queues/limits.ts'
 import { findQueueOfGroup } from '../queues/queue-names.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
@@ -17,12 +17,19 @@ export async function examineGroup(clients: Clients, groupId: string): Promise<F
   const beyond = partitions.filter(({ offset = 0, end = offset }) => offset > end)
   const served = partitions.filter(({ end }) => end !== undefined)
 
+  const uncommitted = await findUncommitted(clients.admin, group)
+
   const problems: string[] = []
   const findings = await groupFindings(clients, groupId, { unserved, onUnchecked: (why) => problems.push(why) })
 
   return [
     ...(group.type === 'share' ? await holdFindings(clients, groupId, served) : []),
     ...findings,
+    ...createFinding('groups-uncommitted', 'warning', uncommitted.map(topicPartitionKey), () => ({
+      what: `The group has no committed offset in ${counted(uncommitted.length, 'partition', 'partitions')} with records`,
+      advice:
+        "A consumer may be stuck at the first record: look at its log. This is normal before a consumer's first commit, and if it started at the end of the partition."
+    })),
     ...createFinding('groups-beyond-end', 'warning', beyond.map(formatBeyond), () => ({
       what: `The committed offset is beyond the end of ${counted(beyond.length, 'partition', 'partitions')}`,
       advice:

@@ -1,7 +1,7 @@
 // Checks for offline and under-replicated partitions. Replicas that a reassignment is still copying do not count as
 // missing, and those that make a second copy of their log have a finding of their own.
 import { samplePartitions, topicPartitionKey } from '@odradek/base'
-import type { Node, PartitionInfo } from '@odradek/client'
+import type { CallOptions, Node, PartitionInfo } from '@odradek/client'
 import { countMachines } from '@odradek/placement'
 import { BRIEFLY, type Clients } from '../cluster/clients.ts'
 import { counted, createFinding, EXAMPLES_MAX, type Finding, listed } from './finding.ts'
@@ -88,20 +88,34 @@ export function unreachableLeaderFindings(
 
 export async function partitionFindings(clients: Clients, partitions: readonly PartitionInfo[]): Promise<Finding[]> {
   const { admin } = clients
-  const reduced = partitions.filter(
-    ({ leader, inSyncReplicas, replicas }) => leader !== undefined && inSyncReplicas.length < replicas.length
-  )
-  const moves = await findMoves(clients, reduced)
+  return [
+    ...(await availabilityFindings(admin, partitions, await findMoves(clients, partitions.filter(hasReducedIsr)))),
+    ...(await replicasBelowMinIsrFindings(admin, partitions)),
+    ...unreplicatedInternalTopicFindings(partitions),
+    ...(await resizedInternalTopicFindings(admin, partitions))
+  ]
+}
+
+const hasReducedIsr = ({ leader, inSyncReplicas, replicas }: PartitionInfo): boolean =>
+  leader !== undefined && inSyncReplicas.length < replicas.length
+
+/** The findings that the overview shares with the checkup. `moves` has the replicas that are added, by partition. */
+export async function availabilityFindings(
+  admin: Clients['admin'],
+  partitions: readonly PartitionInfo[],
+  moves: ReadonlyMap<string, readonly number[]>,
+  options: CallOptions = {}
+): Promise<Finding[]> {
+  const reduced = partitions.filter(hasReducedIsr)
+  if (reduced.length === 0) return replicaFindings(partitions)
+
   const copying = new Map(moves)
   const secondCopies = await findSecondCopies(admin, reduced)
   for (const { key, brokerId } of secondCopies) copying.set(key, [...(copying.get(key) ?? []), brokerId])
   return [
     ...replicaFindings(partitions, copying),
     ...secondCopyFindings(secondCopies),
-    ...(await underMinIsrFindings(admin, reduced, secondCopies, moves)),
-    ...(await replicasBelowMinIsrFindings(admin, partitions)),
-    ...unreplicatedInternalTopicFindings(partitions),
-    ...(await resizedInternalTopicFindings(admin, partitions))
+    ...(await underMinIsrFindings(admin, reduced, { secondCopies, moves, options }))
   ]
 }
 
@@ -169,11 +183,19 @@ function secondCopyFindings(copies: readonly SecondCopy[]): Finding[] {
 async function underMinIsrFindings(
   admin: Clients['admin'],
   reduced: readonly PartitionInfo[],
-  secondCopies: readonly SecondCopy[],
-  moves: ReadonlyMap<string, readonly number[]>
+  {
+    secondCopies,
+    moves,
+    options
+  }: { secondCopies: readonly SecondCopy[]; moves: ReadonlyMap<string, readonly number[]>; options: CallOptions }
 ): Promise<Finding[]> {
   const topics = [...new Set(reduced.map(({ topic }) => topic))].slice(0, TOPICS_MAX)
-  const { values } = await admin.describeConfigs(topics.map((name) => ({ type: 'TOPIC', name }))).outcomes()
+  const { values } = await admin
+    .describeConfigs(
+      topics.map((name) => ({ type: 'TOPIC', name })),
+      { names: [MIN_ISR], ...options }
+    )
+    .outcomes()
   const found = reduced.filter(({ topic, partition, inSyncReplicas, replicas }) => {
     const least = Number(values.get(`TOPIC:${topic}`)?.entries.get('min.insync.replicas')?.value ?? 1)
     const added = moves.get(topicPartitionKey({ topic, partition })) ?? []

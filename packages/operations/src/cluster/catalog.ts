@@ -1,16 +1,17 @@
 // A summary of all topics. Kafka's protocol lists topics only together with all their partitions, which is slow for a
 // large cluster. For such a cluster, pages show a cached summary with its timestamp, and the cache is refreshed after
 // the page has been sent.
+import { topicPartitionKey } from '@odradek/base'
 import type { PartitionInfo } from '@odradek/client'
-import type { Finding } from '../checkup/finding.ts'
-import { replicaFindings } from '../checkup/partitions.ts'
+import { errorsFirst, type Finding } from '../checkup/finding.ts'
+import { availabilityFindings, replicaFindings } from '../checkup/partitions.ts'
 import { BRIEFLY, type Clients } from './clients.ts'
 
 export interface TopicSummary {
   readonly name: string
   readonly partitions: number
   readonly replicas: number
-  /** The number of partitions with missing in-sync replicas. */
+  /** The number of partitions with missing in-sync replicas, apart from those that a reassignment adds. */
   readonly underReplicated: number
   /** Partitions without a leader. */
   readonly offline: number
@@ -59,7 +60,13 @@ export class Catalog {
     const listedAtMs = this.#clients.world.clock.now()
     const topics = await this.#clients.metadata.listTopics()
     const partitions = [...topics.values()].flat()
-    const summary = summarize(topics, partitions, await this.#findAddedReplicas(partitions))
+    const added = await this.#findAddedReplicas(partitions)
+    // A reassignment would look like a write outage, so none is reported while the reassignments are unknown.
+    const problems =
+      added === undefined
+        ? replicaFindings(partitions)
+        : await availabilityFindings(this.#clients.admin, partitions, added, BRIEFLY)
+    const summary = { ...summarize(topics, partitions, added), problems: problems.toSorted(errorsFirst) }
     // A listing that started before a change may not include it.
     if (changes === this.#changes)
       this.#last = partitions.length < LARGE_PARTITIONS ? undefined : { ...summary, listedAtMs }
@@ -67,13 +74,13 @@ export class Catalog {
   }
 
   /** Asks the controller only if a running broker is out of sync. Without a response, added replicas count as lagging. */
-  async #findAddedReplicas(partitions: readonly PartitionInfo[]): Promise<Map<string, readonly number[]>> {
+  async #findAddedReplicas(partitions: readonly PartitionInfo[]): Promise<Map<string, readonly number[]> | undefined> {
     const mayBeCopied = ({ replicas, inSyncReplicas }: PartitionInfo): boolean =>
       replicas.some(({ id, host }) => host !== '' && !inSyncReplicas.some((member) => member.id === id))
     if (!partitions.some(mayBeCopied)) return new Map()
 
-    const running = await this.#clients.admin.listPartitionReassignments(undefined, BRIEFLY).catch(() => [])
-    return new Map([...running].map(([key, { addingReplicas }]) => [key, addingReplicas]))
+    const running = await this.#clients.admin.listPartitionReassignments(undefined, BRIEFLY).catch(() => undefined)
+    return running && new Map([...running].map(([key, { addingReplicas }]) => [key, addingReplicas]))
   }
 
   async read({ isFresh, mayBeOutdated = false }: SummaryQuery): Promise<Summary> {
@@ -102,18 +109,23 @@ export class Catalog {
 function summarize(
   topics: ReadonlyMap<string, readonly PartitionInfo[]>,
   partitions: readonly PartitionInfo[],
-  addedReplicas: ReadonlyMap<string, readonly number[]>
-): Summary {
+  addedReplicas: ReadonlyMap<string, readonly number[]> | undefined
+): Omit<Summary, 'problems'> {
   const [leaders, replicas] = [new Map<number, number>(), new Map<number, number>()]
   for (const { leader, replicas: nodes } of partitions) {
     if (leader !== undefined) leaders.set(leader.id, (leaders.get(leader.id) ?? 0) + 1)
     for (const { id } of nodes) replicas.set(id, (replicas.get(id) ?? 0) + 1)
   }
+  const isUnderReplicated = (one: PartitionInfo): boolean => {
+    if (one.inSyncReplicas.length === one.replicas.length) return false
+    const added = addedReplicas?.get(topicPartitionKey(one)) ?? []
+    return one.replicas.some(({ id }) => !added.includes(id) && !one.inSyncReplicas.some((member) => member.id === id))
+  }
   const rows = Array.from(topics, ([name, own]) => ({
     name,
     partitions: own.length,
     replicas: own.reduce((most, one) => Math.max(most, one.replicas.length), 0),
-    underReplicated: own.filter((one) => one.inSyncReplicas.length < one.replicas.length).length,
+    underReplicated: own.filter(isUnderReplicated).length,
     offline: own.filter(({ leader }) => leader === undefined).length
   }))
   rows.sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -121,7 +133,6 @@ function summarize(
     topics: rows,
     partitions: partitions.length,
     leaders,
-    replicas,
-    problems: replicaFindings(partitions, addedReplicas)
+    replicas
   }
 }

@@ -1,9 +1,10 @@
 // The overview of the cluster: its brokers, and its current problems with advice.
 
-import { errorText } from '@odradek/base'
-import type { QuorumInfo } from '@odradek/client'
+import { errorText, formatAddress } from '@odradek/base'
+import type { Node, QuorumInfo } from '@odradek/client'
 import { unreachableBrokerFindings, unreachableBrokers } from '../checkup/brokers.ts'
 import { counted, createFinding, type Finding } from '../checkup/finding.ts'
+import { majorityFindings } from '../checkup/majority.ts'
 import { voterFindings } from '../checkup/quorum.ts'
 import { Refusal } from '../refusal.ts'
 import { readClusterMetric } from './broker-metrics.ts'
@@ -64,9 +65,14 @@ export async function readCluster(clients: Clients, options: SummaryQuery): Prom
   const cluster = await admin.describeCluster()
   const unreachable = await unreachableBrokers(clients, cluster.nodes)
   const isWhole = unreachable.length === 0
+  const reachable = cluster.nodes.filter(({ id }) => !unreachable.includes(id))
+  const lostMajority = await majorityFindings(
+    clients,
+    reachable.map(({ id }) => id)
+  )
   const [summary, quorum, groups, transactions = []] = await Promise.all([
-    clusterCounts(clients, cluster.nodes.find(({ id }) => !unreachable.includes(id))?.id, options),
-    admin.describeMetadataQuorum(BRIEFLY).catch(() => undefined),
+    clusterCounts(clients, reachable.at(0)?.id, options),
+    lostMajority.length === 0 ? readQuorum(clients, isWhole ? undefined : reachable.at(0)) : undefined,
     isWhole ? admin.listGroups(BRIEFLY).catch(() => undefined) : undefined,
     isWhole ? findLongTransactions(clients).catch((error) => errorText(firstCause(error))) : undefined
   ])
@@ -96,6 +102,7 @@ export async function readCluster(clients: Clients, options: SummaryQuery): Prom
     groups: groups?.length,
     ...(typeof transactions === 'string' && { uncheckedTransactions: transactions }),
     problems: [
+      ...lostMajority,
       ...unreachableBrokerFindings(unreachable, cluster.nodes),
       ...(isOutdated ? [] : problems),
       ...(quorum === undefined ? [] : voterFindings(quorum)),
@@ -103,6 +110,15 @@ export async function readCluster(clients: Clients, options: SummaryQuery): Prom
       ...(typeof transactions === 'string' ? [] : longTransactions(transactions))
     ]
   }
+}
+
+/**
+ * Without a leader, the request blocks its connection for a minute. While brokers are missing, it therefore goes to
+ * `through` on a connection of its own.
+ */
+async function readQuorum(clients: Clients, through: Node | undefined): Promise<QuorumInfo | undefined> {
+  await using own = through && clients.openAdmin(formatAddress(through))
+  return await (own ?? clients.admin).describeMetadataQuorum(BRIEFLY).catch(() => undefined)
 }
 
 /** Compares the counts first, so that a large cluster is not listed for a user who sees all of it. */

@@ -228,7 +228,10 @@ export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSign
   const group = await describeGroup(clients.admin, groupId)
   requireNoMembers(groupId, group)
   const { type, offsets } = group
-  const committed = offsets.find((one) => topicPartitionKey(one) === topicPartitionKey(skip))?.offset
+  // A consumer that fails at the first record of a partition has no offset there.
+  const committed =
+    offsets.find((one) => topicPartitionKey(one) === topicPartitionKey(skip))?.offset ??
+    (type === 'share' ? undefined : 0)
   let record: RecordView | undefined
   if (committed !== undefined && committed <= offset) {
     for await (const next of readAll(

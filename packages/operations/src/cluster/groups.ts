@@ -14,7 +14,7 @@ import type {
 import { readUnread } from '../checkup/unread.ts'
 import { checkShareMove, describeSkippedJobs, type Move } from '../queues/guards.ts'
 import { refineShareOffsets } from '../queues/share-progress.ts'
-import type { Partition } from './clients.ts'
+import { BRIEFLY, type Partition } from './clients.ts'
 
 export interface GroupMember {
   /** `client@host` */
@@ -243,6 +243,35 @@ export async function groupPartitions(
       member: owners.get(key)?.join(', ')
     }
   })
+}
+
+/**
+ * The partitions that have records, but no committed offset, with their log start as `offset`. The group may be stuck
+ * at the first record, or may have started at the end, so `lag` is an upper bound. For a group without members, these
+ * are all such partitions of the topics in which it has offsets.
+ */
+export async function findUncommitted(admin: Admin, group: Group): Promise<GroupPartition[]> {
+  if (group.type === 'share') return []
+
+  const topics = group.members.length > 0 ? [] : [...new Set(group.offsets.map(({ topic }) => topic))]
+  const described = topics.length === 0 ? [] : (await admin.describeTopics(topics, BRIEFLY).outcomes()).values
+  const committed = new Set(group.offsets.map(topicPartitionKey))
+  const candidates = [
+    ...group.members.flatMap(({ name, partitions }) => partitions.map((one) => ({ ...one, member: name }))),
+    ...[...described].flatMap(([topic, { partitions }]) =>
+      partitions.map(({ partition }) => ({ topic, partition, member: undefined }))
+    )
+  ].filter((one) => !committed.has(topicPartitionKey(one)))
+  if (candidates.length === 0) return []
+
+  const { ends } = await readUnread(admin, candidates, BRIEFLY)
+  const whole = candidates.map((one) => ({ ...one, offset: 0, end: ends.get(topicPartitionKey(one)) ?? 0 }))
+  const filled = await skipDeleted(
+    admin,
+    whole.filter(({ end }) => end > 0),
+    BRIEFLY
+  )
+  return filled.map((one) => ({ ...one, lag: one.end - one.offset }))
 }
 
 /**

@@ -7,7 +7,7 @@ import type { Clients, Partition } from '../cluster/clients.ts'
 import { type Content, createViewer, PREVIEW_BYTES, type RecordView, toPreview } from '../records/contents.ts'
 import { isPlainText } from '../records/guesses.ts'
 import { listPartitions, offsetRanges, readRanges } from '../records/read.ts'
-import { type Latest, LatestRecords } from './latest-records.ts'
+import { type Latest, LatestRecords, type Sibling } from './latest-records.ts'
 import { decodeNumber, readWindow, type StoreLayout, type Window, windowLength } from './stores.ts'
 
 export interface KeyQuery {
@@ -23,6 +23,8 @@ export interface KeyQuery {
 
 export interface CurrentValue extends RecordView {
   readonly window: Window | undefined
+  /** A newer record of the key in another partition, as after partitions were added. */
+  readonly newer: Sibling | undefined
 }
 
 export interface CurrentValues extends Counts {
@@ -75,7 +77,7 @@ export async function readCurrentValues(
   const scan = { clients, consumer, query, ranges, endMs: clock.monotonicMs() + SCAN_MS, signal }
 
   let after: string | undefined = Buffer.from(query.after ?? '', 'base64url').toString('latin1')
-  let found: Latest[]
+  let found: ReturnType<LatestRecords['list']>
   let counts: Counts
   // Tombstones alone may fill the memory. The next keys are then read, if that can finish in time.
   for (;;) {
@@ -91,7 +93,11 @@ export async function readCurrentValues(
   const view = createEntryViewer(clients, query)
   const values: CurrentValue[] = []
   for (const one of found.slice(0, query.limit)) {
-    values.push({ ...toPreview(await view(one, PREVIEW_BYTES)), window: readWindow(query.layout, one.rawKey) })
+    values.push({
+      ...toPreview(await view(one, PREVIEW_BYTES)),
+      window: readWindow(query.layout, one.rawKey),
+      newer: one.newer
+    })
   }
   const unstable = ranges.map(({ one, last }) => Math.max(0, (highWatermarks.get(topicPartitionKey(one)) ?? 0) - last))
   return {

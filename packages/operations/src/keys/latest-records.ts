@@ -16,6 +16,11 @@ export interface Latest {
   readonly headers: readonly { readonly key: string; readonly value: Buffer }[]
 }
 
+/** The latest record of a key in one partition, without its content. */
+export interface Sibling extends Pick<Latest, 'partition' | 'offset' | 'timestamp'> {
+  readonly isDeleted: boolean
+}
+
 export interface LatestOptions {
   readonly after: string
   /** The latest record is the one with the highest timestamp, instead of the highest offset. */
@@ -28,13 +33,23 @@ type Offered = Pick<ConsumerRecord, 'partition' | 'offset' | 'timestamp' | 'rawV
 const KEYS_MAX = 20_000
 const BYTES_MAX = 8 * 2 ** 20
 const ID_KEY_BYTES = 256
+const PARTITION_DIGITS = 10
 const SCHEMA_HEADERS = ['__key_schema_id', '__value_schema_id']
 
 /** Compaction works within a partition, so a key has one id in each. A long key is abbreviated with its hash. */
 function createId(key: Buffer, partition: number): string {
   const hash = key.length > ID_KEY_BYTES ? createHash('sha256').update(key).digest('base64') : ''
-  return `${key.toString('latin1', 0, ID_KEY_BYTES)}${hash}\0${String(partition).padStart(10, '0')}`
+  return `${key.toString('latin1', 0, ID_KEY_BYTES)}${hash}\0${String(partition).padStart(PARTITION_DIGITS, '0')}`
 }
+
+const withoutPartition = (id: string): string => id.slice(0, -PARTITION_DIGITS)
+
+const toSibling = ({ partition, offset, timestamp, rawValue }: Omit<Offered, 'header'>): Sibling => ({
+  partition,
+  offset,
+  timestamp,
+  isDeleted: rawValue === null
+})
 
 /** A view would keep its whole fetch response or pool in memory. */
 function copy(bytes: Uint8Array): Buffer {
@@ -47,6 +62,8 @@ const sizeOf = ({ rawKey, rawValue, headers }: Latest): number =>
 export class LatestRecords {
   readonly #options: Required<LatestOptions>
   readonly #byId = new Map<string, Latest>()
+  /** The cursor and the ceiling can fall between the partitions of one key. This has the partitions beyond them. */
+  readonly #outside = new Map<string, Sibling>()
   #bytes = 0
   #ceiling: string | undefined
 
@@ -60,15 +77,17 @@ export class LatestRecords {
   }
 
   add(key: Buffer, record: Offered): void {
-    const { after, isVersioned, keysMax } = this.#options
+    const { after, keysMax } = this.#options
     const { partition, offset, timestamp } = record
     const id = createId(key, partition)
-    if (id <= after || (this.#ceiling !== undefined && id > this.#ceiling)) return
+    if (id <= after || (this.#ceiling !== undefined && id > this.#ceiling)) {
+      this.#addOutside(id, record)
+      return
+    }
 
     const known = this.#byId.get(id)
     if (known !== undefined) {
-      const age = (isVersioned ? known.timestamp - timestamp : 0) || known.offset - offset
-      if (age >= 0) return
+      if (!this.#isOlder(known, record)) return
       this.#bytes -= sizeOf(known)
     }
 
@@ -84,17 +103,53 @@ export class LatestRecords {
     while (this.#byId.size > 1 && (this.#byId.size > keysMax || this.#bytes > BYTES_MAX)) this.#dropLastHalf()
   }
 
-  /** The keys that have a value, in order. */
-  list(): Latest[] {
-    return [...this.#byId.values()].filter(({ rawValue }) => rawValue !== null).sort((a, b) => (a.id < b.id ? -1 : 1))
+  /** The keys that have a value, in order. `newer` is the key's newest record, if another partition has it. */
+  list(): (Latest & { readonly newer: Sibling | undefined })[] {
+    const newest = new Map<string, Sibling>()
+    const inside = Array.from(this.#byId, ([id, one]) => [id, toSibling(one)] as const)
+    for (const [id, one] of [...inside, ...this.#outside]) {
+      const known = newest.get(withoutPartition(id))
+      // Timestamps cannot order a tie. It is reported on the lower partition, because partitions are only added.
+      if (known === undefined || (one.timestamp - known.timestamp || one.partition - known.partition) > 0)
+        newest.set(withoutPartition(id), one)
+    }
+
+    return [...this.#byId.values()]
+      .filter(({ rawValue }) => rawValue !== null)
+      .sort((a, b) => (a.id < b.id ? -1 : 1))
+      .map((one) => {
+        const found = newest.get(withoutPartition(one.id))
+        return { ...one, newer: found?.partition === one.partition ? undefined : found }
+      })
+  }
+
+  #isAtEdge(id: string): boolean {
+    const key = withoutPartition(id)
+    return this.#options.after.startsWith(key) || this.#ceiling?.startsWith(key) === true
+  }
+
+  #addOutside(id: string, record: Omit<Offered, 'header'>): void {
+    if (!this.#isAtEdge(id)) return
+    const known = this.#outside.get(id)
+    if (known === undefined || this.#isOlder(known, record)) this.#outside.set(id, toSibling(record))
+  }
+
+  #isOlder(a: Pick<Latest, 'offset' | 'timestamp'>, b: Pick<Latest, 'offset' | 'timestamp'>): boolean {
+    return ((this.#options.isVersioned ? a.timestamp - b.timestamp : 0) || a.offset - b.offset) < 0
   }
 
   #dropLastHalf(): void {
     const ids = [...this.#byId.keys()].sort()
-    for (const id of ids.splice(ids.length >> 1)) {
-      this.#bytes -= sizeOf(this.#byId.get(id) as Latest)
+    const dropped = ids.splice(ids.length >> 1)
+    this.#ceiling = ids.at(-1)
+    for (const id of this.#outside.keys()) {
+      if (!this.#isAtEdge(id)) this.#outside.delete(id)
+    }
+    for (const id of dropped) {
+      const latest = this.#byId.get(id) as Latest
+      this.#addOutside(id, latest)
+      this.#bytes -= sizeOf(latest)
       this.#byId.delete(id)
     }
-    this.#ceiling = ids.at(-1)
   }
 }

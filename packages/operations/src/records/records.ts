@@ -25,7 +25,7 @@ export interface RecordQuery extends LiveQuery {
 export interface FoundRecords {
   /** The newest first if requested, otherwise the oldest. */
   readonly records: readonly RecordView[]
-  /** The number of records examined. */
+  /** The number of records examined, without those that the next page reads again. */
   readonly scanned: number
   /** The number of unexamined offsets in the reading direction. */
   readonly remaining: number
@@ -57,6 +57,10 @@ interface Window extends Range {
   readonly last: number
   /** The records that match the search, in offset order. */
   readonly found: RecordView[]
+  /** The number of records read. */
+  count: number
+  /** For the offset of each match, the value of `count` when it was read. */
+  readonly ranks: Map<number, number>
   /** The offsets of the records that the search could not check, by reason. */
   readonly undecoded: Map<string, number[]>
 }
@@ -103,11 +107,14 @@ export async function readRecords(clients: Clients, query: RecordQuery, signal: 
     const windows = ranges.map(({ one, first, last }): Window => {
       const at = next.get(one.partition) as number
       const [start, end] = isNewest ? [Math.max(first, at - depth), at] : [at, Math.min(last, at + depth)]
-      return { one, start, end, first, last, found: [], undecoded: new Map() }
+      return { one, start, end, first, last, found: [], count: 0, ranks: new Map(), undecoded: new Map() }
     })
-    scanned += await fill({ clients, consumer, query, signal }, windows)
+    await fill({ clients, consumer, query, signal }, windows)
     records.push(...takeInOrder(windows, { ...query, limit: query.limit - records.length }))
-    for (const window of windows) next.set(window.one.partition, nextOffset(window, isNewest))
+    for (const window of windows) {
+      next.set(window.one.partition, nextOffset(window, isNewest))
+      scanned += countFinished(window, isNewest)
+    }
     undecoded = windows.flatMap((window) => listUndecoded(window, isNewest)).reduce(addUndecoded, undecoded)
     if (clock.monotonicMs() >= endMs) break
     if (clock.monotonicMs() - startMs < FAST_PASS_MS) depth *= 4
@@ -131,6 +138,13 @@ function nextOffset({ start, end, found }: Window, isNewest: boolean): number {
   return found.length === 0 ? end : found[0].offset
 }
 
+/** The number of records in the window that the next pass does not read again. */
+function countFinished({ found, count, ranks }: Window, isNewest: boolean): number {
+  if (found.length === 0) return count
+  const rank = ranks.get((found.at(isNewest ? -1 : 0) as RecordView).offset) as number
+  return isNewest ? count - rank : rank - 1
+}
+
 /** Omits the offsets that the next pass reads again, so that each record is counted once. */
 function listUndecoded(window: Window, isNewest: boolean): Undecoded[] {
   const next = nextOffset(window, isNewest)
@@ -140,8 +154,8 @@ function listUndecoded(window: Window, isNewest: boolean): Undecoded[] {
   })).filter(({ count }) => count > 0)
 }
 
-/** Reads the windows, and returns the number of records in them. Each keeps one record more than a page can take. */
-async function fill({ clients, consumer, query, signal }: ReadContext, windows: readonly Window[]): Promise<number> {
+/** Reads the windows. Each keeps one record more than a page can take. */
+async function fill({ clients, consumer, query, signal }: ReadContext, windows: readonly Window[]): Promise<void> {
   const { clock, timers } = clients.world
   const byPartition = new Map(windows.map((window) => [window.one.partition, window]))
   const find = createFinder(query, clients.decoder, (reason, { partition, offset }) => {
@@ -156,15 +170,17 @@ async function fill({ clients, consumer, query, signal }: ReadContext, windows: 
       const window = byPartition.get(record.partition) as Window
       if (record.offset >= window.end) continue
       scanned++
+      window.count++
       const found = find(record)
       // Awaits only records that need it, because a promise for each record would be slow.
       const view = found instanceof Promise ? await found : found
+      if (view !== undefined) window.ranks.set(record.offset, window.count)
       if (
         view !== undefined &&
         window.found.push(record.isTransactional ? { ...view, transaction } : view) > query.limit
       ) {
         if (query.from !== 'newest') window.end = record.offset + 1
-        else if (window.found.length > query.limit + 1) window.found.shift()
+        else if (window.found.length > query.limit + 1) window.ranks.delete((window.found.shift() as RecordView).offset)
       }
       if ((scanned % 256 !== 0 && record.serializedValueSize < 4096) || clock.monotonicMs() < sliceEndMs) continue
       await new Promise<void>((resolve) => timers.defer(resolve))
@@ -172,7 +188,6 @@ async function fill({ clients, consumer, query, signal }: ReadContext, windows: 
       sliceEndMs = clock.monotonicMs() + SLICE_MS
     }
   }
-  return scanned
 }
 
 /**

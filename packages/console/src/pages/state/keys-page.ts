@@ -77,6 +77,8 @@ function gapNotes({ offline, unread, undecoded, values }: CurrentValues, { topic
       `This answer is partial: the oldest ${counted(unread, 'offset')} could not be read in time. Keys that were last written there are missing${effect}. Choose one partition to read further.`,
     undecoded > 0 &&
       `This answer is partial: the keys of ${counted(undecoded, 'record')} seem to need a schema, and could not be decoded.`,
+    values.some(({ newer }) => newer !== undefined) &&
+      'The marked keys have a newer record in another partition, as happens after partitions are added. Compaction works within a partition, so consumers still read both records.',
     problem !== undefined && `Some records are not decoded. ${problem}.`
   ]
   return notes.map((text) => text && html`<p class="note warning">${text}</p>`)
@@ -102,10 +104,14 @@ function valueTable(found: CurrentValues, { topic, key, after }: KeyQuery): Html
   const rows = values.map((one) => {
     const { partition, offset, timestamp } = one
     const record = html`<a href="${rooted(address('topics', topic, 'records', partition, offset))}" title="Partition ${partition}, offset ${offset}">${partition}:${offset}</a>`
-    return html`<tr><td class="key">${shown(one.key)}</td>${hasWindows && windowCell(one)}<td class="value">${shown(one.value)}</td><td class="time">${timeAt(timestamp)}</td><td class="number">${record}</td></tr>`
+    return html`<tr><td class="key">${shown(one.key)}</td>${hasWindows && windowCell(one)}<td class="value">${newerTag(topic, one)}${shown(one.value)}</td><td class="time">${timeAt(timestamp)}</td><td class="number">${record}</td></tr>`
   })
   return html`<div class="scroll"><table class="current"><thead><tr><th>Key</th>${hasWindows && html`<th>Window</th>`}<th>Value</th><th class="time">Time</th><th class="number">Record</th></tr></thead><tbody>${rows}</tbody></table></div>`
 }
+
+const newerTag = (topic: string, { newer }: CurrentValue): Part =>
+  newer &&
+  html`<a class="tag warning" href="${rooted(address('topics', topic, 'records', newer.partition, newer.offset))}">${newer.isDeleted ? 'deleted' : 'replaced'} in partition ${newer.partition}</a> `
 
 /** Nothing for other groups. A classic group without members does not reveal whether it is a Streams application. */
 export async function storeTable(
