@@ -32,7 +32,7 @@ scenario(
     ])
     assert.throws(() => mergeDeclarations([declare({ concurrency: 5 }), other]), /needs odradek.queue.concurrency=5/)
 
-    // Only setUp() applies the option to an existing queue.
+    // Only setUp() replaces a stored limit.
     const declared = cluster.kafka.queue('sms', { limits: { concurrency: null, rate } })
     await declared.add('job')
     assert.equal((await queue.limits()).concurrency, 5)

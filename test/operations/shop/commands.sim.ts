@@ -310,7 +310,7 @@ const CHANGES: Change[] = [
     ['config mail.jobs odradek.queue.concurrency 3', 'config mail.jobs odradek.queue.rate 5/10000'],
     FAILED_JOBS
   ],
-  ['odradek queue limit mail --rate none', ['no config mail.jobs odradek.queue.rate'], LIMITED],
+  ['odradek queue limit mail --rate none', ['config mail.jobs odradek.queue.rate none'], LIMITED],
   ['odradek queue resume mail', ['no config mail.jobs odradek.queue.pause'], PAUSED]
 ]
 

@@ -5,7 +5,14 @@
 // Invariant: the stored window contains each start before its job is handed out. One write is in progress at a time.
 import type { ShareStateStore } from '@odradek/coordinator'
 import { CONFIG_RESOURCE_TOPIC, type MetadataImage } from '@odradek/metadata'
-import { ErrorCode, QUEUE_SETTINGS, type QueueRate, type QueueSettings, readQueueSettings } from '@odradek/protocol'
+import {
+  ErrorCode,
+  QUEUE_SETTINGS,
+  type QueueRate,
+  type QueueSettings,
+  REMOVED_LIMIT,
+  readQueueSettings
+} from '@odradek/protocol'
 import { endsWithin, type TimerHandle } from '@odradek/world'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import type { Partition } from '../replica/partition.ts'
@@ -67,7 +74,8 @@ export class QueueLimiter {
     if (image !== this.#image) {
       const texts = image.configs(CONFIG_RESOURCE_TOPIC, this.#options.partition.topic)
       this.#image = image
-      this.#settings = QUEUE_SETTINGS.some((name) => texts.has(name)) ? readQueueSettings(texts) : undefined
+      const hasAny = QUEUE_SETTINGS.some((name) => (texts.get(name) ?? REMOVED_LIMIT) !== REMOVED_LIMIT)
+      this.#settings = hasAny ? readQueueSettings(texts) : undefined
     }
     return this.#settings
   }

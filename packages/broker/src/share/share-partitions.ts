@@ -5,7 +5,7 @@ import { topicIdPartitionKey } from '@odradek/base'
 
 import type { ShareStateStore } from '@odradek/coordinator'
 import { CONFIG_RESOURCE_TOPIC, type MetadataDelta } from '@odradek/metadata'
-import { ErrorCode, findActivePause, type HoldReason, QUEUE_SETTINGS, QueueSetting } from '@odradek/protocol'
+import { ErrorCode, findActivePause, type HoldReason, parseRate, QUEUE_SETTINGS, QueueSetting } from '@odradek/protocol'
 import type { TimeRecorder } from '@odradek/transport'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { missingPartitionCode } from '../cluster/topic-lookup.ts'
@@ -147,7 +147,9 @@ export class SharePartitions {
       const partition = this.#replicas.get(name, 0)
       const hasLedBefore = partition?.isLeader && partition.leaderEpoch === base.partition(name, 0)?.leaderEpoch
       if (hasLedBefore && before.get(QueueSetting.RATE) !== after.get(QueueSetting.RATE)) {
-        this.#openLimiter(partition).onRateChanged({ isNew: !before.has(QueueSetting.RATE) })
+        this.#openLimiter(partition).onRateChanged({
+          isNew: parseRate(before.get(QueueSetting.RATE) ?? '') === undefined
+        })
       }
       for (const shared of this.#groups.get(name)?.values() ?? []) shared.wake()
     }

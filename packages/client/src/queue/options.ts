@@ -33,8 +33,8 @@ export interface QueueOptions<V = unknown, In = V> {
    */
   readonly failedRetentionMs?: number
   /**
-   * The limits of a new queue, as for `setLimits()`. `setUp()` and `odradek apply` also set them on an existing queue.
-   * Default: the queue's current limits.
+   * The queue's limits, as for `setLimits()`. `work()` sets those that the queue never had, and `setUp()` and
+   * `odradek apply` set all. Default: the queue's current limits.
    */
   readonly limits?: LimitChanges
   /** Producer interceptors for the jobs that `add` and `addMany` send, such as `traceSends()`. */

@@ -258,7 +258,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
 
   /**
    * Creates the queue's topics and share group, or corrects their settings. `add` and `work` also do this if they have
-   * the required permissions. Only this call sets the option `limits` on an existing queue.
+   * the required permissions. Only this call replaces a stored limit with that of the option `limits`.
    */
   async setUp(options: CallOptions = {}): Promise<void> {
     await this.#within('setUp()', options, async (signal) => {

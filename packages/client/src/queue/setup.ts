@@ -1,7 +1,7 @@
 // Creates the topics and the group of a queue, and corrects settings that would lose jobs. It reads before it writes,
 // so a correctly configured queue needs no Create or AlterConfigs permission. Calls may overlap or be interrupted.
 import { setAsideTopic } from '@odradek/base'
-import { ErrorCode, isRestoreMark, resultsTopic } from '@odradek/protocol'
+import { ErrorCode, isRestoreMark, REMOVED_LIMIT, resultsTopic } from '@odradek/protocol'
 import {
   type ConfigEntry,
   type ConfigResource,
@@ -17,6 +17,7 @@ import { readPermissions } from '../share/worker/companion-topic.ts'
 import { type ClockReading, describeWithClock } from './broker-clock.ts'
 import { explainDenial, hasErrorCode, permissionError, type QueueContext, REQUEST_BYTES_MAX, warn } from './context.ts'
 import { requireJobIds, requireJobOrder } from './id-support.ts'
+import { changeLimits } from './limits/calls.ts'
 import { type SettingChanges, setsLimit, toLimitSettings } from './limits/options.ts'
 import type { QueueOptions } from './options.ts'
 import { failedTopicSettings, KEEP_RECORDS, READ_ALL_JOBS, resultsTopicSettings } from './settings.ts'
@@ -213,7 +214,7 @@ export class Setup {
       readPermissions(cluster, needs).catch(() => undefined),
       this.prepareAll()
     ])
-    this.#warnOfOtherLimits(entries)
+    await this.#setMissingLimits(entries)
 
     const hasExisted = early?.described.has(layout.topic) && early.described.has(layout.failedTopic)
     const { denied } = early !== undefined && hasExisted ? early : await readPermissions(cluster, needs)
@@ -226,17 +227,31 @@ export class Setup {
     )
   }
 
-  /** A worker does not set limits, because its restart would undo an operator's change. */
-  #warnOfOtherLimits(entries: Entries): void {
+  /** A worker sets only the limits that the queue never had, so that its restart does not undo an operator's change. */
+  async #setMissingLimits(entries: Entries): Promise<void> {
+    const { cluster, layout } = this.#context
+    const missing: Record<string, string | null> = {}
     for (const [name, value] of Object.entries(this.#findLimitChanges(entries))) {
-      const fact = `The queue ${this.#context.layout.name} has ${name}=${entries.get(name)?.value ?? 'none'}, not ${value ?? 'none'}`
-      warn(this.#context, `${fact}. To set the option limits on an existing queue, call setUp() or run odradek apply`)
+      const stored = entries.get(name)?.value
+      if (stored == null) {
+        missing[name] = value
+      } else {
+        const fact = `The queue ${layout.name} has ${name}=${stored}, not ${value ?? REMOVED_LIMIT}`
+        warn(this.#context, `${fact}. To replace it with the option limits, call setUp() or run odradek apply`)
+      }
     }
+    if (Object.keys(missing).length === 0) return
+
+    const permission = `AlterConfigs on ${describe(this.#jobs)} to set its declared limits, or a call of setUp() by a user who has it`
+    const setting = cluster.within('work()', {}, (signal) => changeLimits(this.#context, missing, signal))
+    await explainDenial(this.#context, permission, setting)
   }
 
   #findLimitChanges(entries: Entries): SettingChanges {
     const declared = Object.entries(this.#limits)
-    return Object.fromEntries(declared.filter(([name, value]) => value !== (entries.get(name)?.value ?? null)))
+    return Object.fromEntries(
+      declared.filter(([name, value]) => (value ?? REMOVED_LIMIT) !== (entries.get(name)?.value ?? REMOVED_LIMIT))
+    )
   }
 
   /**

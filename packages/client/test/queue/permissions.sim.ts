@@ -64,6 +64,12 @@ scenario('a user who may not write to any topic learns which permission add need
   await assert.rejects(kafka.queue('mail').cancel('b'), denial)
 })
 
+scenario('a worker that may not set its declared limits rejects', async ({ kafka, limit, sleep }) => {
+  await limit('TOPIC', 'mail.jobs', 'READ', 'WRITE', 'DELETE', 'DESCRIBE_CONFIGS')
+  const working = kafka.queue('mail', { limits: { concurrency: 1 } }).work(() => {})
+  await assert.rejects(Promise.race([working, sleep(8000)]), /AlterConfigs on the topic mail.jobs to set its declared/)
+})
+
 scenario('setUp accepts an existing topic whose settings it may not change', async ({ kafka, limit }) => {
   await kafka.admin().deleteTopics(['mail.jobs'])
   await kafka.admin().createTopics([{ name: 'mail.jobs', configs: { 'retention.ms': '-1' } }])

@@ -16,7 +16,7 @@ import type {
   IncrementalAlterConfigsResponse,
   ListConfigResourcesResponse
 } from '@odradek/protocol'
-import { ExtensionTag, extensionField, hasExtension, PAUSE_SETTINGS } from '@odradek/protocol'
+import { ExtensionTag, extensionField, hasExtension, PAUSE_SETTINGS, REMOVED_LIMIT } from '@odradek/protocol'
 import {
   CONFIG_RESOURCE_BROKER,
   CONFIG_RESOURCE_BROKER_LOGGER,
@@ -35,7 +35,12 @@ import {
   MAX_RECORDS_PER_OPERATION
 } from './controller-state.ts'
 import { isElrEnabled, partitionsWhere } from './leadership.ts'
-import { queuePartitionsProblem, queueSupportProblem, resolveQueueChanges } from './queue-settings.ts'
+import {
+  keepLimitRemovals,
+  queuePartitionsProblem,
+  queueSupportProblem,
+  resolveQueueChanges
+} from './queue-settings.ts'
 import { findRemovedMark } from './restore-mark.ts'
 
 export const MIN_IN_SYNC_REPLICAS = 'min.insync.replicas'
@@ -58,8 +63,13 @@ export function incrementalAlterConfigs(
   state: ControllerState,
   request: IncrementalAlterConfigsRequest
 ): ControllerOutcome<IncrementalAlterConfigsResponse> {
-  const outcome = alterEach(state, request, (resource, changes) => incrementalChanges(state.image, resource, changes))
-  if (isRefused(outcome) || !hasExtension(request, ExtensionTag.QUEUE_LIMITS)) return outcome
+  const isFromQueue = hasExtension(request, ExtensionTag.QUEUE_LIMITS)
+  const outcome = alterEach(state, request, (resource, configs) => {
+    const changes = incrementalChanges(state.image, resource, configs)
+    if (!isFromQueue || 'errorCode' in changes) return changes
+    return keepLimitRemovals(changes, state.image.configs(resource.type, resource.name))
+  })
+  if (isRefused(outcome) || !isFromQueue) return outcome
 
   // A queue waits until its leaders have applied this offset. This node's image skips its own control records.
   const { records, response } = outcome
@@ -225,7 +235,8 @@ function queueProblem(
   changes: ReadonlyMap<string, string | null>
 ): ApiError | undefined {
   const partitions = image.topic(name)?.partitions.size ?? 0
-  return queuePartitionsProblem({ name, partitions }, changes, 'INVALID_CONFIG') ?? queueSupportProblem(image, changes)
+  const enforced = new Map([...changes].filter(([, value]) => value !== REMOVED_LIMIT))
+  return queuePartitionsProblem({ name, partitions }, changes, 'INVALID_CONFIG') ?? queueSupportProblem(image, enforced)
 }
 
 /**

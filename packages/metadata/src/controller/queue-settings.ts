@@ -11,7 +11,8 @@ import {
   QUEUE_LIMITS_FEATURE,
   QUEUE_LIMITS_MAX,
   QUEUE_SETTINGS,
-  QueueSetting
+  QueueSetting,
+  REMOVED_LIMIT
 } from '@odradek/protocol'
 import type { MetadataImage } from '../image/metadata-image.ts'
 import { type ApiError, apiError } from './api-error.ts'
@@ -33,6 +34,17 @@ const EXPECTED: Readonly<Record<string, string>> = {
   [QueueSetting.WORKER_PAUSE]: `for:MS with 1 to ${pauseMs} ms`
 }
 const SHOWN_MAX = 40
+
+/** Turns each deletion of an existing limit into a stored removal. */
+export function keepLimitRemovals(changes: Changes, existing: ReadonlyMap<string, string>): Changes {
+  const isLimit = (name: string) => QUEUE_SETTINGS.includes(name) && !PAUSE_SETTINGS.includes(name)
+  return new Map(
+    Array.from(changes, ([name, value]) => [
+      name,
+      value ?? (isLimit(name) && existing.has(name) ? REMOVED_LIMIT : null)
+    ])
+  )
+}
 
 /** Returns the changes with the values to store, or the error in one of them. */
 export function resolveQueueChanges(changes: Changes, circumstances: Circumstances): Changes | ApiError {
@@ -57,6 +69,8 @@ function resolveValue(
   { existing, nowMs }: Circumstances
 ): string | null | undefined {
   if (!PAUSE_SETTINGS.includes(name)) {
+    if (text.trim() === REMOVED_LIMIT) return REMOVED_LIMIT
+
     const parsed = name === QueueSetting.RATE ? parseRate(text) : parseConcurrency(text)
     return parsed === undefined ? undefined : text.trim()
   }
@@ -98,7 +112,9 @@ export function queuePartitionsProblem(
   settings: Changes,
   error: 'INVALID_CONFIG' | 'INVALID_PARTITIONS'
 ): ApiError | undefined {
-  const limit = [QueueSetting.CONCURRENCY, QueueSetting.RATE].find((name) => settings.get(name) != null)
+  const limit = [QueueSetting.CONCURRENCY, QueueSetting.RATE].find(
+    (name) => (settings.get(name)?.trim() ?? REMOVED_LIMIT) !== REMOVED_LIMIT
+  )
   if (limit === undefined || topic.partitions <= 1) return undefined
 
   const problem = `${topic.name} cannot have both ${limit} and ${topic.partitions} partitions`

@@ -12,6 +12,8 @@ export const QueueSetting = {
 
 export const QUEUE_SETTINGS: readonly string[] = Object.values(QueueSetting)
 export const PAUSE_SETTINGS: readonly string[] = [QueueSetting.PAUSE, QueueSetting.WORKER_PAUSE]
+/** The value of a limit that was removed on purpose. Unlike an absent limit, a worker does not set it again. */
+export const REMOVED_LIMIT = 'none'
 
 /** A broker that enforces the settings lists this feature in its registration. It is never finalized. */
 export const QUEUE_LIMITS_FEATURE = 'odradek.queue.limits'

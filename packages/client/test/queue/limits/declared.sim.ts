@@ -43,3 +43,43 @@ test('setLimits creates a queue with one partition, and explains what to do with
       message: /move to a new queue/
     })
   }))
+
+test("a worker limits a producer's queue, and a restart keeps an operator's removal", () =>
+  simulateKafka({ brokers: 1, config }, async (cluster) => {
+    await using kafka = cluster.kafka({ logger: {} })
+    const queue = kafka.queue<number>('sms', { partitions: 1 })
+    await queue.addMany(Array(5).fill({ value: 0 }))
+    await queue.setLimits({ concurrency: 7, rate: null })
+
+    let runs = 0
+    const work = async () => {
+      await using worker = kafka.queue<number>('sms', { limits: { ...limits, concurrency: 1 } })
+      void worker.work(() => void runs++)
+      await cluster.sleep(8000)
+      const { concurrency, rate } = await queue.limits()
+      return { runs, concurrency, rate }
+    }
+    assert.deepEqual(await work(), { runs: 2, concurrency: 7, rate: limits.rate })
+
+    // The second removal must not delete the record of the first.
+    await queue.setLimits({ rate: null })
+    await queue.setLimits({ concurrency: null, rate: null })
+    assert.deepEqual(await work(), { runs: 5, concurrency: null, rate: null })
+
+    // The two starts under the first rate are still in the window.
+    const rate = { ...limits.rate, jobs: 4 }
+    await kafka.queue('sms', { limits: { rate } }).setUp()
+    await queue.addMany(Array(5).fill({ value: 0 }))
+    assert.deepEqual(await work(), { runs: 7, concurrency: null, rate })
+  }))
+
+test('a worker runs no job of a queue that has too many partitions for its limits', () =>
+  simulateKafka({ brokers: 1, config }, async (cluster) => {
+    await using kafka = cluster.kafka()
+    await kafka.queue('sms').add(0)
+    const working = kafka.queue('sms', { limits }).work(() => {})
+    await assert.rejects(Promise.race([working, cluster.sleep(8000)]), {
+      code: 'INVALID_CONFIG',
+      message: /move to a new queue/
+    })
+  }))
