@@ -1,6 +1,6 @@
 // Converts an error to an HTTP status and message for the API, and to an error page for the browser.
 import { OdradekError } from '@odradek/base'
-import { firstCause, ImportError, Refusal, type RefusalCode } from '@odradek/operations'
+import { firstCause, ImportError, Refusal, type RefusalCode, type RoutePermission } from '@odradek/operations'
 import { HttpError } from './http.ts'
 import { html, ROOT } from './pages/html.ts'
 import type { Page } from './pages/page-parts.ts'
@@ -26,7 +26,8 @@ const NOT_FOUND_CODES =
   /^(UNKNOWN_TOPIC_OR_PARTITION|GROUP_ID_NOT_FOUND|RESOURCE_NOT_FOUND|TRANSACTIONAL_ID_NOT_FOUND)$/
 const CONFLICT_CODES = /^(TOPIC_ALREADY_EXISTS|NON_EMPTY_GROUP|UNKNOWN_MEMBER_ID)$/
 
-export function describeFailure(error: unknown): Failure {
+/** `permission` is the one that the request's route needs. */
+export function describeFailure(error: unknown, permission?: RoutePermission): Failure {
   if (error instanceof Refusal) {
     return {
       ...describeFailure(new HttpError(refusalStatus[error.code], error.message)),
@@ -48,8 +49,15 @@ export function describeFailure(error: unknown): Failure {
   if (code === 'REQUEST_TIMED_OUT') return { status: 504, code, message: `The cluster does not respond: ${message}` }
   if (NOT_FOUND_CODES.test(code)) return { status: 404, code, message }
   if (CONFLICT_CODES.test(code)) return { status: 409, code, message }
-  if (code.endsWith('AUTHORIZATION_FAILED')) return { status: 403, code, message }
+  if (code.endsWith('AUTHORIZATION_FAILED')) return { status: 403, code, message: withPermission(cause, permission) }
   return { status: cause.retriable ? 503 : 400, code, message }
+}
+
+/** A broker reports only the type of the resource for which it denied a request. */
+function withPermission({ code, message }: OdradekError, permission = ''): string {
+  const [, operation, resource] = /^broker: (\w+) (.+)$/.exec(permission) ?? []
+  if (code !== `${resource?.toUpperCase().replace(' ', '_')}_AUTHORIZATION_FAILED`) return message
+  return `${message} (This needs at least the ${operation} permission on the ${resource}.)`
 }
 
 export function failurePage({ status, code, message, pageMessage }: Failure): Page {

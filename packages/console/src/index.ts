@@ -117,7 +117,8 @@ export class Console {
       const isConfirmation = !isApi && new URLSearchParams(request.body).has(SHOWN_FIELD)
       return await this.#withinLimits(call, path, isConfirmation ? () => this.#confirmations.run(serve, path) : serve)
     } catch (thrown) {
-      let failure = describeFailure(thrown)
+      const route = (isApi ? apiRouter : pageRouter).find(request.method, path.split('/').slice(1))?.route
+      let failure = describeFailure(thrown, route?.permission)
       if (clients !== undefined && failure.code === 'SASL_AUTHENTICATION_FAILED') {
         // The cached login is outdated. Checking it again ends it, and makes the browser ask for a password.
         failure = await this.#clientsFor(request, 0).then(() => failure, describeFailure)

@@ -125,6 +125,17 @@ describe('the console in a browser', { skip: program === undefined && 'no Chromi
     }
   })
 
+  test('a long topic name leaves the other columns in view', { timeout: 60_000 }, async (t) => {
+    const laptop = { width: 1280, height: 800, deviceScaleFactor: 1, mobile: false }
+    await browser.call('Emulation.setDeviceMetricsOverride', laptop)
+    t.after(() => browser.call('Emulation.clearDeviceMetricsOverride', {}))
+    await client.admin().createTopics(['w'.repeat(249)])
+
+    await browser.goTo(`${url}/topics?search=www&fresh=true`)
+    const lastCell = "document.querySelector('tbody td:last-child')"
+    assert.equal(await browser.evaluate(`${lastCell}.getBoundingClientRect().right <= innerWidth`), true)
+  })
+
   test("a long error leaves a failed job's buttons in view", { timeout: 60_000 }, async (t) => {
     const laptop = { width: 1280, height: 800, deviceScaleFactor: 1, mobile: false }
     await browser.call('Emulation.setDeviceMetricsOverride', laptop)

@@ -32,7 +32,11 @@ test('a connector is created with the form of its class, controlled and deleted'
     /^200 .*name="tasks\.max".*value="many"><small class="bad">/s
   )
   const further = 'consumer.override.max.poll.records = 7\nvault.password=hidden'
-  assert.equal(await shown.submit('/connectors', { ...config, 'further settings': further }), '/connectors/to-file')
+  assert.equal(
+    await shown.submit('/connectors', { ...config, name: 'to-file ', 'further settings': further }),
+    '/connectors/to-file'
+  )
+  assert.match(await shown.submit('/connectors', { ...config, name: '..' }), /^400 .*cannot be named \.\./s)
   assert.match(await shown.submit('/connectors', config), /^409 /)
   await client.producer().send('lines', { value: 'written' })
   writeFileSync(config.file, '', { flag: 'a' })

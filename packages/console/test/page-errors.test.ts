@@ -51,3 +51,22 @@ test("the registry's refusal has its reason, without the request and the status 
   assert.match(failure, /^The schema registry says: .*nothing/)
   assert.doesNotMatch(failure, /POST|422|REGISTRY_REFUSED/)
 })
+
+test('a schema with a syntax error is reported as invalid, as a first version and as a later one', async () => {
+  const preview = () => shown.submit('/new-schema', { subject: 'typed', schema: '{"type":' })
+  assert.match(await preview(), /<strong>The schema is not valid\./)
+  await shown.submit('/new-schema', { subject: 'typed', schema: '"int"', confirmed: 'true' })
+  assert.match(await preview(), /<strong>The schema is not valid\./)
+  assert.match(
+    await shown.submit('/new-schema', { subject: 'typed', schema: '"string"' }),
+    /<strong>It is not compatible/
+  )
+})
+
+test('an empty retention is refused before any confirmation', async () => {
+  await client.producer().send('orders', { value: 'kept' })
+  for (const name of ['retention.ms', 'retention.bytes']) {
+    const page = await shown.submit('/topics/orders/settings', { name, value: ' ' })
+    assert.match(readFailure(page) ?? page, /needs a value/)
+  }
+})

@@ -6,6 +6,7 @@ import { Kafka, type SaslOptions } from '@odradek/client'
 import { firstCause } from '@odradek/operations'
 import { createConsoleServer, listenForConsole, Visits } from '@odradek/server/console'
 import { startKafka } from 'odradek'
+import { pageRoutes } from '../src/pages/pages.ts'
 
 const PLAIN =
   'org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="pw" user_admin="pw"'
@@ -247,4 +248,21 @@ test('quota and role forms refuse or question lists, and accept numbers as the c
   assert.deepEqual((await admin.describeClientQuotas({ components: {} }))[0].quotas, { producer_byte_rate: 1000 })
   const role = { preset: 'producer', principal: 'erin, frank', TOPIC: 'orders' }
   assert.match(await submit('acls/preset', role), /not a list of users/)
+})
+
+test('a page that needs a permission on the cluster names it', async () => {
+  await submit('users', { name: 'guest', password: 'pw' })
+  await propagate()
+
+  const pages = pageRoutes.filter(({ method, path }) => method === 'GET' && !path.includes('{'))
+  const responses = await Promise.all(pages.map(({ path }) => visit('guest:pw', path)))
+  const denials = responses.flatMap((response, at) => {
+    const failure = /^403 .*data-failure>(.*?)<\/p>/s.exec(response)?.[1]
+    return failure === undefined ? [] : `${pages[at].path}: ${failure}`
+  })
+  assert.ok(denials.some((text) => text.includes('the Describe permission on the cluster')))
+  assert.deepEqual(
+    denials.filter((text) => !/permission/.test(text)),
+    []
+  )
 })

@@ -79,6 +79,7 @@ export function parseSettingValue(name: string, typed: string): string {
   const text = typed.trim()
   if (unit === undefined)
     return withoutSeparators(text) === text || name.endsWith('.replicas') ? typed : withoutSeparators(text)
+  if (text === '') throw new Refusal('USAGE', `${name} needs a value: enter one, or reset it to its default`)
   if (/^no limit$/i.test(text))
     return name.includes('retention.') && !name.startsWith('delete.') ? '-1' : '9223372036854775807'
   const [, amount, word] = /^(\d[\d,.]*)\s*([a-z]*)$/i.exec(text) ?? []

@@ -105,8 +105,12 @@ async function save({ clients, params, request }: Call): Promise<Page | Redirect
     if (name === undefined) throw new HttpError(400, `Each further setting must have the form name=value, not ${line}`)
     config[name] = value.trim()
   }
+  // Workers trim the name of a new connector in its address, but not in its settings.
+  if (isNew) config.name = config.name?.trim() ?? ''
   const { name = '', 'connector.class': className = '' } = config
   if (name === '') throw new HttpError(400, 'The connector has no name')
+  if (/^\.\.?$/.test(name))
+    throw new HttpError(400, `A connector cannot be named ${name}, because no URL can refer to it`)
   const settings = await connectorSettings(clients, className, config)
   if (settings.some(({ errors }) => errors.length > 0))
     return formPage(

@@ -1,6 +1,7 @@
 // Common parts of the pages.
 
 import { type Finding, namedExamples, type Paging } from '@odradek/operations'
+import type { Content } from '@odradek/operations/contents'
 import { SHOWN_FIELD, shownInput } from '../previews.ts'
 import { type Html, html, type Part, rooted, timeAt } from './html.ts'
 
@@ -30,6 +31,15 @@ export const number = (value: number | undefined): string =>
 export const parseForm = (body: string): URLSearchParams => new URLSearchParams(body.replaceAll('%0D%0A', '%0A'))
 
 export const empty = (text: string): Html => html`<p class="empty">${text}</p>`
+
+/** A value without truncation, and a link that downloads its exact bytes. */
+export function wholeContent(content: Content | null, fileName: string): Html {
+  if (content === null) return html`<p><em>null</em></p>`
+  const { text, base64 = Buffer.from(text ?? '').toString('base64'), size } = content
+  const extension = text === undefined ? 'bin' : /^\s*[[{]/.test(text) ? 'json' : 'txt'
+  return html`<pre>\n${text ?? base64}</pre>
+<p><a class="button" download="${fileName}.${extension}" href="data:application/octet-stream;base64,${base64}">Download</a> <small>${byteSize(size)}${text === undefined && ', shown as base64'}</small></p>`
+}
 
 export interface Sorting {
   readonly query: URLSearchParams

@@ -1,22 +1,24 @@
 // The job queues with their counts, the jobs and schedules of one queue, and their buttons.
 import { KafkaError } from '@odradek/client'
 import { queueLayout } from '@odradek/client/internal'
-import { paginate, wholeNumber } from '@odradek/operations'
-import { PREVIEW_BYTES } from '@odradek/operations/contents'
+import { paginate, sumKnown, wholeNumber } from '@odradek/operations'
+import type { Content } from '@odradek/operations/contents'
 import {
   cancelJobs,
   countQueues,
   describeCancelled,
   describeRule,
+  digestValue,
   type FailedJobsAction,
+  type JobPageQuery,
   type JobRow,
   listErrorGroups,
-  listJobs,
   listQueueNames,
-  listSchedules,
   type QueueRow,
   queueNotices,
   readJobBreakdown,
+  readJobPage,
+  readJobValue,
   resolveFailedJobs,
   type ScheduleRow
 } from '@odradek/operations/queues'
@@ -31,18 +33,22 @@ import {
   confirmButton,
   counted,
   empty,
+  kept,
   number,
   type Page,
   pager,
   parseForm,
   type Redirect,
+  searchForm,
   table,
   tiles,
-  timeAt
+  timeAt,
+  wholeContent,
+  withQuery
 } from './page-parts.ts'
 import { errorGroupTable } from './queue-errors.ts'
 import { limitSection, limitTags, queueLimitRoutes } from './queue-limits.ts'
-import { ticketLink, ticketPage } from './queue-tickets.ts'
+import { ticketForm, ticketLink, ticketPage } from './queue-tickets.ts'
 import { shown } from './record-row.ts'
 
 export const queueRoutes: readonly Route<Page | Redirect>[] = [
@@ -65,7 +71,8 @@ export const queueRoutes: readonly Route<Page | Redirect>[] = [
   ...queueLimitRoutes
 ]
 
-const JOBS_SHOWN = 100
+/** A list shows a value of this size without truncation, even as base64. */
+const SHORT_VALUE_BYTES = 300
 const QUESTION_ERROR_LENGTH_MAX = 300
 const TABS = {
   waiting: 'Waiting',
@@ -78,7 +85,6 @@ const TABS = {
 
 interface TabContent {
   readonly content?: Html
-  readonly fullAt?: number
   readonly hasIds?: boolean
 }
 
@@ -136,31 +142,31 @@ function countNotes(queues: readonly QueueRow[]): Html {
 ${isEstimated && html`<p class="hint">Apache Kafka only estimates the waiting jobs, and includes the active ones.</p>`}`
 }
 
-async function queuePage({ clients, params: { queue }, query, request: { signal } }: Call): Promise<Page> {
+async function queuePage({ clients, params: { queue }, query, request: { signal } }: Call): Promise<Page | Redirect> {
+  const ticket = query.get('ticket')?.trim()
+  if (ticket) return { location: address('queues', queue, 'tickets', ticket) }
+
   const state = query.get('state') ?? 'waiting'
   const [counts] = await countQueues(clients, [queue], signal)
   const { waiting, active, delayed, failed } = counts
-
-  const pages = Math.max(1, Math.ceil((failed ?? 0) / JOBS_SHOWN))
-  const page = Math.min(wholeNumber(query.get('page'), 'page') || 1, pages)
-  const paging = state === 'failed' && { offset: (page - 1) * JOBS_SHOWN, order: 'newest' }
-  const wanted = { queue, valueBytesMax: PREVIEW_BYTES, signal }
-  const noun = state === 'schedules' ? state : 'jobs'
-  const showTab = async (): Promise<TabContent> => {
-    if (state === 'errors') return { content: errorGroupTable(queue, await listErrorGroups(clients, wanted)) }
-    if (state === 'breakdown') return { content: await breakdownTables(clients, wanted) }
-    if (state === 'schedules') {
-      return showFirst(
-        (limit) => listSchedules(clients, { ...wanted, limit }),
-        (rows) => scheduleTable(queue, rows)
-      )
-    }
-    return showFirst(
-      (limit) => listJobs(clients, { ...wanted, state, ...paging, limit }),
-      (rows) => jobTable(counts, state, rows)
-    )
+  const wanted = {
+    queue,
+    state,
+    count: { waiting: sumKnown([waiting, active]), delayed, failed }[state],
+    page: wholeNumber(query.get('page'), 'page') || 1,
+    search: query.get('search')?.trim() ?? '',
+    signal
   }
-  const { content, fullAt, hasIds } = await showTab()
+  const digest = query.get('value')
+  if (digest !== null) return valuePage(queue, await readJobValue(clients, wanted, digest))
+
+  const showTab = async (): Promise<TabContent> => {
+    if (state === 'errors')
+      return { content: errorGroupTable(queue, await listErrorGroups(clients, { queue, signal })) }
+    if (state === 'breakdown') return { content: await breakdownTables(clients, { queue, signal }) }
+    return listTab(clients, wanted, counts)
+  }
+  const { content, hasIds } = await showTab()
   const unsupported =
     state === 'schedules' ? 'These brokers do not support schedules.' : `Apache Kafka cannot list ${state} jobs.`
 
@@ -179,33 +185,46 @@ ${tiles({ Waiting: number(waiting), Active: number(active), Delayed: number(dela
 ${countNotes([counts])}${outcomeNote(query)}${limitSection(counts)}
 <nav class="tabs" aria-label="Jobs">${tabs}</nav>
 ${content ?? empty(unsupported)}
-${paging && pages > 1 && pager({ total: failed ?? 0, page, pages }, 'failed job', new URLSearchParams({ state }))}
-<p class="hint">${!paging && fullAt !== undefined && `These are the first ${fullAt} ${noun}. `}
-Workers are the members of <a href="${workers}">its group</a>, which exists once the first has started.</p>`
+${await ticketForm(clients, queue)}
+<p class="hint">Workers are the members of <a href="${workers}">its group</a>, which exists once the first has started.</p>`
   }
 }
 
-/** Shows fewer rows if they are large, and none if the brokers cannot list them. `fullAt` is set if there may be more. */
-async function showFirst<Row extends JobRow | ScheduleRow>(
-  list: (limit: number) => Promise<Row[]>,
-  render: (rows: Row[]) => Html,
-  limit = JOBS_SHOWN
-): Promise<TabContent> {
-  try {
-    const rows = await list(limit)
-    const hasIds = rows.some((row) => 'nextRunAt' in row || 'customId' in row)
-    return { content: render(rows), hasIds, ...(rows.length === limit && { fullAt: limit }) }
-  } catch (error) {
-    const code = error instanceof KafkaError ? error.code : undefined
-    if (code === 'UNSUPPORTED_VERSION') return {}
-    if (code === 'MESSAGE_TOO_LARGE' && limit > 1) return showFirst(list, render, Math.floor(limit / 3))
-    throw error
+/** Has no content if the brokers cannot list the rows. */
+async function listTab(clients: Call['clients'], wanted: JobPageQuery, counts: QueueRow): Promise<TabContent> {
+  const { queue, state, search } = wanted
+  const found = await readJobPage(clients, wanted).catch((error) => {
+    if (!(error instanceof KafkaError && error.code === 'UNSUPPORTED_VERSION')) throw error
+  })
+  if (found === undefined) return {}
+
+  const { rows, cutAt, page } = found
+  const noun = state === 'schedules' ? 'schedule' : 'job'
+  const query = new URLSearchParams({ state, search, page: String(page) })
+  const schedules = rows.filter((row) => 'nextRunAt' in row)
+  const jobs = rows.filter((row) => 'state' in row)
+  const list = state === 'schedules' ? scheduleTable(queue, schedules, query) : jobTable(counts, state, jobs, query)
+  const gap =
+    search === ''
+      ? `These are the first ${number(cutAt)} ${noun}s.`
+      : `Only the first ${number(cutAt)} ${noun}s were searched.`
+
+  return {
+    hasIds: rows.some((row) => 'nextRunAt' in row || 'customId' in row),
+    content: html`${(rows.length > 0 || search !== '') && searchForm(search, 'Id, key or value', kept(query, 'state'))}
+<div id="results">${rows.length === 0 && search !== '' ? empty(`No ${noun} matches.`) : list}
+${rows.length > 0 && pager(found, state === 'failed' ? 'failed job' : noun, query)}
+${cutAt !== undefined && html`<p class="hint">${gap}${state !== 'failed' && ' A search for a complete id covers all of them.'}</p>`}</div>`
   }
 }
+
+const valuePage = (queue: string, value: Content): Page => ({
+  title: `A value in ${queue}`,
+  main: html`<h1>A value in <a href="${rooted(address('queues', queue))}">${queue}</a></h1>${wholeContent(value, 'value')}`
+})
 
 /** A long word must not push a row's buttons out of the window. */
 const wrapped = (text: Part): Html => html`<span class="job-text">${text}</span>`
-const valueCell = (value: JobRow['value']): Html => html`<div class="job-text job-value">${shown(value)}</div>`
 
 async function breakdownTables(clients: Call['clients'], query: { queue: string; signal: AbortSignal }): Promise<Html> {
   try {
@@ -224,12 +243,18 @@ ${groupCount > groups.length && html`<p class="hint">These are the ${groups.leng
   }
 }
 
-function scheduleTable(queue: string, schedules: readonly ScheduleRow[]): Html {
+function valueCell(value: Content | null, query: URLSearchParams): Html {
+  const isLong = value !== null && value.size > SHORT_VALUE_BYTES
+  const link = isLong && html` <a href="${withQuery(query, { value: digestValue(value) })}">Show all</a>`
+  return html`<div class="job-text job-value">${shown(value, { search: query.get('search') ?? '' })}${link}</div>`
+}
+
+function scheduleTable(queue: string, schedules: readonly ScheduleRow[], query: URLSearchParams): Html {
   const rows = schedules.map((each) => [
     wrapped(each.id),
     describeRule(each),
     timeAt(each.nextRunAt),
-    valueCell(each.value),
+    valueCell(each.value, query),
     cancelButton(queue, { id: each.id, state: 'schedules' })
   ])
   return table(['Id', 'Schedule', 'Next run', 'Value', ''], rows, 'There are no schedules.')
@@ -242,7 +267,7 @@ function cancelButton(queue: string, fields: { id: string; state: string; group?
   return confirmButton('Cancel', { path: address('queues', queue, 'cancel'), fields, question })
 }
 
-function jobTable({ name, failed }: QueueRow, state: string, jobs: readonly JobRow[]): Html {
+function jobTable({ name, failed }: QueueRow, state: string, jobs: readonly JobRow[], query: URLSearchParams): Html {
   if (jobs.length === 0) return empty(`There are no ${state} jobs.`)
   const hasIds = jobs.some(({ customId }) => customId !== undefined)
   const ifIds = <T>(cell: T): T[] => (hasIds ? [cell] : [])
@@ -257,7 +282,7 @@ function jobTable({ name, failed }: QueueRow, state: string, jobs: readonly JobR
     ...(hasGroups ? [wrapped(group)] : []),
     ...(hasPriorities ? [number(priority)] : []),
     wrapped(key ?? ''),
-    valueCell(value),
+    valueCell(value, query),
     ...(hasTickets ? [ticket !== undefined && ticketLink(name, ticket)] : [])
   ]
   const withCancel = (job: JobRow): Part[] => {

@@ -1,10 +1,8 @@
 // The state, progress and outcome of one job of a queue with results.
-import { PREVIEW_BYTES } from '@odradek/operations/contents'
-import { readTicketStatus } from '@odradek/operations/queues'
+import { findResultsTopic, readTicketStatus } from '@odradek/operations/queues'
 import type { Call } from '../router.ts'
 import { type Html, html, rooted } from './html.ts'
-import { address, asOf, type Page } from './page-parts.ts'
-import { shown } from './record-row.ts'
+import { address, asOf, type Page, wholeContent } from './page-parts.ts'
 
 const STATES = {
   waiting: 'The job is delayed, or waits for a worker or a retry.',
@@ -20,8 +18,18 @@ export function ticketLink(queue: string, ticket: string): Html {
   return html`<a href="${rooted(address('queues', queue, 'tickets', ticket))}">Status</a>`
 }
 
+/** A finished job is in none of the queue's lists, so its page is opened by its ticket. */
+export async function ticketForm(clients: Call['clients'], queue: string): Promise<Html | false> {
+  const topic = await findResultsTopic(clients, queue)
+  return (
+    topic !== undefined &&
+    html`<form action="${rooted(address('queues', queue))}"><label>Ticket of a job<input name="ticket" required></label><button>Show its result</button>
+<a class="button" href="${rooted(address('topics', topic, 'records'))}">All results</a></form>`
+  )
+}
+
 export async function ticketPage({ clients, params: { queue, ticket }, request: { signal } }: Call): Promise<Page> {
-  const status = await readTicketStatus(clients, { queue, ticket, valueBytesMax: PREVIEW_BYTES, signal })
+  const status = await readTicketStatus(clients, { queue, ticket, signal })
   const progress = status.state === 'active' ? JSON.stringify(status.progress) : undefined
 
   return {
@@ -31,7 +39,7 @@ export async function ticketPage({ clients, params: { queue, ticket }, request: 
 <p>Ticket: <code class="job-text">${ticket}</code></p>
 <p><span class="tag">${status.state}</span> ${STATES[status.state]}</p>
 ${progress !== undefined && html`<p>Progress: <code class="job-text">${progress}</code></p>`}
-${status.state === 'completed' && html`<div class="job-text">${shown(status.result)}</div>`}
+${status.state === 'completed' && wholeContent(status.result, 'result')}
 ${status.state === 'failed' && html`<div class="job-error">${status.error.name}: ${status.error.message}</div>`}`
   }
 }

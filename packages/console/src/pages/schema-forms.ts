@@ -95,10 +95,14 @@ export async function registerDraft(registry: SchemaSource, { request }: Call): 
     registry.compatibilityLevel(subject),
     registry.checkCompatibility(subject, draft, { version: 'all' })
   ])
-  const verdict =
-    isCompatible && latest === undefined
+  // Foreign text: Confluent's API reports an invalid schema as an incompatible one, with this message.
+  const isInvalid = !isCompatible && (latest === undefined || messages.some((text) => /^Invalid schema/i.test(text)))
+  const comparison = `It is ${isCompatible ? '' : 'not '}compatible at the level ${level ?? 'of the registry'}`
+  const verdict = isInvalid
+    ? 'The schema is not valid'
+    : latest === undefined
       ? 'This is the first version'
-      : `It is ${isCompatible ? '' : 'not '}compatible at the level ${level ?? 'of the registry'}`
+      : comparison
   const causes = reasons(messages).map((text) => html`<p>${text}</p>`)
   const note = html`<div class="note ${isCompatible ? 'good' : 'error'}" data-shown-first><strong>${verdict}.</strong> Nothing is registered yet.${causes}</div>`
   return formPage(subject, draft, [note, difference(latest, draft)])

@@ -11,6 +11,7 @@ export {
   listSchedules,
   type ScheduleRow
 } from './job-ids.ts'
+export { digestValue, type JobPageQuery, readJobPage, readJobValue } from './job-pages.ts'
 export { controlQueue, describeRate, parseLimits, parsePauseMs } from './limits.ts'
 export { findQueueOfGroup, listQueueNames } from './queue-names.ts'
 export {
@@ -24,4 +25,4 @@ export {
 } from './queues.ts'
 export { deleteQueue, emptyQueue } from './removal.ts'
 export { readShareProgress, tryBacklog } from './share-progress.ts'
-export { readTicketStatus } from './tickets.ts'
+export { findResultsTopic, readTicketStatus } from './tickets.ts'

@@ -21,22 +21,21 @@ export interface Cancellation {
   readonly isRunning: boolean
 }
 
-/** Earliest next run first, or by id with `after`. Longer values than `valueBytesMax` are truncated. */
+/** Earliest next run first, or by id with `after`. */
 export async function listSchedules(
   clients: QueueClients,
   query: {
     queue: string
     limit?: number | undefined
     after?: string | undefined
-    valueBytesMax?: number
     signal: AbortSignal
   }
 ): Promise<ScheduleRow[]> {
-  const { limit = 100, after, valueBytesMax, signal } = query
+  const { limit = 100, after, signal } = query
   await using queue = await openExisting(clients, query.queue)
   return (await queue.listSchedules({ limit, after, signal })).map(({ value, ...schedule }) => ({
     ...schedule,
-    value: toContent(value === undefined ? null : Buffer.from(JSON.stringify(value)), valueBytesMax)
+    value: toContent(value === undefined ? null : Buffer.from(JSON.stringify(value)))
   }))
 }
 

@@ -64,8 +64,6 @@ export interface JobQuery {
   /** Only for failed jobs: the number to skip, and one of JOB_ORDERS. */
   readonly offset?: number | undefined
   readonly order?: string | undefined
-  /** Longer values are truncated. */
-  readonly valueBytesMax?: number
   readonly signal: AbortSignal
 }
 
@@ -142,7 +140,7 @@ async function readLimitFields(queue: Queue, signal: AbortSignal): Promise<Parti
 
 /** One page of the jobs in a state. The waiting jobs include the active ones. */
 export async function listJobs(clients: QueueClients, query: JobQuery): Promise<JobRow[]> {
-  const { state, limit = 100, offset = 0, valueBytesMax, signal } = query
+  const { state, limit = 100, offset = 0, signal } = query
   if (!JOB_STATES.some((known) => known === state)) {
     throw new Refusal('USAGE', `The state must be one of ${JOB_STATES.join(', ')}, not ${state}`)
   }
@@ -160,7 +158,7 @@ export async function listJobs(clients: QueueClients, query: JobQuery): Promise<
     ...(group !== undefined && { group }),
     ...(ticket !== undefined && { ticket }),
     key,
-    value: toContent(rawValue, valueBytesMax)
+    value: toContent(rawValue)
   })
 
   if (state === 'waiting') {
