@@ -1,120 +1,155 @@
-// Sends a file of any size in pieces of whole lines, one after the other. After a failure, the form's field `lines`
-// holds the lines that remain, so that submitting the form again resumes the import.
-import { number } from './dom.ts'
-
-type Range = readonly [first: number, last: number]
+// Imports a file in two steps: a preview validates all of it, and the preview's button sends it piece by piece. After a
+// failure, the form's field `lines` holds the lines that remain, so that submitting the form again resumes the import.
+import { formatRanges, INVALID_RANGES, parseRanges, type Range } from '@odradek/operations/line-ranges'
+import { h, number } from './dom.ts'
+import { type ImportFile, openFile, type Piece } from './import-file.ts'
 
 interface Outcome {
-  readonly records: number
+  readonly records?: number
+  readonly notes?: readonly string[]
+  readonly samples?: readonly Record<'key' | 'value', string | null>[]
   readonly failure?: string
   /** Absent if the whole piece was refused. */
   readonly unsentLines?: readonly number[]
   readonly uncertainLines?: readonly number[]
+  /** The console did not respond, so any line of the piece may have been stored. */
+  readonly isUnknown?: boolean
 }
 
-const PIECE_BYTES = 256 * 1024
-
-/** Parses `3, 7-9, 12-`. An empty string selects all lines. */
-function parseRanges(text: string): Range[] {
-  return (text.trim() || '1-').split(',').map((part): Range => {
-    const [, first, dash, last] = /^\s*([1-9]\d*)\s*(-)?\s*([1-9]\d*)?\s*$/.exec(part) ?? []
-    const range: Range = [Number(first), dash ? Number(last ?? Infinity) : Number(first)]
-    if (range[0] <= range[1] && (dash || !last)) return range
-    throw new Error(`Lines must be numbers or ranges without thousands separators, such as 7, 10-20, 8001-`)
-  })
+/** What a preview has shown. */
+interface Plan {
+  readonly file: ImportFile
+  readonly wanted: readonly Range[]
+  readonly send: (piece: Piece, isDryRun: boolean) => Promise<Outcome>
+  /** The number of records in each piece, by its first line. */
+  readonly counts: Map<number, number>
 }
 
-/** The ranges must be in ascending order. */
-function formatRanges(ranges: readonly Range[]): string {
-  const joined: Range[] = []
-  for (const [first, last] of ranges) {
-    const previous = joined.at(-1)
-    if (previous === undefined || first > previous[1] + 1) joined.push([first, last])
-    else joined[joined.length - 1] = [previous[0], Math.max(previous[1], last)]
-  }
-  return joined
-    .map(([first, last]) => (first === last ? first : `${first}-${last === Infinity ? '' : last}`))
-    .join(', ')
+const confirmed = new WeakMap<HTMLFormElement, Plan>()
+
+const countRecords = (count: number): string => `${number(count)} record${count === 1 ? '' : 's'}`
+const toRanges = (lines: readonly number[] = []): Range[] => lines.map((line) => [line, line])
+const linesField = (form: HTMLFormElement) => form.querySelector('[name=lines]') as HTMLInputElement
+const outputOf = (form: HTMLFormElement) => form.querySelector('output') as HTMLOutputElement
+const clip = (ranges: readonly Range[], from: number, to = Infinity): Range[] =>
+  ranges.flatMap(([first, last]): Range[] =>
+    last < from || first > to || from === Infinity ? [] : [[Math.max(first, from), Math.min(last, to)]]
+  )
+
+export async function importFile(form: HTMLFormElement): Promise<void> {
+  const plan = confirmed.get(form)
+  confirmed.delete(form)
+  form.querySelector('[role=alert]')?.remove()
+  outputOf(form).replaceChildren()
+  await (plan === undefined ? preview(form) : sendAll(form, plan))
 }
 
-const toRanges = (lines: readonly number[]): Range[] => lines.map((line) => [line, line])
-
-async function* readPieces(file: File): AsyncGenerator<string[]> {
-  const [first, second] = new Uint8Array(await file.slice(0, 2).arrayBuffer())
-  const encoding =
-    first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8'
-  const decoder = new TextDecoder(encoding, { fatal: true })
-  let rest = ''
-  for (let at = 0; at < file.size; at += PIECE_BYTES) {
-    const isLast = at + PIECE_BYTES >= file.size
-    const bytes = await file.slice(at, at + PIECE_BYTES).arrayBuffer()
-    try {
-      rest += decoder.decode(bytes, { stream: !isLast })
-    } catch {
-      throw new Error('The file is not UTF-8: save it as UTF-8')
-    }
-    const lines = rest.split('\n')
-    rest = isLast && lines.at(-1) !== '' ? '' : (lines.pop() as string)
-    yield lines
-  }
-}
-
-async function sendPiece(form: HTMLFormElement, lines: readonly string[], firstLine: number): Promise<Outcome> {
-  const numbers = lines.flatMap((line, index) => (line.trim() === '' ? [] : [firstLine + index]))
-  if (numbers.length === 0) return { records: 0 }
-
-  const keepsPartitions = new FormData(form).has('keepsPartitions')
-  const body = JSON.stringify({ lines: lines.join('\n'), firstLine, keepsPartitions, stopsAtFailure: true })
-  const options = { method: 'POST', body, headers: { 'content-type': 'application/json' } }
+async function post(url: string, fields: object): Promise<Outcome> {
   try {
-    const response = await fetch(form.getAttribute('action') as string, options)
-    const { records, code, message, lineMessage, unsentLines, uncertainLines } = await response.json()
-    if (response.ok) return { records }
+    const headers = { 'content-type': 'application/json' }
+    const response = await fetch(url, { method: 'POST', body: JSON.stringify(fields), headers })
+    const body = await response.json()
+    if (response.ok) return body
     // An error without a code comes from a proxy, which may have forwarded the request.
-    if (code !== undefined) {
-      const sent = numbers.length - (unsentLines ?? numbers).length
-      return { records: sent, failure: lineMessage ?? message, unsentLines, uncertainLines }
-    }
+    if (body.code !== undefined) return { ...body, failure: body.lineMessage ?? body.message }
   } catch {
     // The outcome is unknown.
   }
-  return { records: 0, failure: 'The console does not respond', uncertainLines: numbers }
+  return { failure: 'The console does not respond', isUnknown: true }
 }
 
-export async function importFile(form: HTMLFormElement): Promise<void> {
-  const field = form.querySelector('[name=lines]') as HTMLInputElement
-  const output = form.querySelector('output') as HTMLOutputElement
-  const wanted = parseRanges(field.value).sort(([a], [b]) => a - b)
-  const isWanted = (line: number) => wanted.some(([first, last]) => first <= line && line <= last)
+async function createPlan(form: HTMLFormElement): Promise<Plan> {
+  const data = new FormData(form)
+  const wanted = parseRanges(linesField(form).value)
+  if (wanted === undefined) throw new Error(INVALID_RANGES)
+  const file = await openFile(data.get('file') as File)
+  const options = Object.fromEntries([
+    ...['keepsPartitions', 'holdsValues', 'usesSchemas', 'trims'].map((name) => [name, data.has(name)]),
+    ...['keyField', 'decimalMark', 'expired'].map((name) => [name, String(data.get(name) ?? '').trim() || undefined])
+  ])
+  const fields = { ...options, format: file.format, only: formatRanges(wanted), stopsAtFailure: true }
+  const url = form.getAttribute('action') as string
+  const send: Plan['send'] = ({ lines, firstLine }, isDryRun) => post(url, { ...fields, lines, firstLine, isDryRun })
+  return { file, wanted, send, counts: new Map() }
+}
+
+async function preview(form: HTMLFormElement): Promise<void> {
+  const output = outputOf(form)
+  const { name } = new FormData(form).get('file') as File
+  let isOutdated = false
+  form.oninput = ({ target }) => {
+    isOutdated = true
+    output.replaceChildren()
+    // The remaining lines of one file mean nothing in another.
+    const chosen = (target as HTMLInputElement).files?.[0]
+    if (chosen !== undefined && chosen.name !== name) linesField(form).value = ''
+  }
+
+  const plan = await createPlan(form)
+  const notes = new Set<string>()
+  if (plan.file.encoding === 'windows-1252')
+    notes.add('The file is not UTF-8, and was read as Windows-1252. If letters look wrong, save it as UTF-8')
+  let samples: Outcome['samples'] = []
+  let total = 0
+  for await (const piece of plan.file.pieces()) {
+    const outcome = await plan.send(piece, true)
+    if (isOutdated) return
+    if (outcome.failure !== undefined) {
+      output.replaceChildren()
+      throw new Error(`${outcome.failure.replace(/\.?$/, '.')} Nothing was imported.`)
+    }
+    plan.counts.set(piece.firstLine, outcome.records ?? 0)
+    for (const note of outcome.notes ?? []) notes.add(note)
+    if (total === 0) samples = outcome.samples ?? []
+    total += outcome.records ?? 0
+    output.textContent = `${countRecords(total)} checked`
+  }
+  if (total === 0) throw new Error(`The file has no records${linesField(form).value && ' in these lines'}.`)
+
+  const rows = samples.map(({ key, value }) => h('tr', {}, h('td', {}, key ?? 'null'), h('td', {}, value ?? 'null')))
+  output.replaceChildren(
+    ...Array.from(notes, (note) => h('p', { className: 'note' }, `${note}.`)),
+    h('div', { className: 'scroll' }, h('table', {}, h('tr', {}, h('th', {}, 'Key'), h('th', {}, 'Value')), ...rows)),
+    h('button', { className: 'main', onclick: () => void confirmed.set(form, plan) }, `Import ${countRecords(total)}`)
+  )
+}
+
+async function sendAll(form: HTMLFormElement, { file, wanted, send, counts }: Plan): Promise<void> {
+  const output = outputOf(form)
   let nextLine = 1
   let records = 0
-  let outcome: Outcome | undefined
+  let unsent: Range[] = []
+  let uncertain: Range[] = []
+  output.textContent = 'Importing…'
   try {
-    for await (const piece of readPieces(new FormData(form).get('file') as File)) {
-      const lines = piece.map((line, index) => (isWanted(nextLine + index) ? line : ''))
-      outcome = await sendPiece(form, lines, nextLine)
-      records += outcome.records
-      if (outcome.failure === undefined || outcome.unsentLines !== undefined) nextLine += lines.length
-      if (outcome.failure !== undefined) throw new Error(outcome.failure)
-      output.textContent = `${number(records)} records imported`
+    for await (const piece of file.pieces()) {
+      const count = counts.get(piece.firstLine) ?? 0
+      const { failure, unsentLines, uncertainLines, isUnknown }: Outcome = count === 0 ? {} : await send(piece, false)
+      unsent = toRanges(unsentLines)
+      uncertain = isUnknown ? clip(wanted, piece.firstLine, piece.nextLine - 1) : toRanges(uncertainLines)
+      if (failure === undefined || unsentLines !== undefined) {
+        nextLine = piece.nextLine
+        records += count - unsent.length
+      }
+      if (failure !== undefined) throw new Error(failure)
+      output.textContent = `${countRecords(records)} imported so far`
     }
   } catch (error) {
-    const { unsentLines = [], uncertainLines = [] } = outcome ?? {}
-    const later = wanted.flatMap(([first, last]): Range[] =>
-      last < nextLine ? [] : [[Math.max(first, nextLine), last]]
-    )
-    field.value = formatRanges([...toRanges(unsentLines), ...later])
-    output.textContent = ''
+    const remaining = formatRanges([...unsent, ...clip(wanted, nextLine)])
+    linesField(form).value = remaining
+    output.replaceChildren()
 
-    const doubt = `Lines ${formatRanges(toRanges(uncertainLines))} may have been stored, and would then be repeated.`
+    const unit = file.format === 'jsonl' ? 'Lines' : 'Records'
+    const describe = (ranges: string) => `${unit} ${ranges.replace(/-$/, ' to the end')}`
     const report = [
       (error as Error).message.replace(/\.?$/, '.'),
-      `This attempt imported ${number(records)} record${records === 1 ? '' : 's'}. These lines remain: ${field.value.replace(/-$/, ' to the end')}.`,
-      ...(uncertainLines.length > 0 ? [doubt] : []),
-      'To resume, remove the cause, choose the file again and click Import. Empty a bad line instead of deleting it.'
+      `This attempt imported ${countRecords(records)}. ${describe(remaining)} remain.`,
+      uncertain.length > 0 && `${describe(formatRanges(uncertain))} may have been stored, and would then be repeated.`,
+      'To resume, remove the cause, choose the file again and click Preview. Keep the numbering: skip a bad record in Lines instead of deleting it.'
     ]
-    throw new Error(report.join(' '))
+    throw new Error(report.filter(Boolean).join(' '))
   }
   form.reset()
-  location.reload()
+  const link = h('a', { href: location.pathname }, 'Show the newest records')
+  output.replaceChildren(h('p', { className: 'note good' }, `${countRecords(records)} imported. `, link))
 }

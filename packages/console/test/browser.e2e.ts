@@ -90,6 +90,37 @@ describe('the console in a browser', { skip: program === undefined && 'no Chromi
     await browser.until(`${newest} === 'while paused'`)
   })
 
+  test('an import shows a preview and a count, and refuses a file without records', { timeout: 60_000 }, async () => {
+    await client.admin().createTopics([{ name: 'imported', numPartitions: 1 }])
+    await browser.goTo(`${url}/topics/imported/records`)
+    const form = "document.querySelector('[data-import]')"
+    const shows = (text: string) => browser.until(`${form}.textContent.includes(${JSON.stringify(text)})`)
+    const preview = (name: string, text: string, lines = '') =>
+      browser.evaluate(`{
+        const chosen = new DataTransfer()
+        chosen.items.add(new File([Uint8Array.from(${JSON.stringify(text)}, (one) => one.charCodeAt(0))], '${name}'))
+        ${form}.file.files = chosen.files
+        ${form}.file.dispatchEvent(new Event('input', { bubbles: true }))
+        ${form}.lines.value ||= '${lines}'
+        ${form}.requestSubmit()
+      }`)
+    const confirm = () => browser.evaluate(`${form}.querySelector('output button').click()`)
+
+    await preview('short.jsonl', '{"value":"a"}', '3901-')
+    await shows('The file has no records in these lines')
+    await preview('clients.csv', 'N°;Nom\r\n1;Zoë\r\n2;Léa\r\n')
+    await shows('{"N°":"1","Nom":"Zoë"}')
+    await shows('read as Windows-1252')
+    await confirm()
+    await shows('2 records imported.')
+
+    await preview('more.jsonl', '{"value":"a"}\n{"value":"b"}\n')
+    await shows('Import 2 records')
+    await client.admin().deleteTopics(['imported'])
+    await confirm()
+    await shows('This attempt imported 0 records. Lines 1 to the end remain.')
+  })
+
   test("Last night is the browser's night", { timeout: 60_000 }, async (t) => {
     await browser.call('Emulation.setTimezoneOverride', { timezoneId: 'Asia/Kolkata' })
     t.after(() => browser.call('Emulation.setTimezoneOverride', { timezoneId: '' }))

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
+import { csvLines, objectLines, objectReader } from '@odradek/operations/structured-input'
 import { inputLines } from '../src/commands/support/input-lines.ts'
 import { unescaped } from '../src/commands/support/record-format.ts'
-import { csvLines, objectLines, objectReader } from '../src/commands/support/structured-input.ts'
 
 /** The input arrives a byte at a time. */
 async function rows(text: string | Buffer): Promise<string[]> {

@@ -431,6 +431,13 @@ export const operationsMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/operations/test/console/searches.sim.ts', title: 'an export during a registry outage' }
   },
   {
+    name: 'console state: an import accepts expired records',
+    breaks: 'an import stores no record that retention would delete at once, unless asked to',
+    file: 'packages/operations/src/records/import-input.ts',
+    edits: [['if (timestamp >= oldestMs) return line', 'if (true) return line']],
+    killedBy: { file: 'packages/console/test/import.slow.test.ts', title: 'records that retention would delete' }
+  },
+  {
     name: 'routes: an export begins before its first read',
     breaks: 'a refusal precedes the response',
     file: 'packages/operations/src/records/transfer.ts',

@@ -18,7 +18,6 @@ import {
   firstCause,
   groupPartitions,
   growTopic,
-  importRecords,
   type LiveEvent,
   listMinIsrWarnings,
   listProducers,
@@ -52,6 +51,7 @@ import { requireNoQueueGroups } from '@odradek/operations/queues'
 import { examineWithConnectors } from '../connect-worker.ts'
 import { HttpError, readFlag, readHeader } from '../http.ts'
 import type { Call } from '../router.ts'
+import { importApiRoute } from './import-route.ts'
 import { type Fields, type Operation, openApi } from './openapi.ts'
 import { queueApiRoutes } from './queue-routes.ts'
 import {
@@ -390,35 +390,7 @@ export const apiRoutes: readonly ApiRoute[] = [
       return { file: { name: `${params.topic}.${format}`, type, pieces: prependItem(first, pieces) } }
     }
   },
-  {
-    method: 'POST',
-    path: '/api/topics/{topic}/import',
-    permission: 'broker: Write topic',
-    about: 'Sends JSON lines, as export writes them',
-    response: named('Imported'),
-    fields: {
-      lines: text('one record per line'),
-      firstLine: whole('the number of the first line, for messages'),
-      keepsPartitions: flag('false: choose partitions by key; default: those that the lines name'),
-      stopsAtFailure: flag('true: stop at a rejected line, so that a later import of the rest keeps the order')
-    },
-    required: ['lines'],
-    run: async ({ clients, params, fields }) => {
-      const firstLine = readCount(fields.firstLine, 'firstLine') ?? 1
-      const keepsPartitions = readBoolean(fields, 'keepsPartitions', true)
-      return {
-        body: {
-          records: await importRecords(clients, {
-            topic: params.topic,
-            lines: String(fields.lines),
-            firstLine,
-            keepsPartitions,
-            stopsAtFailure: readBoolean(fields, 'stopsAtFailure', false)
-          })
-        }
-      }
-    }
-  },
+  importApiRoute,
   {
     method: 'POST',
     path: '/api/topics/{topic}/replay',

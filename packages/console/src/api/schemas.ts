@@ -16,6 +16,7 @@ import type {
   Group,
   GroupMember,
   GroupPartition,
+  ImportPreview,
   LogDirectory,
   Loss,
   Partition,
@@ -276,7 +277,11 @@ const topicSchemas = {
     compacted: integer,
     warning: optional(text)
   }),
-  Imported: objectOf<{ records: number }>({ records: integer }),
+  Imported: objectOf<Pick<ImportPreview, 'records'> & Partial<ImportPreview>>({
+    records: integer,
+    notes: optional(listOf(text)),
+    samples: optional(listOf(objectOf<ImportPreview['samples'][number]>({ key: orNull(text), value: orNull(text) })))
+  }),
   Replayed: objectOf<Replayed>({ letters: integer, others: integer, topics: listOf(text) }),
   Queue: objectOf<QueueRow>({
     name: text,

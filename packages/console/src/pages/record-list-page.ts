@@ -18,6 +18,7 @@ import type { Call, Route } from '../router.ts'
 import { delayedTable, readDelayed } from './delayed-records.ts'
 import { groupReplayButton, groupReplayPage, replayPage } from './group-replay-page.ts'
 import { type Html, html, rooted } from './html.ts'
+import { importForm } from './import-form.ts'
 import { action, address, counted, heading, kept, number, type Page, type Redirect, withQuery } from './page-parts.ts'
 import { sendForm } from './record-pages.ts'
 import { fieldCell, recordRow, undecodedNote } from './record-row.ts'
@@ -118,9 +119,6 @@ function toolbar(
     !readFlag(query, 'committed') &&
     records.some(({ transaction }) => transaction !== undefined) &&
     html`, including aborted records.<br>Committed only: ${downloads({ committed: 'true' })}`
-  const keepsPartitions = html`<label class="check"><input type="checkbox" name="keepsPartitions" checked>Keep the partitions of the lines</label>`
-  const importForm = html`<form method="post" action="${rooted(api)}/import" data-import><p class="hint">A file of JSON lines, as an export or <code>odradek consume -o json</code> writes it.</p>
-<label>File<input type="file" name="file" required></label><label>Lines<input name="lines" placeholder="all, or 8001-" size="14"></label>${keepsPartitions}<button class="main">Import</button><output></output></form>`
   const liveQuery = String(only(query, 'partition', 'search', 'committed'))
   const follow =
     isLive &&
@@ -132,7 +130,7 @@ function toolbar(
     html`<form method="post" action="${rooted(address('topics', topic, 'replay'))}"><button>Send all dead letters back…</button></form>`
   return html`<div class="buttons">${follow}
 ${Array.from(groupIds, (groupId) => groupReplayButton({ topic, groupId }))}${replay}
-${!INTERNAL_TOPICS.has(topic) && [action('Send a record', sendForm(address('topics', topic, 'records'), undefined, { more })), action('Import', importForm)]}
+${!INTERNAL_TOPICS.has(topic) && [action('Send a record', sendForm(address('topics', topic, 'records'), undefined, { more })), action('Import', importForm(topic, hasRegistry))]}
 <span class="hint export">Export as ${downloads()}${committedDownloads}${undecoded !== undefined && html`<br>An export omits the records that could not be checked.`}</span></div>`
 }
 

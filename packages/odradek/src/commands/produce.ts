@@ -3,6 +3,7 @@ import { counted, OdradekError } from '@odradek/base'
 import { exitCodeOf, OpenRecords, withoutMark } from '@odradek/cli/tool'
 import type { Header, Producer, ProducerOptions, SendCallback } from '@odradek/client'
 import { createJsonReader, type InputRecord, printedForm } from '@odradek/operations/record-json'
+import { csvLines, type NumberColumns, objectLines, objectReader } from '@odradek/operations/structured-input'
 import { type Arguments, type CommandSpec, readArguments, usageError } from './support/arguments.ts'
 import { withKafka } from './support/connect.ts'
 import { inputLines } from './support/input-lines.ts'
@@ -10,7 +11,6 @@ import type { CommandIo } from './support/io.ts'
 import { parseTime, warnTo } from './support/positions.ts'
 import { unescaped } from './support/record-format.ts'
 import { encodeOptions, recordEncoder } from './support/schema-codecs.ts'
-import { csvLines, type NumberColumns, objectLines, objectReader } from './support/structured-input.ts'
 
 const FORMS = ['lines', 'json', 'objects', 'csv'] as const
 

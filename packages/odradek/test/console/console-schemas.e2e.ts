@@ -43,6 +43,31 @@ test('the console sends, finds and exports records by their schemas', async () =
   assert.match(await shared.submit('/schemas/bills-key/delete', { confirmed: 'true' }), /^403 .*SASL_INHERIT/s)
 })
 
+test("an import encodes CSV and JSON with the topic's schema, and leaves encoded records unchanged", async () => {
+  await using broker = await startKafka({ schemaRegistry: true, topics: [{ name: 'bills', partitions: 1 }] })
+  await using kafka = new Kafka({ brokers: broker.bootstrapServers })
+  const access = { url: broker.schemaRegistryUrl }
+  const fields = [{ name: 'amount', type: { type: 'bytes', logicalType: 'decimal', precision: 10, scale: 2 } }]
+  const schema = JSON.stringify({ type: 'record', name: 'R', fields: [...fields, { name: 'zip', type: 'string' }] })
+  await new SchemaRegistry(access).register('bills-value', { schema })
+  await using shown = await startConsole(kafka, schemaClients(access))
+  const post = async (lines: string, format = 'jsonl') => {
+    const body = JSON.stringify({ lines, format, usesSchemas: true })
+    const options = { method: 'POST', headers: { 'content-type': 'application/json' }, body }
+    return await (await fetch(`${shown.url}/api/topics/bills/import`, options)).text()
+  }
+
+  assert.match(await post('{"amount":"free","zip":""}'), /Line 1: the value does not fit bills-value/)
+  assert.match(await post('amount;zip\n0,5;007\n1.200,25;8', 'csv'), /"records": ?2/)
+  assert.match(await post('{"amount":3,"zip":"9"}'), /"records": ?1/)
+  assert.match(await post(await shown.page('/api/topics/bills/export')), /"records": ?3/)
+  const values = (await shown.page('/api/topics/bills/export?format=csv')).replaceAll('"', '').match(/\{.*\}/g)
+  const expected = ['{amount:0.50,zip:007}', '{amount:1200.25,zip:8}', '{amount:3.00,zip:9}']
+  assert.deepEqual(values, [...expected, ...expected])
+  const { records } = await shown.api('/topics/bills/records')
+  assert.equal(JSON.stringify(records).match(/Avro, schema/g)?.length, 6)
+})
+
 test('a workbook has the keys and values as text', async () => {
   await using broker = await startKafka({ topics: ['notes'] })
   await using kafka = new Kafka({ brokers: broker.bootstrapServers })

@@ -32,7 +32,11 @@ export interface Clients {
   replayMetadataLog(): AsyncIterable<HistoryBatch>
   readonly decoder?: Decoder
   /** Returns an encoder from JSON to the subject's latest schema, or undefined if the subject does not exist. */
-  readonly findEncoder?: (subject: string, message?: string) => Promise<((text: string) => Buffer) | undefined>
+  readonly findEncoder?: (
+    subject: string,
+    message?: string,
+    input?: { readonly isRow: boolean; readonly form: 'logical' | 'raw' | undefined }
+  ) => Promise<Encoder | undefined>
   /** Returns an example record for the subject's latest schema, as JSON. */
   readonly findExample?: (subject: string) => Promise<(SchemaVersion & { readonly example: string }) | undefined>
   /** The registry does not receive the user's credentials, so it cannot check the user's permissions. */
@@ -46,6 +50,12 @@ export interface Clients {
   /** The name of the logged-in user. */
   readonly user?: string
   readonly world: Pick<World, 'clock' | 'network' | 'timers' | 'scheduler'>
+}
+
+export interface Encoder {
+  (text: string): Buffer
+  /** Set for an encoder of CSV rows. */
+  readonly isNumberColumn?: (name: string) => boolean
 }
 
 export interface SchemaSource {

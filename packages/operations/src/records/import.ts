@@ -1,27 +1,29 @@
-// Imports JSON lines. The records are sent in rounds of one batch per partition. With `stopsAtFailure`, the unsent
+// Imports records. The records are sent in rounds of one batch per partition. With `stopsAtFailure`, the unsent
 // records of each partition therefore follow the sent ones, and importing them later keeps the order of the file.
 import { murmur2, OdradekError, toPositive } from '@odradek/base'
 import { createPartitioner } from '../cluster/actions.ts'
 import type { Clients } from '../cluster/clients.ts'
 import { noPartition, readPartitions } from '../cluster/partitions.ts'
 import { Refusal } from '../refusal.ts'
-import { parseTime } from '../typed-values.ts'
-import { createJsonReader } from './record-json.ts'
+import { type ImportInput, type InputLine, readInput } from './import-input.ts'
 import { type RawRecord, writeRecord } from './write.ts'
 
-export interface Import {
-  readonly topic: string
-  readonly lines: string
-  /** The number of the first line in its file. */
-  readonly firstLine: number
+export interface Import extends ImportInput {
   /** Otherwise the partition is chosen by the key. */
   readonly keepsPartitions: boolean
   /** Otherwise the lines after a rejected one are still sent. */
   readonly stopsAtFailure?: boolean
 }
 
-interface Line {
-  readonly number: number
+export interface ImportPreview {
+  readonly records: number
+  /** How the input was interpreted. */
+  readonly notes: readonly string[]
+  /** The first records, truncated and not encoded. */
+  readonly samples: readonly Record<'key' | 'value', string | null>[]
+}
+
+interface Line extends Pick<InputLine, 'number' | 'plain'> {
   readonly record: RawRecord
   /** Undefined if the producer is free to choose. */
   readonly partition: number | undefined
@@ -32,7 +34,8 @@ interface Failure {
   readonly error: OdradekError & { readonly outcome?: string }
 }
 
-const LINES_MAX = 2 ** 20
+const SAMPLES = 5
+const SAMPLE_LENGTH = 300
 /** Less than the default `batch.size`. */
 const ROUND_BYTES = 15_000
 /** After this many failures, a rejected batch is no longer searched for the line that is at fault. */
@@ -57,11 +60,20 @@ export class ImportError extends OdradekError {
   }
 }
 
+/** Validates the input as an import does, and sends nothing. */
+export async function previewImport(clients: Clients, wanted: Import): Promise<ImportPreview> {
+  const notes = new Set<string>()
+  const lines = await prepareLines(clients, wanted, (note) => notes.add(note))
+  const shorten = (content: RawRecord['key']): string | null =>
+    content == null ? null : content.toString().replace(new RegExp(`(?<=^.{${SAMPLE_LENGTH}}).+`, 's'), '…')
+  const samples = lines.slice(0, SAMPLES).map(({ plain }) => ({ key: shorten(plain.key), value: shorten(plain.value) }))
+  return { records: lines.length, notes: [...notes], samples }
+}
+
 /** Sends nothing if a line is invalid. Returns the number of records. */
 export async function importRecords(clients: Clients, wanted: Import): Promise<number> {
   const { topic, firstLine, stopsAtFailure = false } = wanted
-  const { length: count } = await readPartitions(clients.admin, topic)
-  const lines = parseLines(wanted, count, await createPartitioner(clients, topic, count))
+  const lines = await prepareLines(clients, wanted, () => {})
 
   const failures: Failure[] = []
   const untried: Line[] = []
@@ -86,28 +98,25 @@ export async function importRecords(clients: Clients, wanted: Import): Promise<n
   if (unsentLines.length === lines.length && /AUTHORIZATION_FAILED$/.test(error.code)) throw error
   const uncertainLines = failures.filter((one) => one.error.outcome === 'unknown').map((one) => one.line.number)
   const summary = `${unsentLines.length} of ${lines.length} records from line ${firstLine} on were not sent`
-  const lineMessage = `Line ${line.number}: ${error.message}`
+  const lineMessage = `${(wanted.format ?? 'jsonl') === 'jsonl' ? 'Line' : 'Record'} ${line.number}: ${error.message}`
   throw new ImportError(`${summary}: ${lineMessage}`, { lineMessage, unsentLines, uncertainLines })
 }
 
-function parseLines(
-  { topic, lines, firstLine, keepsPartitions }: Import,
-  count: number,
-  choosePartition: (key: RawRecord['key']) => number | undefined
-): Line[] {
-  const texts = lines.replace(/^\ufeff/, '').split('\n', LINES_MAX + 1)
-  if (texts.length > LINES_MAX) throw new Refusal('USAGE', `One request can import at most ${LINES_MAX} lines`)
+async function prepareLines(clients: Clients, wanted: Import, note: (message: string) => void): Promise<Line[]> {
+  const { topic, keepsPartitions } = wanted
+  const { length: count } = await readPartitions(clients.admin, topic)
+  const choosePartition = await createPartitioner(clients, topic, count)
 
-  const read = createJsonReader('refuse', parseTime)
-  return texts.flatMap((text, index) => {
-    if (text.trim() === '') return []
-    const number = firstLine + index
-    const { key, value, headers, timestamp, partition: given } = read(Buffer.from(text), number)
-    const kept = keepsPartitions ? given : undefined
-    if (kept !== undefined && kept >= count) throw noPartition({ topic, partition: kept }, count)
+  return (await readInput(clients, wanted, note)).map(({ number, plain, record }) => {
+    const { key, value, headers, timestamp } = record
+    const kept = keepsPartitions ? record.partition : undefined
+    if (kept !== undefined && kept >= count) {
+      const remedy = 'To choose partitions by key, untick "Keep the partitions" (in the API, keepsPartitions: false)'
+      throw new Refusal('NOT_FOUND', `${noPartition({ topic, partition: kept }, count).message}. ${remedy}`)
+    }
     const chosen = kept ?? choosePartition(key)
     const partition = chosen ?? (key == null ? undefined : toPositive(murmur2(Buffer.from(key))) % count)
-    return [{ number, partition, record: { key, value, headers, timestamp, partition: chosen } }]
+    return { number, plain, partition, record: { key, value, headers, timestamp, partition: chosen } }
   })
 }
 

@@ -44,9 +44,14 @@ export function schemaClients(
   return {
     isRegistryShared: visitor !== undefined && !access.inheritsLogin,
     decoder: async (bytes, subject, use) => await (await once()).decode(bytes, subject, use),
-    async findEncoder(subject, message) {
+    async findEncoder(subject, message, input) {
       const found = await findLatest(subject)
-      return found?.json.jsonEncoder(found.schema, { id: found.latest.id, message, isKey: subject.endsWith('-key') })
+      if (found === undefined) return undefined
+      const { json, schema, latest } = found
+      const encode = json.jsonEncoder(schema, { id: latest.id, message, isKey: subject.endsWith('-key'), ...input })
+      if (!input?.isRow) return encode
+      const row = json.jsonMapping(schema, { message })
+      return Object.assign(encode, { isNumberColumn: (name: string) => row.readCell(name, '1') !== '1' })
     },
     async findExample(subject) {
       const found = await findLatest(subject)

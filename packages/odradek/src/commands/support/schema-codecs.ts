@@ -3,11 +3,11 @@ import { isUtf8 } from 'node:buffer'
 import { OdradekError } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import type { InputRecord } from '@odradek/operations/record-json'
+import type { NumberColumns } from '@odradek/operations/structured-input'
 import { type Arguments, usageError } from './arguments.ts'
 import type { CommandIo } from './io.ts'
 import { chosenForm, createEncoder, FORMS, type Form } from './json-forms.ts'
 import { openRegistry, registryOption } from './registry.ts'
-import type { NumberColumns } from './structured-input.ts'
 
 const CHOICES = ['value', 'key', 'both'] as const
 const MARKS = ['.', ',']

@@ -1,8 +1,8 @@
-// Structured input for `odradek produce`: JSON values, and CSV as spreadsheets save it.
+// Structured input for `odradek produce` and the console's import: JSON values, and CSV as spreadsheets save it.
 import { isUtf8 } from 'node:buffer'
 import { Readable } from 'node:stream'
 import { closest, counted, JsonSplitter, OdradekError, parseExactJson } from '@odradek/base'
-import type { InputRecord } from '@odradek/operations/record-json'
+import type { InputRecord } from './record-json.ts'
 
 const ROW_BYTES_MAX = 16 << 20
 const LINE_END = Buffer.from('\n')
