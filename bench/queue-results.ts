@@ -6,7 +6,8 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Kafka } from '@odradek/client'
-import { formatTicket, toResultRecord } from '../packages/client/src/queue/results/records.ts'
+import { formatTicket } from '@odradek/protocol'
+import { toResultRecord } from '../packages/client/src/queue/results/records.ts'
 
 const RESULTS = 1_000_000
 const WAITERS = 10_000

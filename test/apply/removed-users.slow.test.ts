@@ -44,7 +44,13 @@ test("removing a user keeps its topic closed, even if it had the topic's last AC
 test('a user that apply deletes leaves its topic closed', async () => {
   await createOwner('bob')
   const input = Readable.from([Buffer.from(user('bob deleted', ''))])
-  const io = { ...memoryIo({ input }), env: {}, isOutputTerminal: false, isErrorTerminal: false, isInputTerminal: false }
+  const io = {
+    ...memoryIo({ input }),
+    env: {},
+    isOutputTerminal: false,
+    isErrorTerminal: false,
+    isInputTerminal: false
+  }
   const code = await main(['apply', '-', '--allow-delete', '-b', String(cluster.bootstrapServers)], io)
   assert.equal(code, 0, io.stdout() + io.stderr())
   await assertRemovedAndClosed('bob')

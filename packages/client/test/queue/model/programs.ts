@@ -39,7 +39,9 @@ const DATABASE_DOWN = new Error('the database is down')
 const failingCallback = () => Promise.reject(new Error('the error tracker is down'))
 
 /** `keepRetries` has no effect. The scenario decides on `isOutage`. */
-const WORK_CHOICES: Choices<Omit<WorkOptions, 'signal' | 'keepRetries' | 'isOutage'>> = {
+type ConstantOptions = { [Name in keyof WorkOptions]: Exclude<WorkOptions[Name], (job: never) => unknown> }
+
+const WORK_CHOICES: Choices<Omit<ConstantOptions, 'signal' | 'keepRetries' | 'isOutage'>> = {
   concurrency: [undefined, 3, 10],
   attempts: [undefined, 1, 3],
   backoff: [undefined, { initialMs: 0 }, { initialMs: 300, maxMs: 500 }, { initialMs: 3000, maxMs: 3000 }],

@@ -114,7 +114,7 @@ export async function add(
 
   const entries = jobs.map(({ name }) => ({
     value: name,
-    ...draw<Omit<JobOptions, 'id' | 'ifPending'>>(random, {
+    ...draw<Omit<JobOptions, 'id' | 'ifPending' | 'priority' | 'group'>>(random, {
       key: [undefined, name],
       headers: [undefined, { trace: name }],
       delayMs: [timing === 'delayMs' ? delayMs : undefined],
