@@ -65,6 +65,33 @@ async function outlastsOutage(kafka: Kafka): Promise<void> {
   assert.deepEqual([attempts, await queue.listFailed()], [Array(12).fill(1), []])
 }
 
+test('Apache Kafka refuses priorities and groups, and gets no job', { timeout: 400_000 }, async (t) => {
+  if (toolchain(t, 'Java with Maven', kafkaClassPath) === undefined) return
+  await using broker = await startBroker({ kind: 'apache', overrides })
+  await using kafka = new Kafka({ brokers: broker.bootstrapServers, logger: {} })
+  await using producer = kafka.producer({ transactionalId: 'shop' })
+  const queue = kafka.queue<string, string>('imports', { results: {} })
+  await eventually(() => queue.setUp(), WAIT_MS)
+
+  const refusal = { code: 'UNSUPPORTED_VERSION', message: /Priorities and groups need Odradek 0.12/ }
+  for (const order of [{ priority: 1 }, { group: 'acme' }]) {
+    await assert.rejects(queue.add('one', order), refusal)
+    await assert.rejects(queue.submit('submitted', order), refusal)
+    await assert.rejects(queue.addMany([{ value: 'plain' }, { value: 'ordered', ...order }]), refusal)
+    const adding = producer.transaction((transaction) => queue.add('in a transaction', { ...order, transaction }))
+    await assert.rejects(adding, refusal)
+  }
+  await assert.rejects(queue.counts({ group: 'acme' }), refusal)
+  await assert.rejects(queue.counts({ breakdown: true }), refusal)
+
+  const limits = { concurrencyPerGroup: 1 }
+  await assert.rejects(queue.setLimits(limits), /needs Odradek 0.12 or later/)
+  await assert.rejects(kafka.queue('limited', { limits }).setUp(), /odradek.queue.group.concurrency/)
+
+  await queue.add('the default', { priority: 0 })
+  assert.equal((await queue.counts()).waiting, 1)
+})
+
 test('a worker outlasts an outage on Apache Kafka', { timeout: 400_000 }, async (t) => {
   if (toolchain(t, 'Java with Maven', kafkaClassPath) === undefined) return
   await using broker = await startBroker({ kind: 'apache', overrides })

@@ -147,7 +147,10 @@ export class PartitionDelivery {
 
   /** Undefined while the state is being loaded. */
   get jobs():
-    | Pick<JobTable, 'find' | 'running' | 'isEmpty' | 'findNextJobMs' | 'isHeldByGroup' | 'hasKeptRetry'>
+    | Pick<
+        JobTable,
+        'find' | 'running' | 'isEmpty' | 'findNextJobMs' | 'isHeldByGroup' | 'hasKeptRetry' | 'listKeptRetries'
+      >
     | undefined {
     this.#forgetDeletedJobs()
     return this.#loadedJobs

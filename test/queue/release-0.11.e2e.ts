@@ -1,0 +1,85 @@
+// Priorities, groups and retries with the workers and brokers of release 0.11.
+import assert from 'node:assert/strict'
+import { mkdtempDisposable } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { eventually } from '@odradek/testkit'
+import * as current from 'odradek'
+import { hasCommit } from '../release/previous/overlay.ts'
+import { openCheckout } from '../release/twins/checkout.ts'
+
+const COMMIT = '35c2bcc13'
+const WAIT_MS = 30_000
+const options = { skip: !hasCommit(COMMIT) && 'no git history', timeout: 120_000 }
+const JOBS = [
+  { value: 'id', id: 'a' },
+  { value: 'priority', priority: 3 },
+  { value: 'group', group: 'acme' },
+  { value: 'all', id: 'a', priority: 9, group: 'acme' }
+]
+const VALUES = JOBS.map(({ value }) => value)
+
+function importOldRelease(): Promise<typeof current> {
+  return import(pathToFileURL(join(openCheckout(COMMIT).folder, 'packages/odradek/src/index.ts')).href)
+}
+
+test('a worker of 0.11 retries held jobs, and logs that it does', options, async () => {
+  const old = await importOldRelease()
+  const warnings: string[] = []
+  await using broker = await current.startKafka()
+  const brokers = broker.bootstrapServers
+  await using kafka = new current.Kafka({ brokers })
+  await using oldKafka = new old.Kafka({ brokers, logger: { warn: (text: string) => void warnings.push(text) } })
+  const queue = kafka.queue<string>('imports')
+  await queue.addMany(JOBS)
+
+  const runs: string[] = []
+  void oldKafka.queue<string>('imports').work(
+    async ({ value }, { attempt }) => {
+      runs.push(`${value} ${attempt}`)
+      if (value === 'id' && attempt === 1) await queue.add('newer', { id: 'a' })
+      throw new Error('again')
+    },
+    { attempts: 2, backoff: { initialMs: 50 } }
+  )
+  await eventually(async () => assert.equal((await queue.counts()).failed, 5), WAIT_MS)
+
+  assert.deepEqual(runs.sort(), [...VALUES, 'newer'].flatMap((value) => [`${value} 1`, `${value} 2`]).sort())
+  const failed = await queue.listFailed()
+  assert.partialDeepStrictEqual(
+    failed.find(({ value }) => value === 'all'),
+    { customId: 'a', priority: 9, group: 'acme' }
+  )
+  const fates = warnings.filter((text) => text.includes('try 1')).map((text) => /\): (.*): again/.exec(text)?.[1])
+  assert.deepEqual(fates, Array(5).fill('it is retried'))
+})
+
+test('after a rollback to 0.11, stored jobs run once, and new ones are refused', options, async () => {
+  const old = await importOldRelease()
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'odradek-rollback-'))
+  await using first = await current.startKafka({ dataDir: folder.path })
+  const { bootstrapServers: brokers, port } = first
+  await using kafka = new current.Kafka({ brokers, logger: {} })
+  const queue = kafka.queue<string>('imports', { limits: { concurrencyPerGroup: 1 } })
+  await queue.addMany(JOBS)
+  await queue.add('dropped', { id: 'a', priority: 5 })
+  await first[Symbol.asyncDispose]()
+
+  await using _ = await old.startKafka({ dataDir: folder.path, port })
+  await using later = new current.Kafka({ brokers, logger: {} })
+  // The first client has already checked the broker, so only the leader can refuse its jobs.
+  for (const client of [queue, later.queue<string>('imports')]) {
+    const refusal = { code: 'UNSUPPORTED_VERSION', message: /Priorities and groups need Odradek 0.12/ }
+    for (const job of JOBS.slice(1)) await assert.rejects(client.addMany([job]), refusal)
+    await assert.rejects(client.counts({ group: 'acme' }), refusal)
+    await assert.rejects(client.setLimits({ concurrencyPerGroup: 2 }), /needs Odradek 0.12/)
+  }
+
+  const runs: string[] = []
+  void later.queue<string>('imports').work(({ value }) => void runs.push(value))
+  const empty = { waiting: 0, active: 0, delayed: 0, failed: 0 }
+  await eventually(async () => assert.partialDeepStrictEqual(await queue.counts(), empty), WAIT_MS)
+  assert.deepEqual(runs.sort(), VALUES.toSorted())
+})
