@@ -27,6 +27,7 @@ test('a scenario follows the remedy of every finding', () => {
     ...findNames('test/interop/security/service-listeners.e2e.ts', /(service-without-login)/g),
     ...findNames('test/cluster/copies/long-copies.sim.ts', /(partitions-copied-again)/g),
     ...findNames('test/operations/queues.slow.test.ts', /(jobs-failed)/g),
+    ...findNames('packages/console/test/absences.test.ts', /(connectors-failed)/g),
     ...findNames('test/apply/users.sim.ts', /(roles-administer)/g),
     ...findNames('test/apply/last-applied.sim.ts', /(password-hashes-readable)/g)
   ]

@@ -134,7 +134,7 @@ const ofBrokers = {
   'odradek.durability': {
     ...choice(
       ['page-cache', 'sync'],
-      'When a write can be acknowledged: page-cache (once the operating system has the data, as in Kafka) or sync (after a batched fdatasync). If unset, odradek start and the image use sync for partitions whose replicas are all on one machine.'
+      'When a write is acknowledged: page-cache (as in Kafka) or sync (once it is on disk). If unset, odradek start and the image use sync for partitions whose replicas are all on one machine.'
     ),
     importance: 'HIGH' as const
   },

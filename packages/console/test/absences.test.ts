@@ -79,9 +79,10 @@ test('the overview and the checkup report failed connector tasks, and a worker t
   await using kafka = await startKafka({ logLevel: 'OFF' })
   await using client = new Kafka({ brokers: kafka.bootstrapServers })
   const status = (state: string) => ({ status: { connector: { state: 'RUNNING' }, tasks: [{ state }] } })
+  let brokenState = 'FAILED'
   const worker = createServer((_, response) => {
     response.setHeader('connection', 'close')
-    response.end(JSON.stringify({ broken: status('FAILED'), fine: status('RUNNING') }))
+    response.end(JSON.stringify({ broken: status(brokenState), fine: status('RUNNING') }))
   })
   await once(worker.listen(0, '127.0.0.1'), 'listening')
   const connectUrl = `http://127.0.0.1:${(worker.address() as AddressInfo).port}`
@@ -89,6 +90,11 @@ test('the overview and the checkup report failed connector tasks, and a worker t
 
   const page = await shown.page('/')
   const checkup = await shown.page('/checkup')
+
+  // The remedy of the finding connectors-failed is a restart.
+  brokenState = 'RUNNING'
+  assert.doesNotMatch(await shown.page('/checkup'), /tasks failed/)
+
   await worker[Symbol.asyncDispose]()
   assert.match(page, /1 connector or its tasks failed.*\/connectors\/broken/)
   assert.match(await shown.page('/'), /Not checked: connectors/)

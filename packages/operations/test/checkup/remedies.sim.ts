@@ -280,6 +280,30 @@ scenario('the remedies for one group', ONE, async (site) => {
   await assertHealthy(site)
 })
 
+scenario('the remedies for a group without an offset, and with a deleted one', ONE, async (site) => {
+  const { kafka, clients } = site
+  const group = examinedBy(site, () => examineGroup(clients, 'billing'))
+  const work = async (member: ReturnType<typeof kafka.consumer>) => {
+    for (let polls = 0; polls < 20; polls++) await member.poll(500)
+  }
+  const join = async () => {
+    const member = kafka.consumer({ groupId: 'billing', enableAutoCommit: false })
+    member.subscribe([TOPIC])
+    await work(member)
+    return member
+  }
+  await site.fill(10)
+  const first = await join()
+  await follow(group, 'groups-uncommitted', /before a consumer's first commit/, () => first.commitSync())
+  await first.close()
+
+  await clients.admin.alterConsumerGroupOffsets('billing', [START])
+  await clients.admin.deleteRecords([{ topic: TOPIC, partition: 0, beforeOffset: 1 }])
+  await follow(group, 'groups-offset-deleted', /continue according to auto.offset.reset/, async () => {
+    await (await join()).commitSync()
+  })
+})
+
 scenario('the remedies for transactions that do not end', LAX, async (site) => {
   const { kafka, clients, cluster } = site
   const leaveOpen = async (transactionalId: string) => {
