@@ -58,7 +58,7 @@ test('no page has the password of the worker, or a secret of a connector', async
   const shown = new Console({
     clients: partial<Clients>({
       connectUrl: 'http://admin:SECRET-5@localhost:8083',
-      world: { network: { request } }
+      world: { network: { request }, clock: { now: Date.now } }
     })
   })
   const pages = `${(await get(shown, '/connectors/db')).body}${(await get(shown, '/connectors')).body}`
@@ -70,7 +70,10 @@ test('the search for secrets is linear in the length of a setting', async () => 
   const config = { colons: `://${':'.repeat(1e6)}`, words: 'passw'.repeat(2e5), url: 'http://a:b:SECRET@host' }
   const body = JSON.stringify({ name: 'db', config, connector: { state: 'RUNNING' }, tasks: [], configs: [] })
   const request = async () => ({ status: 200, body: Buffer.from(body) })
-  const clients = partial<Clients>({ connectUrl: 'http://localhost:8083', world: { network: { request } } })
+  const clients = partial<Clients>({
+    connectUrl: 'http://localhost:8083',
+    world: { network: { request }, clock: { now: Date.now } }
+  })
   const page = await get(new Console({ clients }), '/connectors/db')
   assert.equal(page.status, 200)
   assert.equal(String(page.body).includes('SECRET'), false)

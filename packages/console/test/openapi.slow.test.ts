@@ -147,6 +147,7 @@ test('every operation responds as its description says', { timeout: 120_000 }, a
   await call('get', '/queues/mail/limits')
   await call('get', '/queues/mail/jobs')
   await call('get', '/queues/mail/errors')
+  await call('get', '/queues/mail/breakdown')
   await client.queue('mail').schedule('digest', 'hello', { cron: '0 9 29 2 *' })
   await call('get', '/queues/mail/schedules')
   await call('post', '/queues/mail/cancel', { id: 'digest' })

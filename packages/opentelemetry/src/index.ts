@@ -35,7 +35,7 @@ export interface TracedJob extends Pick<TracedRecord, 'headers'> {
 }
 
 export interface TracingInterceptor {
-  onSend<R extends { readonly topic: string; readonly headers?: object }>(record: R): R
+  onSend<R extends { readonly topic: string; readonly headers?: object | undefined }>(record: R): R
   onAcknowledgement(position: Position, error: Error | null, record: object): void
 }
 
@@ -79,7 +79,7 @@ export function traceSends({ keepContext = false }: TraceSendsOptions = {}): Tra
   }
 }
 
-function startSendSpan(record: { topic: string; headers?: object; value?: unknown }, keepContext: boolean) {
+function startSendSpan(record: { topic: string; headers?: object | undefined; value?: unknown }, keepContext: boolean) {
   const { topic, headers, value } = record
   const stored = keepContext ? extractContext(headers) : ROOT_CONTEXT
   const isKept = trace.getSpanContext(stored) !== undefined

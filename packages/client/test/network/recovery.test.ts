@@ -371,16 +371,15 @@ test('silent brokers are awaited only until the rebootstrap trigger', async (t) 
 
 test('callers that wait for the next request for metadata all get what they want', async (t) => {
   const { brokers, cluster, refresh } = await start(t)
-  await Promise.all([
-    refresh(),
-    cluster.metadata(['b']),
-    cluster.metadata(['c'], { allowAutoTopicCreation: true }),
-    cluster.metadataOfIds([OTHER_ID])
-  ])
+  await Promise.all([refresh(), cluster.metadata(['b']), cluster.metadata(['c']), cluster.metadataOfIds([OTHER_ID])])
   assert.deepEqual(brokers.last('Metadata'), {
     topics: [{ name: 'b' }, { name: 'c' }, { name: null, topicId: OTHER_ID }],
-    allowAutoTopicCreation: true
+    allowAutoTopicCreation: false
   })
+
+  // Auto-creation applies to all topics of a request, so the callers that allow it get their own.
+  await Promise.all([refresh(), cluster.metadata(['b']), cluster.metadata(['c'], { allowAutoTopicCreation: true })])
+  assert.deepEqual(brokers.last('Metadata'), { topics: [{ name: 'c' }], allowAutoTopicCreation: true })
   delete brokers.topics.a
   await Promise.all([cluster.metadata(['b']), cluster.metadata(['c']), cluster.metadata()])
   assert.deepEqual([...cluster.current.topics], [])

@@ -32,8 +32,9 @@ export const queueLimits = archived({
   async verify() {
     await using node = await startNode({ dataDir: 'data' })
     const queue = node.kafka.queue<string>('sms')
-    assert.deepEqual(await queue.limits(), readJson('limits.json'))
-    assert.deepEqual(await node.kafka.queue('mail').limits(), readJson('worker-pause.json'))
+    const recorded = (file: string) => ({ concurrencyPerGroup: null, ...readJson<object>(file) })
+    assert.deepEqual(await queue.limits(), recorded('limits.json'))
+    assert.deepEqual(await node.kafka.queue('mail').limits(), recorded('worker-pause.json'))
 
     await queue.resume()
     const ran = Promise.withResolvers<string>()

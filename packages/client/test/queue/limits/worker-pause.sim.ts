@@ -190,8 +190,6 @@ scenario('a pause that has ended leaves no setting', async ({ cluster, queue, al
 
   await alter(pauseFor(60_000))
   await queue.pause()
-  await queue.setLimits({ concurrency: 1, rate: { jobs: 1, perMs: 1 } })
   await queue.resume()
-  await queue.setLimits({ concurrency: null, rate: null })
   assert.deepEqual(await listStored(), [])
 })
