@@ -46,6 +46,25 @@ export const DIFFERENCES: readonly Entry[] = [
     }
   },
   {
+    reason: 'A sink gets the records behind an open transaction later, so a crash can precede their offset commit.',
+    names: /^repeated records/,
+    applies: (scenario) =>
+      scenario.program.kind === 'sink' &&
+      usesDefault(scenario, 'consumer.isolation.level') &&
+      hasStep(scenario, 'transact') &&
+      hasStep(scenario, 'crashAndRestart'),
+    remedy: { 'consumer.isolation.level': 'read_uncommitted' },
+    example: {
+      program: { kind: 'sink', settings: { 'consumer.session.timeout.ms': '30000' } },
+      topics: { a: { partitions: 1, recordsPerStep: 10 } },
+      steps: [
+        { do: 'transact', to: 'commit', ms: 20 * SECOND },
+        { do: 'wait', ms: 16 * SECOND },
+        { do: 'crashAndRestart' }
+      ]
+    }
+  },
+  {
     reason:
       'A Streams application reads only committed records, so its results lack the aborted ones, and can come later.',
     names: /^(ms |lag in|result: (counts|windows|joins|pairs))/,
