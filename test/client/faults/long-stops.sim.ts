@@ -79,22 +79,22 @@ row('a whole cluster keeps what is within its retention', async (cluster, { wait
 
 row('a consumer resumes unless its committed offsets have expired', async (cluster, { wait, isLong }) => {
   await cluster.createTopics({ events: 1 })
-  const consume = async (options: { groupId: string; autoOffsetReset?: 'earliest' }): Promise<string[]> => {
+  const consume = async (options: { groupId: string; autoOffsetReset?: 'latest' }): Promise<string[]> => {
     await using consumer = cluster.kafka.consumer(options)
     consumer.subscribe(['events'])
     const values: string[] = []
     for (let round = 0; round < 3; round++) for (const { value } of await consumer.poll(500)) values.push(String(value))
     return values
   }
-  const groups = [{ groupId: 'default' }, { groupId: 'careful', autoOffsetReset: 'earliest' }] as const
+  const groups = [{ groupId: 'default' }, { groupId: 'skipping', autoOffsetReset: 'latest' }] as const
   await send(cluster, 'events', 'read')
   for (const group of groups) await consume(group)
   await send(cluster, 'events', 'old')
   await wait()
   await send(cluster, 'events', 'recent')
 
-  assert.deepEqual(await consume(groups[0]), isLong ? [] : ['old', 'recent'])
-  assert.deepEqual(await consume(groups[1]), isLong ? ['recent'] : ['old', 'recent'])
+  assert.deepEqual(await consume(groups[0]), isLong ? ['recent'] : ['old', 'recent'])
+  assert.deepEqual(await consume(groups[1]), isLong ? [] : ['old', 'recent'])
 })
 
 row('an idle producer continues', async (cluster, { wait, isLong }) => {
