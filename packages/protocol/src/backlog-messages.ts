@@ -24,7 +24,7 @@ export interface BacklogQuery {
   afterId?: string
   /**
    * Asks only for `startOffset` and the records of `tickets`, as `unfinishedRecords` with the ticket as the key
-   * (docs/internals/queue-results.md).
+   * (docs/internals/queue.md).
    */
   findsTickets?: boolean
   tickets?: readonly string[]

@@ -1,4 +1,4 @@
-// Reports a queue's jobs with ids, and its schedules (docs/internals/job-ids.md).
+// Reports a queue's jobs with ids, and its schedules (docs/internals/queue.md).
 import { type BacklogReport, isKeptRetryName } from '@odradek/protocol'
 import type { HeldGroup } from '../delivery/held-group.ts'
 import type { PartitionDelivery } from '../delivery/partition-delivery.ts'

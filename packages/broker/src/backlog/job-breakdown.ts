@@ -1,4 +1,4 @@
-// Counts a queue's held and released jobs by priority and by group (docs/internals/job-order.md). It reads no log.
+// Counts a queue's held and released jobs by priority and by group (docs/internals/queue.md). It reads no log.
 import { type BacklogReport, findJobGroup, JOB_PRIORITY_MAX, type JobGroupCounts } from '@odradek/protocol'
 import type { HeldGroup } from '../delivery/held-group.ts'
 import type { UnfinishedRange } from '../share/shared-records.ts'

@@ -1,4 +1,4 @@
-// Finds the records with given tickets in a partition of a queue (docs/internals/queue-results.md).
+// Finds the records with given tickets in a partition of a queue (docs/internals/queue.md).
 //
 // The index divides the log into blocks, and has a hash of each ticket in a block, so a lookup reads only the blocks
 // with its tickets. It is a cache for one leader epoch: the first lookup builds it, and later ones extend it.

@@ -1,5 +1,5 @@
 // Responds to lookups by ticket in the three topics of a queue, and to those of recent commands
-// (docs/internals/queue-results.md). The size of a response does not depend on other jobs.
+// (docs/internals/queue.md). The size of a response does not depend on other jobs.
 import {
   type BacklogQuery,
   type BacklogRecord,

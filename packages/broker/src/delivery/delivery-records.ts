@@ -3,7 +3,7 @@
 //
 // HELD contains the records for one delivery time, DELIVERED lists delivered groups, and OPEN lists all pending groups.
 // HELD and DELIVERED take effect only if the batch that follows them exists, because a crash may have persisted only
-// the first of the two batches. Jobs with ids add headers to those two, and a version to OPEN (docs/internals/job-ids.md).
+// the first of the two batches. Jobs with ids add headers to those two, and a version to OPEN (docs/internals/queue.md).
 import { DecodeError } from '@odradek/base'
 import {
   ExtensionValue,

@@ -1,4 +1,4 @@
-// The order in which a queue's held jobs are released (docs/internals/job-order.md). It uses no clock.
+// The order in which a queue's held jobs are released (docs/internals/queue.md). It uses no clock.
 //
 // An entry waits in a heap until it is due, and then in the lane of its priority and group. The lanes of a priority
 // form a ring. Removed and blocked entries leave a heap when they reach its top, and an entry may be in it twice.

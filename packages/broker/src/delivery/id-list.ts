@@ -1,4 +1,4 @@
-// The value of an OPEN record of version 1, which lists the pending and running ids too (docs/internals/job-ids.md).
+// The value of an OPEN record of version 1, which lists the pending and running ids too (docs/internals/queue.md).
 // Its numbers are float64, which is exact for offsets and times, and several times faster to convert than int64.
 // If a job has a priority, one byte for each group follows the running ids, where release 0.11 has stopped reading.
 import { DecodeError } from '@odradek/base'

@@ -1,4 +1,4 @@
-// Releases a queue's jobs with ids when workers ask for them (docs/internals/job-ids.md). A released job cannot be
+// Releases a queue's jobs with ids when workers ask for them (docs/internals/queue.md). A released job cannot be
 // replaced or cancelled, so it is released as late as possible, and never to wait behind a backlog, a pause or a
 // limit. During a backlog, the jobs with ids get a turn: a fetch waits for their release, and takes them first.
 

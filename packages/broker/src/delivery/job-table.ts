@@ -1,4 +1,4 @@
-// The ids of a queue's partition (docs/internals/job-ids.md). It uses no clock, log or promises.
+// The ids of a queue's partition (docs/internals/queue.md). It uses no clock, log or promises.
 //
 // An id has at most one pending job, one running job and one schedule. A job is pending while its record is held, and
 // running from its release until the group's acknowledgement of that record is stored. A kept retry is a job under a

@@ -1,5 +1,5 @@
 // Adds the jobs of a queue's due schedules, and corrects the schedules after the clock was set back
-// (docs/internals/job-ids.md).
+// (docs/internals/queue.md).
 //
 // While an id has a pending job, its schedule advances only in memory, so a schedule without workers writes nothing.
 // The new time is stored before that job is released. Otherwise the next leader would run a skipped occurrence.

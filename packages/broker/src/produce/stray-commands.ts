@@ -1,5 +1,5 @@
 // Rejects the commands of jobs with ids if the queue's topic has no delayed delivery, as after it was deleted and
-// auto-created. Such a topic would store them as ordinary jobs, which run immediately (docs/internals/job-ids.md).
+// auto-created. Such a topic would store them as ordinary jobs, which run immediately (docs/internals/queue.md).
 import {
   ErrorCode,
   findQueueCandidate,

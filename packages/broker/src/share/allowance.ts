@@ -1,4 +1,4 @@
-// Decides how many jobs of a queue may start now (docs/internals/queue-limits.md). It uses no clock, log or promises.
+// Decides how many jobs of a queue may start now (docs/internals/queue.md). It uses no clock, log or promises.
 // Pauses are in wall-clock time, and the rate window is in monotonic time.
 import { findActivePause, type HoldReason, type QueueRate, type QueueSettings } from '@odradek/protocol'
 

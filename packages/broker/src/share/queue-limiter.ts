@@ -1,4 +1,4 @@
-// Applies a queue's pause and limits to one partition during one leader epoch (docs/internals/queue-limits.md). It
+// Applies a queue's pause and limits to one partition during one leader epoch (docs/internals/queue.md). It
 // outlives the group's SharePartition, which is dropped with the last session, so that restarting the workers does not
 // reset the rate window.
 //

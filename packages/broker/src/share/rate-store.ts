@@ -1,5 +1,5 @@
 // Stores the rate window of one queue at the share coordinator, as the state of a group that does not exist
-// (docs/internals/queue-limits.md). Any coordinator replicates such a state, fences former leaders, and deletes it with
+// (docs/internals/queue.md). Any coordinator replicates such a state, fences former leaders, and deletes it with
 // the topic. It has no start offset, so lag, backups and restores ignore it. Calls must not overlap.
 import type { SharePartitionKey, ShareStateStore, StateBatch } from '@odradek/coordinator'
 import { ErrorCode } from '@odradek/protocol'

@@ -1,4 +1,4 @@
-// Builds and sends the commands of jobs with ids and of schedules (docs/internals/job-ids.md). They all go to one
+// Builds and sends the commands of jobs with ids and of schedules (docs/internals/queue.md). They all go to one
 // partition, in the order of the calls. The leader evaluates cron expressions and time zones.
 
 import {

@@ -1,4 +1,4 @@
-// The controller's rules for the settings that pause and limit a queue (docs/internals/queue-limits.md). It turns a
+// The controller's rules for the settings that pause and limit a queue (docs/internals/queue.md). It turns a
 // requested pause into a period of its own clock, and stores no setting that a leader would ignore.
 import {
   formatPause,

@@ -1,5 +1,5 @@
 // The headers by which a record of a queue names a job or a schedule, and says what the leader should do with it
-// (docs/internals/job-ids.md). Clients write them; leaders and restores read them.
+// (docs/internals/queue.md). Clients write them; leaders and restores read them.
 import { isUtf8 } from 'node:buffer'
 import { DELIVER_AT_HEADER } from './deliver-at.ts'
 

@@ -1,4 +1,4 @@
-// How a job's record carries its priority and its group (docs/internals/job-order.md).
+// How a job's record carries its priority and its group (docs/internals/queue.md).
 //
 // The group is a part of the job's name, which is the value of its id header. Whatever keeps an id therefore keeps the
 // group: retries, dead letters, lists, restores, and a leader of release 0.11.

@@ -1,4 +1,4 @@
-// The topic settings that pause and limit a queue, and a broker's report of them (docs/internals/queue-limits.md).
+// The topic settings that pause and limit a queue, and a broker's report of them (docs/internals/queue.md).
 // The controller, the leader and the client share this parser. It uses no clock.
 import { extensionCodec } from '../codec.ts'
 

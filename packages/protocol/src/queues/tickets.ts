@@ -1,4 +1,4 @@
-// Where the records of a queue carry a job's ticket (docs/internals/queue-results.md). Clients write them, and leaders
+// Where the records of a queue carry a job's ticket (docs/internals/queue.md). Clients write them, and leaders
 // look them up.
 
 type Headers = readonly { readonly key: string; readonly value: Buffer | null }[]

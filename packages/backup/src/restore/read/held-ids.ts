@@ -1,4 +1,4 @@
-// Finds the jobs with ids and the schedules that were pending at a time (docs/internals/job-ids.md).
+// Finds the jobs with ids and the schedules that were pending at a time (docs/internals/queue.md).
 //
 // An id has two slots, for its pending job and its schedule, and each slot has at most one entry. Queue cleanup leaves a
 // gap between two backups, in which an entry of the earlier backup may have been released, replaced or cancelled. Such

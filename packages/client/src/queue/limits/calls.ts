@@ -1,4 +1,4 @@
-// Changes and reads a queue's pause and limits (docs/internals/queue-limits.md). A change resolves when every leader has
+// Changes and reads a queue's pause and limits (docs/internals/queue.md). A change resolves when every leader has
 // applied the metadata up to the offset that the controller has reported for it.
 import { OdradekError } from '@odradek/base'
 import {

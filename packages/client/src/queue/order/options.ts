@@ -1,4 +1,4 @@
-// Checks a job's priority and group, and builds its name (docs/internals/job-order.md).
+// Checks a job's priority and group, and builds its name (docs/internals/queue.md).
 import {
   ErrorCode,
   formatJobName,

@@ -1,5 +1,5 @@
 // Asks the brokers whether the queue still has a job, because some endings store no outcome. The table of facts is in
-// docs/internals/queue-results.md.
+// docs/internals/queue.md.
 import { BACKLOG_LIMIT_MAX, ErrorCode, type RecordHeader } from '@odradek/protocol'
 import { askLeaders } from '../../admin/backlog.ts'
 import { listOffsets } from '../../admin/offsets.ts'

@@ -1,4 +1,4 @@
-// Finds the states of tickets, for all callers of one `Kafka` object and queue (docs/internals/queue-results.md).
+// Finds the states of tickets, for all callers of one `Kafka` object and queue (docs/internals/queue.md).
 //
 // Three loops run on demand: lookups read the topic up to its end, one long poll follows that end for the waiters, and
 // a periodic check finds the jobs that have left without an outcome.

@@ -1,5 +1,5 @@
 // The formats of tickets and of the results topic, and what the records of a ticket say about its job
-// (docs/internals/queue-results.md).
+// (docs/internals/queue.md).
 import {
   type KafkaRecord,
   RESULT_KIND_HEADER,

@@ -1,4 +1,4 @@
-// A queue that stores the outcomes of its jobs (docs/internals/queue-results.md).
+// A queue that stores the outcomes of its jobs (docs/internals/queue.md).
 import { parseLossless } from '@odradek/base'
 import { ErrorCode, resultsTopic } from '@odradek/protocol'
 import { KafkaError } from '../../errors.ts'

@@ -1,4 +1,4 @@
-// One scenario for each rule of docs/internals/queue-limits.md. faults.sim.ts combines them with faults.
+// One scenario for each rule of docs/internals/queue.md. faults.sim.ts combines them with faults.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Kafka, type Queue, type SimulatedKafka, simulateKafka } from 'odradek'
