@@ -25,6 +25,7 @@ export const GATE_END_TO_END: readonly string[] = [
   'test/outbox/tables.e2e.ts',
   'test/outbox/inbox-model.e2e.ts',
   'test/outbox/relay-progress.e2e.ts',
+  'test/outbox/shortages.e2e.ts',
   'test/connect/postgres/administration.e2e.ts',
   'test/rest/service.e2e.ts',
   'test/deploy/chart.e2e.ts',

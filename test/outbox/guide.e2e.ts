@@ -32,30 +32,34 @@ postgresTest("drizzle-kit push keeps the tables in the guide's schema", async (d
   assert.deepEqual(left, ['odradek_inbox', 'odradek_outbox', 'odradek_relay', 'orders'])
 })
 
-postgresTest("the guide's saga confirms one order, cancels the other, and refunds a late payment", async (db, t) => {
-  const guide = readFileSync(join(repositoryRoot, 'docs/guides/postgres.md'), 'utf8')
-  const [{ line, shown }] = parseSteps(guide)
-  const { stack, broker, kafka } = await startService(db, t)
-  await db.sql('DROP TABLE odradek_outbox, odradek_inbox, odradek_relay; DROP SEQUENCE odradek_batches')
-  const cwd = stack.use(mkdtempDisposableSync(join(tmpdir(), 'odradek-guide-'))).path
-  symlinkSync(join(repositoryRoot, 'node_modules'), join(cwd, 'node_modules'))
-  saveFiles(guide, cwd)
+postgresTest(
+  "the guide's saga confirms one order, cancels the other, and refunds a late payment",
+  async (db, t) => {
+    const guide = readFileSync(join(repositoryRoot, 'docs/guides/postgres.md'), 'utf8')
+    const [{ line, shown }] = parseSteps(guide)
+    const { stack, broker, kafka } = await startService(db, t)
+    await db.sql('DROP TABLE odradek_outbox, odradek_inbox, odradek_relay; DROP SEQUENCE odradek_batches')
+    const cwd = stack.use(mkdtempDisposableSync(join(tmpdir(), 'odradek-guide-'))).path
+    symlinkSync(join(repositoryRoot, 'node_modules'), join(cwd, 'node_modules'))
+    saveFiles(guide, cwd)
 
-  const DATABASE_URL = `postgres://postgres:${encodeURIComponent(PASSWORD)}@127.0.0.1:${db.server.port}/${db.name}`
-  const env = { BROKERS: broker.bootstrapServers, DATABASE_URL }
-  const child = spawn(process.execPath, line.split(' ').slice(1), { cwd, env })
-  stack.defer(() => void child.kill('SIGKILL'))
-  const closed = once(child, 'close')
-  let output = ''
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text))
-  await soon(() => assert.match(output, shown))
+    const DATABASE_URL = `postgres://postgres:${encodeURIComponent(PASSWORD)}@127.0.0.1:${db.access.sinkPort}/${db.name}`
+    const env = { BROKERS: broker.bootstrapServers, DATABASE_URL }
+    const child = spawn(process.execPath, line.split(' ').slice(1), { cwd, env })
+    stack.defer(() => void child.kill('SIGKILL'))
+    const closed = once(child, 'close')
+    let output = ''
+    for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text))
+    await soon(() => assert.match(output, shown))
 
-  const [key] = await db.sql('SELECT id FROM orders WHERE cents = 9900')
-  await kafka.producer().send('orders-paid', { key, value: '{"cents":9900}' })
-  await soon(() => assert.match(output, /9900 cents is closed, so we refund your payment/))
-  await db.shows('SELECT cents, state FROM orders ORDER BY 1', ['4500|paid', '9900|cancelled'])
+    const [key] = await db.sql('SELECT id FROM orders WHERE cents = 9900')
+    await kafka.producer().send('orders-paid', { key, value: '{"cents":9900}' })
+    await soon(() => assert.match(output, /9900 cents is closed, so we refund your payment/))
+    await db.shows('SELECT cents, state FROM orders ORDER BY 1', ['4500|paid', '9900|cancelled'])
 
-  child.kill('SIGTERM')
-  assert.deepEqual(await closed, [0, null], output)
-  assert.equal(output.trim().split('\n').length, 3, output)
-})
+    child.kill('SIGTERM')
+    assert.deepEqual(await closed, [0, null], output)
+    assert.equal(output.trim().split('\n').length, 3, output)
+  },
+  [{}, { isPooled: true }]
+)

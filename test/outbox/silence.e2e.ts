@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import type { ConsumerRecord } from '@odradek/client'
 import { postgresStore } from '@odradek/outbox'
-import { postgresTest } from '../connect/postgres/server.ts'
+import { postgresTest, soon } from '../connect/postgres/server.ts'
 import { startService, write } from './inbox-service.ts'
 import { openPool } from './support.ts'
 
@@ -58,6 +58,24 @@ postgresTest(
     assert.deepEqual(await service.effects(), ['before', 'slow'])
   }
 )
+
+postgresTest("a relay's silent logins do not keep their places in the pool", async (database) => {
+  await using service = await startService(database)
+  await using stack = new AsyncDisposableStack()
+  const sockets = new Set<Socket>()
+  const mute = createServer((socket) => {
+    sockets.add(socket.resume().on('error', () => {}))
+  }).listen(0, '127.0.0.1')
+  stack.defer(() => {
+    mute.close()
+    for (const socket of sockets) socket.destroy()
+  })
+  await once(mute, 'listening')
+  const pool = openPool(database, { port: (mute.address() as AddressInfo).port })
+  void postgresStore(service.kafka, pool).relay()
+
+  await soon(() => assert.ok([...sockets].some((socket) => socket.readableEnded)))
+})
 
 postgresTest('no keep-alive statement queues behind a slow statement, which pg deprecates', async (database) => {
   await using service = await startService(database, ['orders'])

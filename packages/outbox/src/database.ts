@@ -5,6 +5,7 @@
 import { OdradekError } from '@odradek/base'
 import { endsWithin, type World } from '@odradek/world'
 import { explainSchemaError } from './schema.ts'
+import { type WatchedPool, watchLogins } from './silence.ts'
 import type { Tables } from './tables.ts'
 
 /** A connection in a transaction, such as a client of `pg`. */
@@ -48,17 +49,22 @@ export function literal(text: string): string {
 }
 
 /** The pool closes a connection whose statement has timed out, so a silent one does not keep its place. */
-export function queryPool(pool: Pool, text: string, values?: unknown[]): Promise<unknown> {
+export function queryPool(
+  { pool, world }: Pick<Database, 'pool' | 'world'>,
+  text: string,
+  values?: unknown[]
+): Promise<unknown> {
   const timeoutMs = Object(pool).options?.query_timeout || TIMEOUT_MS
-  return pool.query({ text, values, query_timeout: timeoutMs } as never)
+  const running = pool.query({ text, values, query_timeout: timeoutMs } as never)
+  return watchLogins(pool as unknown as WatchedPool<unknown>, world, running)
 }
 
 /** Resolves to the rows of each statement whose first column is named `result`. */
 export async function runScript<R extends object[][]>({ pool, world, tables }: Database, script: string): Promise<R> {
   type Result = { readonly fields: readonly { readonly name: string }[]; readonly rows: object[] }
   const running = tables
-    .locate(async (text) => Object(await queryPool(pool, text)).rows)
-    .then(() => queryPool(pool, tables.qualify(script)))
+    .locate(async (text) => Object(await queryPool({ pool, world }, text)).rows)
+    .then(() => queryPool({ pool, world }, tables.qualify(script)))
     .catch((error) => Promise.reject(explainSchemaError(error)))
   if (!(await endsWithin(world, running, TIMEOUT_MS))) {
     throw new OdradekError('REQUEST_TIMEOUT', `PostgreSQL has not responded within ${TIMEOUT_MS} ms`)

@@ -25,9 +25,10 @@ import {
 } from './adapters.ts'
 import { type ClientPool, type Session, withTransaction } from './connection.ts'
 import { type Database, queryPool } from './database.ts'
-import { isFreeLoss, isLostConnection, isReportedOutage, markOutage } from './outages.ts'
+import { findShortage, isFreeLoss, isLostConnection, isReportedOutage, markOutage, type Shortage } from './outages.ts'
 import { LOGGER } from './relay.ts'
 import { explainSchemaError } from './schema.ts'
+import { requireSupply } from './shortages.ts'
 import { SILENCE_MS } from './silence.ts'
 
 export interface OnceOptions<Tx> {
@@ -87,8 +88,8 @@ export class InboxReader {
   readonly #source: TransactionSource
   readonly #settings: typeof DEFAULTS
   readonly #begin: string
-  /** For each message that has not committed: how often its handler has lost the transaction. */
-  readonly #losses = new Map<string, number>()
+  /** For each message that has not committed: how often its handler has lost the transaction, and the last shortage. */
+  readonly #losses = new Map<string, { readonly count: number; readonly shortage: Shortage | undefined }>()
   readonly #cleanup = { dueMs: -Infinity, messages: 0, isRunning: false }
 
   constructor(database: Database, name: string, handler: Handler, options: OnceOptions<unknown>) {
@@ -165,8 +166,8 @@ export class InboxReader {
     if (!isLostConnection(error)) return error
 
     const losses = this.#losses
-    const count = (losses.get(id) ?? 0) + 1
-    losses.set(id, count)
+    const count = (losses.get(id)?.count ?? 0) + 1
+    losses.set(id, { count, shortage: findShortage(error) })
     if (losses.size > LOSSES_SIZE_MAX) losses.delete(losses.keys().next().value as string)
     if (isFreeLoss({ error, wasFrozen, count })) return markOutage(error)
 
@@ -189,6 +190,12 @@ export class InboxReader {
     if (claim === undefined) return serializeResult && decodeResult((await query(READ_RESULT, key)).at(0)?.result)
 
     session.watchdog.transactionId = String(claim.id)
+    const shortage = this.#losses.get(attempt.id)?.shortage
+    if (shortage !== undefined) {
+      const place = { pool: this.#pool, world: this.#world, tables: this.#tables, session }
+      await Promise.race([session.ended, requireSupply(shortage, place)]).finally(this.#keepAlive(attempt, session))
+    }
+
     attempt.context.signal.throwIfAborted()
     const result = await this.#callHandler(attempt, tx, session)
     if (serializeResult === undefined || result === undefined) return result
@@ -262,7 +269,10 @@ export class InboxReader {
     if (!isDue || cleanup.isRunning) return
 
     Object.assign(cleanup, { dueMs: nowMs + CLEANUP.afterMs, messages: 0, isRunning: true })
-    void queryPool(this.#pool, this.#tables.qualify(REMOVE_OLD), [this.#name, this.#settings.retentionMs])
+    void queryPool({ pool: this.#pool, world: this.#world }, this.#tables.qualify(REMOVE_OLD), [
+      this.#name,
+      this.#settings.retentionMs
+    ])
       .catch((error) => {
         if (isLostConnection(error) || this.#pool.ending) return
         const message = `Old inbox rows of ${this.#name} could not be removed: ${errorText(error)}`

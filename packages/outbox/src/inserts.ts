@@ -44,7 +44,7 @@ function insertSql(count: number, notifies: boolean): string {
   SELECT ${given}
   WHERE pg_current_xact_id_if_assigned()::text = coalesce($1::text, pg_current_xact_id_if_assigned()::text)
   RETURNING 1)
-SELECT count(*)::text AS added, ${CURRENT_ID}${notifies ? `, pg_notify('${CHANNEL}', '')` : ''} FROM added`
+SELECT count(*)::text AS added, ${CURRENT_ID}${notifies ? `, pg_notify('${CHANNEL}', '')::text` : ''} FROM added`
 }
 
 export class Inserter {

@@ -21,10 +21,12 @@ const PRISMA_KINDS = /^(DatabaseNotReachable|ConnectionClosed|SocketTimeout|TooM
 const PRISMA_START_TIMEOUT = /Unable to start a transaction in the given time/
 const SOCKET_CODES = /^(ECONN(REFUSED|RESET|ABORTED)|EPIPE|ETIMEDOUT|E(HOST|NET)(UNREACH|DOWN)|ENOTFOUND|EAI_AGAIN)$/
 const DEPTH_MAX = 8
-/** A full disk and too many connections last until an operator acts, and would fail one message after another. */
-const EXHAUSTED_STATES = /^53[13]00$/
+const DISK_FULL = '53100'
+const TOO_MANY_CONNECTIONS = /^(53300|P2037)$/
 /** How many lost transactions of one message use no attempt. A freeze is more often the handler's own fault. */
 const FREE_LOSSES = { frozen: 1, other: 3 }
+
+export type Shortage = 'disk' | 'connections'
 
 export interface Loss {
   readonly error: unknown
@@ -35,9 +37,27 @@ export interface Loss {
 
 /** True if a transaction that was lost after its handler had started still counts as an outage. */
 export function isFreeLoss({ error, wasFrozen, count }: Loss): boolean {
-  // Foreign text: PostgreSQL's path for temporary files. A failed statement frees them, so no operator has to act.
-  const isExhausted = someCause(error, (code, message) => EXHAUSTED_STATES.test(code) && !message.includes('pgsql_tmp'))
-  return isExhausted || count <= (wasFrozen ? FREE_LOSSES.frozen : FREE_LOSSES.other)
+  // Foreign text: the paths of a further tablespace, whose space `requireSupply` cannot check, and of temporary files.
+  const isUncheckable = someCause(
+    error,
+    (code, message) => code === DISK_FULL && /pg_tblspc(?!.*pgsql_tmp)/.test(message)
+  )
+  return isUncheckable || count <= (wasFrozen ? FREE_LOSSES.frozen : FREE_LOSSES.other)
+}
+
+/** Returns what the server has run out of, if that is the cause of the error. */
+export function findShortage(error: unknown): Shortage | undefined {
+  if (someCause(error, (code) => code === DISK_FULL)) return 'disk'
+
+  // Foreign text: PgBouncer has no distinct code for its limit.
+  const lacksConnections = someCause(
+    error,
+    (code, message, kind) =>
+      TOO_MANY_CONNECTIONS.test(code) ||
+      kind === 'TooManyConnections' ||
+      (code === PROTOCOL_VIOLATION && message.startsWith('no more connections allowed'))
+  )
+  return lacksConnections ? 'connections' : undefined
 }
 
 /** For the error of one of our own statements: true unless the server has rejected that statement. */

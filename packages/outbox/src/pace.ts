@@ -6,6 +6,8 @@ export interface Pace {
   readonly bytesMax: number
   /** Until this time, a new term uses long timeouts, because a row cannot be divided. */
   readonly patientUntilMs: number
+  /** The delivery timeout of such a term. */
+  readonly patienceMs: number
 }
 
 export interface Attempt {
@@ -20,10 +22,14 @@ const BYTES_MAX = 4 * 2 ** 20
 const GROWTH = 1.25
 /** A third of the delivery timeout. */
 const SLOW_MS = 5000
-const LARGE_ROW_BYTES = 32 * 1024
-const PATIENCE_MS = 300_000
+const LARGE_ROW_BYTES = 16 * 1024
+const PATIENT_PERIOD_MS = 300_000
+/** These stay below the defaults of transaction.timeout.ms and transaction.max.timeout.ms. */
+const PATIENCE_MS = { min: 55_000, max: 895_000 }
+/** An offline partition looks like a slow link, and an open transaction delays readers. So the size limits the patience. */
+const PATIENCE_MS_PER_BYTE = 2
 
-export const INITIAL_PACE: Pace = { bytesMax: 64 * 1024, patientUntilMs: -Infinity }
+export const INITIAL_PACE: Pace = { bytesMax: 64 * 1024, patientUntilMs: -Infinity, patienceMs: PATIENCE_MS.min }
 
 export function paceAfterSuccess(pace: Pace, attempt: Attempt): Pace {
   if (isSlow(attempt)) return slowDown(pace, attempt, Math.ceil(pace.bytesMax / 2))
@@ -34,12 +40,22 @@ export function paceAfterSuccess(pace: Pace, attempt: Attempt): Pace {
 
 /** A quick failure counts too, because the user may have set short timeouts. */
 export function paceAfterFailure(pace: Pace, attempt: Attempt): Pace {
-  return isSlow(attempt) ? slowDown(pace, attempt, BYTES_MIN) : { ...pace, bytesMax: BYTES_MIN }
+  if (!isSlow(attempt)) return { ...pace, bytesMax: BYTES_MIN }
+
+  const justifiedMs = PATIENCE_MS_PER_BYTE * Math.max(0, ...attempt.rowBytes)
+  const patienceMs = Math.min(Math.ceil(2 * (attempt.endMs - attempt.startMs)), justifiedMs, PATIENCE_MS.max)
+  return { ...slowDown(pace, attempt, BYTES_MIN), patienceMs: Math.max(PATIENCE_MS.min, patienceMs) }
+}
+
+/** For brokers whose transaction.max.timeout.ms is lower than the default. */
+export function paceAfterRejectedTimeout(pace: Pace): Pace {
+  return { ...pace, patienceMs: Math.max(PATIENCE_MS.min, Math.ceil(0.75 * pace.patienceMs)) }
 }
 
 const isSlow = ({ startMs, endMs }: Attempt): boolean => endMs - startMs >= SLOW_MS
 
-function slowDown({ patientUntilMs }: Pace, { rowBytes, endMs }: Attempt, bytesMax: number): Pace {
+function slowDown(pace: Pace, { rowBytes, endMs }: Attempt, bytesMax: number): Pace {
   const hasLargeRow = rowBytes.some((bytes) => bytes >= LARGE_ROW_BYTES)
-  return { bytesMax: Math.max(BYTES_MIN, bytesMax), patientUntilMs: hasLargeRow ? endMs + PATIENCE_MS : patientUntilMs }
+  const patientUntilMs = hasLargeRow ? endMs + PATIENT_PERIOD_MS : pace.patientUntilMs
+  return { ...pace, bytesMax: Math.max(BYTES_MIN, bytesMax), patientUntilMs }
 }

@@ -30,10 +30,14 @@ type Target = Pick<Row, 'topic' | 'queue'>
 /** A relay that cannot reach the brokers gives up its lease after this time. A missing topic delays the others as long. */
 export const CALL_TIMEOUT_MS = 5000
 const DEFAULTS = { lingerMs: 0, maxBlockMs: CALL_TIMEOUT_MS, requestTimeoutMs: 10_000, deliveryTimeoutMs: 15_000 }
-/** For a large row under a quota or over a slow link. They stay below the default transaction.timeout.ms. */
-const PATIENT = { ...DEFAULTS, requestTimeoutMs: 50_000, deliveryTimeoutMs: 55_000 }
 const QUEUES_MAX = 1000
 const END_OF_TRIAL = new Error('A trial is never committed')
+
+/** For a large row under a quota or over a slow link. */
+function patientDefaults(patienceMs: number) {
+  const transactionTimeoutMs = patienceMs + 5000
+  return { ...DEFAULTS, requestTimeoutMs: patienceMs - 5000, deliveryTimeoutMs: patienceMs, transactionTimeoutMs }
+}
 
 /** True for the errors that a row can cause, and that a retry does not fix. */
 export function isRefusal(error: unknown): error is Error & { readonly code: string } {
@@ -73,13 +77,13 @@ export class Publisher {
   /** The messages of the current transaction that a broker has refused, by id. */
   readonly #verdicts = new Map<string, Refusal & { readonly isSizeLimit: boolean }>()
 
-  constructor(host: PublisherHost, name: string, { isPatient }: { readonly isPatient: boolean }) {
+  constructor(host: PublisherHost, name: string, patienceMs: number | undefined) {
     this.#kafka = host.kafka
     this.#admin = host.admin
     this.#id = `${OUTBOX_TOPIC}-${name}`
     const given: Record<string, unknown> = { ...host.producer }
     const hasOwnTimeout = (given.deliveryTimeoutMs ?? given['delivery.timeout.ms']) !== undefined
-    const defaults = isPatient && !hasOwnTimeout ? PATIENT : DEFAULTS
+    const defaults = patienceMs === undefined || hasOwnTimeout ? DEFAULTS : patientDefaults(patienceMs)
     const maxBlockMs = Number(given.maxBlockMs ?? given['max.block.ms'] ?? 0)
     this.#call = { timeoutMs: Math.max(defaults.deliveryTimeoutMs, maxBlockMs) }
 

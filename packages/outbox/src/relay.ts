@@ -4,13 +4,14 @@
 // A term is the time of one lease and one producer. Any failure that no row explains ends the term, and the next one
 // asks Kafka what was sent. So there is one recovery path for errors, crashes and takeovers.
 import { OdradekError } from '@odradek/base'
-import { linked, type Waiter } from '@odradek/client/internal'
+import { hasErrorCode, linked, type Waiter } from '@odradek/client/internal'
+import { ErrorCode } from '@odradek/protocol'
 import { endsWithin, sleep, unlessAborted } from '@odradek/world'
 import { Alarm } from './alarm.ts'
 import type { Database } from './database.ts'
 import type { History } from './history.ts'
 import { type Batch, type BlockedTopic, Lease, type Refusal, type Row } from './lease.ts'
-import { INITIAL_PACE, type Pace, paceAfterFailure, paceAfterSuccess } from './pace.ts'
+import { INITIAL_PACE, type Pace, paceAfterFailure, paceAfterRejectedTimeout, paceAfterSuccess } from './pace.ts'
 import { isRefusal, Publisher, type PublisherHost } from './publisher.ts'
 import { retryFullQueues, retryTopic } from './refused.ts'
 import { findRefused, type Rejection, sortOut } from './screening.ts'
@@ -54,6 +55,7 @@ export async function runRelay(host: RelayHost, signal: AbortSignal): Promise<vo
       await unlessAborted(running, signal).catch(() => endsWithin(world, running, STOP_MS))
     } catch (error) {
       if (!hasSeenTables && error instanceof OdradekError && error.code === 'OUTBOX_SCHEMA_MISMATCH') throw error
+      if (hasErrorCode(error, ErrorCode.INVALID_TRANSACTION_TIMEOUT)) link.pace = paceAfterRejectedTimeout(link.pace)
       if (!signal.aborted) failures.report(error)
       standbyChecks = 0
       // This is longer than a standby waits, so that another instance gets its turn.
@@ -84,9 +86,8 @@ class Term {
     this.#host = host
     this.#lease = lease
     this.#link = link
-    this.#publisher = new Publisher(host, lease.name, {
-      isPatient: world.clock.monotonicMs() < link.pace.patientUntilMs
-    })
+    const isPatient = world.clock.monotonicMs() < link.pace.patientUntilMs
+    this.#publisher = new Publisher(host, lease.name, isPatient ? link.pace.patienceMs : undefined)
     this.#alarm = new Alarm(world, host.notify ? pool : undefined)
     this.#end = linked(signal)
     this.#end.controller.signal.addEventListener('abort', () => this.#alarm.close())

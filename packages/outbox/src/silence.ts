@@ -39,7 +39,8 @@ export async function acquire<Client extends { release(destroy: boolean): void }
 ): Promise<Client> {
   const requests = abandoned.get(pool) ?? new Set()
   abandoned.set(pool, requests)
-  const request = (requests.values().next().value as Promise<Client> | undefined) ?? connect(pool, world)
+  const request =
+    (requests.values().next().value as Promise<Client> | undefined) ?? watchLogins(pool, world, pool.connect())
   requests.delete(request)
   try {
     return await Promise.race([cutOff, request])
@@ -54,9 +55,8 @@ export async function acquire<Client extends { release(destroy: boolean): void }
 }
 
 /** Without `connectionTimeoutMillis`, a login that gets no response would keep its place in the pool forever. */
-async function connect<Client>(pool: WatchedPool<Client>, world: World): Promise<Client> {
-  const request = pool.connect()
-  while (!pool.options.connectionTimeoutMillis && !pool.ending) {
+export async function watchLogins<T>(pool: WatchedPool<unknown>, world: World, request: Promise<T>): Promise<T> {
+  while (!pool.options?.connectionTimeoutMillis && !pool.ending) {
     const logins = pool._clients?.filter((client) => client._connecting) ?? []
     if (await endsWithin(world, request, LOGIN_MS)) break
     for (const login of logins) {
@@ -64,6 +64,24 @@ async function connect<Client>(pool: WatchedPool<Client>, world: World): Promise
     }
   }
   return request
+}
+
+/** Runs a statement on a connection outside the pool, and closes that connection. */
+export async function queryNewConnection(pool: WatchedPool<unknown>, world: World, text: string, values: unknown[]) {
+  const connection = new pool.Client(pool.options)
+  connection.on('error', () => {})
+  const asking = connection.connect().then(() => connection.query(text, values))
+  // The server counts the connection against its limit until it has closed it.
+  const closing = asking.catch(() => {}).then(() => connection.end())
+  if (await endsWithin(world, closing, SILENCE_MS)) return asking
+
+  connection.connection?.stream.destroy()
+  throw silenceError()
+}
+
+function silenceError(): OdradekError {
+  const message = `PostgreSQL has not responded within ${SILENCE_MS} ms, so the connection was closed`
+  return new OdradekError('REQUEST_TIMEOUT', message)
 }
 
 /** Watches one transaction. Until it has an id, no handler has run in it, so it gets only `SILENCE_MS`. */
@@ -100,10 +118,8 @@ export class Watchdog {
     this.#timer = this.#world.timers.schedule(SILENCE_MS, async () => {
       const isSilent = !this.#hasResponded && (await this.#isGone()) && !this.#hasResponded
       if (this.#timer === undefined) return
-      if (!isSilent) return this.#schedule()
-
-      const message = `PostgreSQL has not responded within ${SILENCE_MS} ms, so the connection was closed`
-      this.#silence.reject(new OdradekError('REQUEST_TIMEOUT', message))
+      if (isSilent) this.#silence.reject(silenceError())
+      else this.#schedule()
     })
   }
 
@@ -111,18 +127,10 @@ export class Watchdog {
   async #isGone(): Promise<boolean> {
     if (this.transactionId === undefined) return true
 
-    const connection = new this.#pool.Client(this.#pool.options)
-    connection.on('error', () => {})
-    const asking = connection
-      .connect()
-      .then(() => connection.query('SELECT pg_xact_status($1::xid8) AS status', [this.transactionId]))
-      .then(
-        ({ rows }) => rows[0].status !== 'in progress',
-        (error) => Object(error).code === INVALID_PARAMETER
-      )
-    const hasAnswered = await endsWithin(this.#world, asking, SILENCE_MS)
-    connection.end().catch(() => {})
-    if (!hasAnswered) connection.connection?.stream.destroy()
-    return hasAnswered && asking
+    const status = 'SELECT pg_xact_status($1::xid8) AS status'
+    return queryNewConnection(this.#pool, this.#world, status, [this.transactionId]).then(
+      ({ rows }) => rows[0].status !== 'in progress',
+      (error) => Object(error).code === INVALID_PARAMETER
+    )
   }
 }

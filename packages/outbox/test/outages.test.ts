@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { isDatabaseOutage, isFreeLoss } from '../src/outages.ts'
+import { findShortage, isDatabaseOutage, isFreeLoss } from '../src/outages.ts'
 
 const error = (message: string, fields: object = {}) => Object.assign(new Error(message), fields)
 const refused = error('connect ECONNREFUSED 127.0.0.1:5432', { code: 'ECONNREFUSED' })
@@ -45,12 +45,19 @@ test('errors that a message or another server can cause are not outages', () => 
   for (const [name, thrown] of Object.entries(FAILURES)) assert.equal(isDatabaseOutage(thrown), false, name)
 })
 
-test('a full disk uses no attempt, unless the temporary files of the same message keep filling it', () => {
-  const diskFull = (what: string) => error(`${what}: No space left on device`, { code: '53100' })
-  const isFree = (thrown: Error, count: number) => isFreeLoss({ error: thrown, wasFrozen: false, count })
-  const spill = diskFull('could not write to file "base/pgsql_tmp/pgsql_tmp4711.0"')
-  assert.equal(isFree(diskFull('could not extend file "base/5/16384"'), 1000), true)
-  assert.equal(isFree(spill, 3), true)
-  assert.equal(isFree(spill, 4), false)
-  assert.equal(isFree(drizzle(spill), 4), false)
+const diskFull = (path: string) => error(`could not extend file "${path}": No space left on device`, { code: '53100' })
+
+test('a full disk counts against a message, unless it is that of a further tablespace', () => {
+  const isFree = (path: string, count: number) => isFreeLoss({ error: diskFull(path), wasFrozen: false, count })
+  assert.equal(isFree('base/5/16384', 3), true)
+  assert.equal(isFree('base/5/16384', 4), false)
+  assert.equal(isFree('pg_tblspc/16390/PG_15_202209061/pgsql_tmp/pgsql_tmp4711.0', 4), false)
+  assert.equal(isFree('pg_tblspc/16390/PG_15_202209061/5/16391', 1000), true)
+})
+
+test('a shortage is recognized in the errors of each library', () => {
+  assert.equal(findShortage(drizzle(diskFull('base/5/16384'))), 'disk')
+  assert.equal(findShortage(prisma({ kind: 'TooManyConnections' })), 'connections')
+  assert.equal(findShortage(error('no more connections allowed (max_client_conn)', { code: '08P01' })), 'connections')
+  for (const [name, thrown] of Object.entries(OUTAGES)) assert.equal(findShortage(thrown), undefined, name)
 })

@@ -24,7 +24,7 @@ function measureShare({ bytesPerSecond, rowBytes }: Record<'bytesPerSecond' | 'r
       delivered += count * rowBytes
     } else {
       pace = paceAfterFailure(pace, attempt)
-      timeoutMs = nowMs < pace.patientUntilMs ? 55_000 : 15_000
+      timeoutMs = nowMs < pace.patientUntilMs ? pace.patienceMs : 15_000
     }
   }
   return delivered / (3600 * bytesPerSecond)
@@ -40,6 +40,23 @@ test('a backlog uses a link that has become slow at nearly its full rate', () =>
     const share = measureShare({ bytesPerSecond, rowBytes })
     assert.ok(share > 0.9, `${share} of ${bytesPerSecond} bytes a second, with rows of ${rowBytes} bytes`)
   }
+})
+
+test('a row gets through even if it needs minutes', () => {
+  for (const [bytesPerSecond, rowBytes] of [
+    [1000, 20_000],
+    [10_000, 1_000_000],
+    [1500, 1_000_000]
+  ]) {
+    const share = measureShare({ bytesPerSecond, rowBytes })
+    assert.ok(share > 0.7, `${share} of ${bytesPerSecond} bytes a second, with rows of ${rowBytes} bytes`)
+  }
+})
+
+test("a long outage allows only the time that a row's size can explain", () => {
+  const patienceMs = (bytes: number) =>
+    paceAfterFailure(FULL_SPEED, { rowBytes: [bytes], startMs: 0, endMs: 3_600_000 }).patienceMs
+  assert.deepEqual([20_000, 100_000, 1_000_000].map(patienceMs), [55_000, 200_000, 895_000])
 })
 
 test('an outage with small rows keeps the short timeouts', () => {

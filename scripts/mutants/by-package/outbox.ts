@@ -13,8 +13,15 @@ export const outboxMutants: readonly Mutant[] = [
     name: 'inbox: a message that ends its connection repeats forever',
     breaks: 'one message blocks no other',
     file: 'packages/outbox/src/inbox.ts',
-    edits: [['losses.set(id, count)', '']],
+    edits: [['losses.set(id, { count, shortage: findShortage(error) })', '']],
     killedBy: { file: 'test/outbox/inbox-model.e2e.ts', title: 'each message commits once' }
+  },
+  {
+    name: 'inbox: a lasting shortage counts against a message',
+    breaks: 'an outage uses no attempt',
+    file: 'packages/outbox/src/shortages.ts',
+    edits: [['if (isLostConnection(error)) throw error', '']],
+    killedBy: { file: 'test/outbox/shortages.e2e.ts', title: 'a lack of connections uses no attempt' }
   },
   {
     name: 'inbox: a commit is asynchronous',
