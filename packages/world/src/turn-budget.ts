@@ -1,4 +1,4 @@
-// Limits how long the loops that call a program's code hold its event loop. See docs/internals/world.md.
+// Limits how long the loops that call a program's code hold its event loop. See docs/internals/foundations.md.
 //
 // All loops of a process share one time slice. It begins with the first check, and a deferred callback ends it, so a
 // loop that waits for I/O finds a new slice and never yields. Loops that find the slice spent resume in order of

@@ -1,5 +1,5 @@
 // The transactions that may still commit a row below a position that is already visible. The views that show them need
-// no privilege. docs/internals/connectors.md explains the rule.
+// no privilege. docs/internals/connect.md explains the rule.
 
 import type { Database } from '../database.ts'
 
