@@ -67,6 +67,22 @@ postgresTest('calls keep their order, and one after a write costs one statement'
   assert.deepEqual(await database.sql(listValues()), ['0', '1', '2', '3', '4'])
 })
 
+postgresTest(
+  'an insert that notifies returns no column of the type void, which Prisma rejects',
+  async (database, context) => {
+    const { pool, send } = openStore(database, context)
+    await database.sql(schema)
+    await inTransaction(pool, async (tx) => {
+      const query = context.mock.method(tx, 'query')
+      await send(tx, 'first')
+      const notifying = query.mock.calls.find((call) => JSON.stringify(call.arguments).includes('pg_notify'))
+      const { fields } = Object(await notifying?.result)
+      const VOID_OID = 2278
+      assert.ok(fields.every(({ dataTypeID }: { dataTypeID: number }) => dataTypeID !== VOID_OID))
+    })
+  }
+)
+
 postgresTest('addMany stores all jobs in order, or none', async (database, context) => {
   const { kafka, pool, store } = openStore(database, context)
   await database.sql(schema)

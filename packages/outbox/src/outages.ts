@@ -49,12 +49,12 @@ export function isFreeLoss({ error, wasFrozen, count }: Loss): boolean {
 export function findShortage(error: unknown): Shortage | undefined {
   if (someCause(error, (code) => code === DISK_FULL)) return 'disk'
 
-  // Foreign text: PgBouncer has no distinct code for its limit.
   const lacksConnections = someCause(
     error,
     (code, message, kind) =>
       TOO_MANY_CONNECTIONS.test(code) ||
       kind === 'TooManyConnections' ||
+      // Foreign text: PgBouncer has no distinct code for its limit.
       (code === PROTOCOL_VIOLATION && message.startsWith('no more connections allowed'))
   )
   return lacksConnections ? 'connections' : undefined
