@@ -1,6 +1,6 @@
-// node bench/outbox.ts [orders] [delay] [drain] [--alone]: the outbox of odradek/postgres beside pg-boss and Graphile
-// Worker, which it installs, or alone. Each party has its own PostgreSQL server and service process.
-// PostgreSQL waits for the disk, and the broker does not.
+// node bench/outbox.ts [orders] [delay] [drain] [--parties Odradek,pg-boss] [--rounds 5]: the outbox of odradek/postgres
+// beside pg-boss and Graphile Worker, which it installs. Each party has its own PostgreSQL server and service process.
+// PostgreSQL and the broker both wait for the disk.
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -9,12 +9,11 @@ import { parseArgs } from 'node:util'
 import { PASSWORD, Server } from '../test/connect/postgres/instance.ts'
 import { freePort, startBroker } from '../test/interop/support/brokers.ts'
 import { cached, hashOf, postgresPrograms, run } from '../test/interop/support/toolchains.ts'
-import type { PartyName } from './outbox/parties.ts'
+import { PARTIES, type PartyName } from './outbox/parties.ts'
 import type { Load } from './outbox/service.ts'
 import { cpuSeconds, median } from './support.ts'
 
 const PACKAGES = ['pg@8.23.1', 'pg-boss@12.40.0', 'graphile-worker@0.18.0']
-const PARTIES: readonly PartyName[] = ['Odradek', 'pg-boss', 'Graphile Worker', 'Graphile Worker, batched']
 /** These restore PostgreSQL's defaults, which the servers of tests change. */
 const SETTINGS = ['fsync=on', 'autovacuum=on', 'shared_buffers=128MB', 'wal_level=replica']
 const LOADS: Record<string, Load> = {
@@ -24,7 +23,6 @@ const LOADS: Record<string, Load> = {
 const WARM_UP: Load = { writers: 8, orders: 2000, pauseMs: 0 }
 /** Under load, a batch has many orders, so the code that runs once for each batch stays cold. */
 const SINGLE_WARM_UP: Load = { writers: 1, orders: 1000, pauseMs: 5 }
-const ROUNDS = 5
 
 /** The CPU seconds of children that have exited, such as autovacuum workers. */
 function exitedSeconds(pid: number): number {
@@ -72,11 +70,13 @@ async function measure({ ask, readCpu }: Party, load: Load) {
   return { 'CPU ms': service + postgres + broker, service, postgres, broker, 'delay ms': median(delays) }
 }
 
-async function compare(parties: readonly Party[], load: Load): Promise<void> {
+async function compare(parties: readonly Party[], load: Load, roundCount: number): Promise<void> {
   for (const party of parties) await party.ask(load.pauseMs > 0 ? SINGLE_WARM_UP : load)
   const results = parties.map((): Record<string, number>[] => [])
-  for (let round = 0; round < ROUNDS; round++) {
+  for (let round = 0; round < roundCount; round++) {
     for (const [index, party] of parties.entries()) results[index].push(await measure(party, load))
+    const totals = parties.map(({ name }, index) => `${name} ${results[index][round]['CPU ms'].toFixed(2)}`)
+    console.log(`Round ${round + 1}, CPU ms per order: ${totals.join(', ')}`)
   }
 
   const rows = results.map((rounds, index) => {
@@ -87,7 +87,13 @@ async function compare(parties: readonly Party[], load: Load): Promise<void> {
   console.table(Object.fromEntries(rows))
 }
 
-const { values, positionals } = parseArgs({ options: { alone: { type: 'boolean' } }, allowPositionals: true })
+const { values, positionals } = parseArgs({
+  options: { parties: { type: 'string', default: Object.keys(PARTIES).join() }, rounds: { type: 'string', default: '5' } },
+  allowPositionals: true
+})
+const names = values.parties.split(',') as PartyName[]
+if (names.some((name) => !(name in PARTIES))) throw new Error(`The parties are ${Object.keys(PARTIES).join(', ')}`)
+if (!/^[1-9]\d*$/.test(values.rounds)) throw new Error('--rounds takes a positive integer')
 const parts = positionals.length > 0 ? positionals : [...Object.keys(LOADS), 'drain']
 if (parts.some((part) => part !== 'drain' && !(part in LOADS))) throw new Error('The parts are orders, delay and drain')
 
@@ -95,9 +101,9 @@ const loads = parts.flatMap((part) => LOADS[part] ?? [])
 if (loads.length > 0) {
   await using stack = new AsyncDisposableStack()
   const parties: Party[] = []
-  for (const name of values.alone ? PARTIES.slice(0, 1) : PARTIES) parties.push(await startParty(name, stack))
+  for (const name of names) parties.push(await startParty(name, stack))
   for (const party of parties) await party.ask(WARM_UP)
-  for (const load of loads) await compare(parties, load)
+  for (const load of loads) await compare(parties, load, Number(values.rounds))
 }
 if (parts.includes('drain')) {
   await using stack = new AsyncDisposableStack()

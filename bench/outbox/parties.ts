@@ -19,7 +19,7 @@ export interface Setup {
   readonly brokers: string
 }
 
-export type PartyName = 'Odradek' | 'pg-boss' | 'Graphile Worker' | 'Graphile Worker, batched'
+export type PartyName = 'Odradek' | 'pg-boss' | 'Graphile' | 'Graphile-batched'
 type Add = (tx: TestClient, order: Order) => Promise<unknown>
 type Start = (setup: Setup, pool: TestPool, handle: (order: Order) => void) => Promise<Add>
 
@@ -66,6 +66,6 @@ function startGraphile(worker: object): Start {
 export const PARTIES: Record<PartyName, Start> = {
   Odradek: startOdradek,
   'pg-boss': startBoss,
-  'Graphile Worker': startGraphile({}),
-  'Graphile Worker, batched': startGraphile({ localQueue: { size: BATCH }, completeJobBatchDelay: 50 })
+  Graphile: startGraphile({}),
+  'Graphile-batched': startGraphile({ localQueue: { size: BATCH }, completeJobBatchDelay: 50 })
 }
