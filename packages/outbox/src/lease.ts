@@ -27,6 +27,8 @@ export interface Batch {
   readonly rows: readonly Row[]
   /** False if there was no row, not even one to park. */
   readonly isBusy: boolean
+  /** True if the claim has reached its limit in rows or bytes, so more rows may be waiting. */
+  readonly isFull: boolean
 }
 
 export interface Refusal {
@@ -47,6 +49,8 @@ interface Claim {
   readonly last: string | null
   /** The marked positions, separated by commas. */
   readonly free: string | null
+  /** Includes the rows that were parked. */
+  readonly count: string
   readonly snapshot: string
 }
 
@@ -162,7 +166,7 @@ export class Lease {
         UPDATE odradek_outbox SET ${PARK}, error = ${blockage},
           error_code = CASE WHEN ${blockage} IS NOT NULL THEN '${TOPIC_UNAVAILABLE}' END WHERE ${isTaken('held')})`
     const mark = `WITH taken AS (
-        SELECT min(position) AS first, max(position) AS last,
+        SELECT min(position) AS first, max(position) AS last, count(*),
           array_agg(position) FILTER (WHERE NOT is_held) AS free, array_agg(position) FILTER (WHERE is_held) AS held
         FROM (
           SELECT position, is_held, sum(CASE WHEN is_held THEN 0 ELSE bytes END)
@@ -172,7 +176,7 @@ export class Lease {
       ), marked AS (
         UPDATE odradek_outbox SET batch = '${id}' WHERE ${isTaken('free')}
       ) ${this.#mayHaveParked ? park : ''}
-      SELECT ${this.#isMine} AS result, first::text, last::text, array_to_string(free, ',') AS free,
+      SELECT ${this.#isMine} AS result, first::text, last::text, count::text, array_to_string(free, ',') AS free,
         pg_current_snapshot()::text AS snapshot FROM taken`
     const [[claim]] = await runScript<[Claim[]]>(
       this.#database,
@@ -181,14 +185,12 @@ export class Lease {
     if (!claim.result) return undefined
     onClaimed()
 
-    const { first, last, free, snapshot } = claim
+    const { first, last, free, count, snapshot } = claim
     const found = first === null || last === null ? undefined : { first: BigInt(first), last: BigInt(last) }
     this.#floor = moveFloor(this.#floor, { runningIds: snapshot.split(':')[2].match(/\d+/g) ?? [], found })
-    return {
-      id,
-      rows: free === null ? [] : await this.#read(free.split(',').sort(comparePositions)),
-      isBusy: found !== undefined
-    }
+    const rows = free === null ? [] : await this.#read(free.split(',').sort(comparePositions))
+    const isFull = Number(count) === BATCH_ROWS_MAX || rows.reduce((sum, row) => sum + row.bytes, 0) >= bytesMax
+    return { id, rows, isBusy: found !== undefined, isFull }
   }
 
   /**

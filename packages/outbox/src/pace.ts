@@ -1,5 +1,5 @@
-// How much the relay sends at once. A quota or a slow link limits the bytes that arrive within a timeout, so an attempt
-// after a failure must ask for less, or allow more time. The pace outlasts a term.
+// How much the relay sends at once, and how often. A quota or a slow link limits the bytes that arrive within a timeout,
+// so an attempt after a failure must ask for less, or allow more time. The pace outlasts a term.
 
 export interface Pace {
   /** A batch ends with the row that reaches this size. */
@@ -28,6 +28,7 @@ const PATIENT_PERIOD_MS = 300_000
 const PATIENCE_MS = { min: 55_000, max: 895_000 }
 /** An offline partition looks like a slow link, and an open transaction delays readers. So the size limits the patience. */
 const PATIENCE_MS_PER_BYTE = 2
+const LINGER = { msPerRow: 2, msMax: 50 }
 
 export const INITIAL_PACE: Pace = { bytesMax: 64 * 1024, patientUntilMs: -Infinity, patienceMs: PATIENCE_MS.min }
 
@@ -50,6 +51,14 @@ export function paceAfterFailure(pace: Pace, attempt: Attempt): Pace {
 /** For brokers whose transaction.max.timeout.ms is lower than the default. */
 export function paceAfterRejectedTimeout(pace: Pace): Pace {
   return { ...pace, patienceMs: Math.max(PATIENCE_MS.min, Math.ceil(0.75 * pace.patienceMs)) }
+}
+
+/**
+ * How long rows may gather after a batch was sent. A batch costs as much CPU as dozens of its rows, so a busy relay sends
+ * fewer and larger ones. Neither a lone row nor a backlog causes a wait.
+ */
+export function lingerMs({ rowCount, isFull }: { readonly rowCount: number; readonly isFull: boolean }): number {
+  return isFull ? 0 : Math.min(LINGER.msMax, LINGER.msPerRow * Math.max(0, rowCount - 1))
 }
 
 const isSlow = ({ startMs, endMs }: Attempt): boolean => endMs - startMs >= SLOW_MS

@@ -11,7 +11,7 @@ import { Alarm } from './alarm.ts'
 import type { Database } from './database.ts'
 import type { History } from './history.ts'
 import { type Batch, type BlockedTopic, Lease, type Refusal, type Row } from './lease.ts'
-import { INITIAL_PACE, type Pace, paceAfterFailure, paceAfterRejectedTimeout, paceAfterSuccess } from './pace.ts'
+import { INITIAL_PACE, lingerMs, type Pace, paceAfterFailure, paceAfterRejectedTimeout, paceAfterSuccess } from './pace.ts'
 import { isRefusal, Publisher, type PublisherHost } from './publisher.ts'
 import { retryFullQueues, retryTopic } from './refused.ts'
 import { findRefused, type Rejection, sortOut } from './screening.ts'
@@ -160,8 +160,15 @@ class Term {
       }
 
       if (this.#sent !== undefined || !batch.isBusy) this.#host.failures.end()
-      if (!batch.isBusy) await this.#awaitRows()
+      await (batch.isBusy ? this.#linger() : this.#awaitRows())
     }
+  }
+
+  async #linger(): Promise<void> {
+    if (this.#sent === undefined) return
+
+    const pauseMs = lingerMs({ rowCount: this.#sent.rows.length, isFull: this.#sent.isFull })
+    if (pauseMs > 0) await sleep(this.#host.database.world, pauseMs, this.#end.controller.signal).catch(() => {})
   }
 
   async #awaitRows(): Promise<void> {
@@ -174,7 +181,7 @@ class Term {
   }
 
   /** Unless it sets `#sent`, nothing is committed, and the next claim takes the rows that are not parked again. */
-  async #send({ id, rows: claimed }: Batch): Promise<void> {
+  async #send({ id, rows: claimed, isFull }: Batch): Promise<void> {
     let refused: Map<Row, Refusal>
     try {
       refused = await this.#screen(claimed)
@@ -189,7 +196,7 @@ class Term {
 
     const rejection = await this.#publisher.publish({ id, rows })
     if (rejection !== undefined) return this.#findSuspects(rows, rejection)
-    this.#sent = { id, rows, isBusy: true }
+    this.#sent = { id, rows, isBusy: true, isFull }
     this.#rejections = 0
   }
 

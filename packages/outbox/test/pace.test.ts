@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { INITIAL_PACE, type Pace, paceAfterFailure, paceAfterSuccess } from '../src/pace.ts'
+import { INITIAL_PACE, lingerMs, type Pace, paceAfterFailure, paceAfterSuccess } from '../src/pace.ts'
 
 const FULL_SPEED: Pace = { ...INITIAL_PACE, bytesMax: 4 * 2 ** 20 }
 
@@ -61,4 +61,26 @@ test("a long outage allows only the time that a row's size can explain", () => {
 
 test('an outage with small rows keeps the short timeouts', () => {
   assert.equal(paceAfterFailure(FULL_SPEED, { rowBytes: [100], startMs: 0, endMs: 15_000 }).patientUntilMs, -Infinity)
+})
+
+/** Rows arrive at a steady rate, and a batch takes 10 ms. Returns the state after a hundred batches. */
+function settle({ rowsPerSecond, backlog }: Record<'rowsPerSecond' | 'backlog', number>) {
+  let waiting = backlog
+  let pauseMs = 0
+  for (let batch = 0; batch < 100; batch++) {
+    const rowCount = Math.min(500, Math.floor(waiting))
+    pauseMs = lingerMs({ rowCount, isFull: rowCount === 500 })
+    waiting += (rowsPerSecond * (10 + pauseMs)) / 1000 - rowCount
+  }
+  return { pauseMs, waiting }
+}
+
+test('rows gather under load, and stop waiting when the load falls', () => {
+  assert.equal(settle({ rowsPerSecond: 1000, backlog: 0 }).pauseMs, 50)
+  assert.equal(settle({ rowsPerSecond: 100, backlog: 400 }).pauseMs, 0)
+})
+
+test('gathering rows does not limit the rate of the relay', () => {
+  assert.equal(settle({ rowsPerSecond: 0, backlog: 50_000 }).waiting, 0)
+  assert.ok(settle({ rowsPerSecond: 45_000, backlog: 0 }).waiting < 3000)
 })
