@@ -88,7 +88,10 @@ async function compare(parties: readonly Party[], load: Load, roundCount: number
 }
 
 const { values, positionals } = parseArgs({
-  options: { parties: { type: 'string', default: Object.keys(PARTIES).join() }, rounds: { type: 'string', default: '5' } },
+  options: {
+    parties: { type: 'string', default: Object.keys(PARTIES).join() },
+    rounds: { type: 'string', default: '5' }
+  },
   allowPositionals: true
 })
 const names = values.parties.split(',') as PartyName[]
