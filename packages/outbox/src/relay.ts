@@ -11,7 +11,14 @@ import { Alarm } from './alarm.ts'
 import type { Database } from './database.ts'
 import type { History } from './history.ts'
 import { type Batch, type BlockedTopic, Lease, type Refusal, type Row } from './lease.ts'
-import { INITIAL_PACE, lingerMs, type Pace, paceAfterFailure, paceAfterRejectedTimeout, paceAfterSuccess } from './pace.ts'
+import {
+  INITIAL_PACE,
+  lingerMs,
+  type Pace,
+  paceAfterFailure,
+  paceAfterRejectedTimeout,
+  paceAfterSuccess
+} from './pace.ts'
 import { isRefusal, Publisher, type PublisherHost } from './publisher.ts'
 import { retryFullQueues, retryTopic } from './refused.ts'
 import { findRefused, type Rejection, sortOut } from './screening.ts'
