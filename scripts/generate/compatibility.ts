@@ -160,6 +160,7 @@ const authorizerDefinitions = toDefinitions(
   }
 )
 const hasAllSettings = process.argv.includes('--all-settings')
+const REJECTED = '**Rejected** if set.'
 const NO_EFFECT = '**No effect.**'
 const development = developmentProperties({ port: 9092, dataDir: './data' })
 
@@ -173,7 +174,7 @@ function serverNotes(
   return [
     Object.hasOwn(development, name) && `Development node: \`${development[name]}\`.`,
     sinceLevel > 0 ? 'From Kafka 4.4.' : internal && !name.startsWith('odradek.') && 'Internal.',
-    classes !== undefined && (isRefused ? '**Rejected** if set.' : `**Only** ${classes.join(', ')}.`),
+    classes !== undefined && (isRefused ? REJECTED : `**Only** ${classes.join(', ')}.`),
     limitedSettings.has(name) && `**Only** \`${limitedSettings.get(name)?.[0][0] || '(empty)'}\`.`,
     // This class makes a listener refuse tokens without a signature.
     !isRefused && !effects.has(name) && name !== 'sasl.server.callback.handler.class' && NO_EFFECT
@@ -195,16 +196,23 @@ const differsOnServer = (one: ConfigDefinition, effects: ReadonlySet<string>): b
 const differsOnClient = (one: ConfigDefinition): boolean =>
   /Default[:,]|Unless this is set|Refused|Node|Odradek|Java/.test(one.doc || clientDocs[one.name])
 
+/** The settings that differ from Apache Kafka. Those that are always rejected are only named. */
+function differencesSection(definitions: ConfigDefinition[], effects: ReadonlySet<string>): string {
+  const { rejected = [], others = [] } = Object.groupBy(
+    definitions.filter((one) => differsOnServer(one, effects)),
+    (one) => (serverNotes(one, effects).includes(REJECTED) ? 'rejected' : 'others')
+  )
+  const table = settingsTable(others, effects)
+  if (rejected.length === 0) return table
+  return `${table}\n\n${REJECTED.replace('.', ':')}\n${wrappedList(rejected.map(({ name }) => name).sort())}`
+}
+
 /** The settings of a broker, a topic or a group. Those that change nothing are only named. */
 function serverSection(definitions: Iterable<ConfigDefinition>, effects: ReadonlySet<string>): string {
   const { idle = [], described = [] } = Object.groupBy(definitions, (one) =>
     isOnlyAccepted(one, effects) ? 'idle' : 'described'
   )
-  if (!hasAllSettings)
-    return settingsTable(
-      described.filter((one) => differsOnServer(one, effects)),
-      effects
-    )
+  if (!hasAllSettings) return differencesSection(described, effects)
 
   const table = settingsTable(described, effects)
   if (idle.length === 0) return table

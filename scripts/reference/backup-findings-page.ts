@@ -10,9 +10,15 @@ function table(rules: Readonly<Record<string, Rule<never>>>): string {
   return ['| code | severity | when | resolution |', '|---|---|---|---|', ...rows].join('\n')
 }
 
-export const backupFindingsPage = (): string => `# Backup and restore findings
+function codesBySeverity(rules: Readonly<Record<string, Rule<never>>>): string {
+  const groups = Map.groupBy(Object.keys(rules), (code) => rules[code].severity)
+  return Array.from(groups, ([severity, codes]) => `- **${severity}:** \`${codes.join('`, `')}\``).join('\n')
+}
 
-Everything that [backup and restore](../guides/backup.md) report has one of four severities.
+export const backupFindingsPage = (isForSite: boolean): string => `# Backup and restore findings
+
+Everything that [backup and restore](../guides/backup.md) report has a code, and one of four severities.
+The message explains the cause, and a refused restore prints the options that resolve it. The site describes each code.
 
 | severity | effect |
 |---|---|
@@ -23,9 +29,9 @@ Everything that [backup and restore](../guides/backup.md) report has one of four
 
 ## Restore
 
-${table(RESTORE_RULES)}
+${(isForSite ? table : codesBySeverity)(RESTORE_RULES)}
 
 ## Backup
 
-${table(BACKUP_RULES)}
+${(isForSite ? table : codesBySeverity)(BACKUP_RULES)}
 `

@@ -30,8 +30,15 @@ function listTable(name: string, list: Readonly<Record<string, string | number>>
   return table(['', 'meaning', ...head], rows)
 }
 
-function filesTable(folder: OwnFile['folder']): string {
-  const rows = OWN_FILES.filter((file) => file.folder === folder).map((file) => [
+function filesTable(folder: OwnFile['folder'], isForSite: boolean): string {
+  const files = OWN_FILES.filter((file) => file.folder === folder)
+  if (!isForSite)
+    return table(
+      ['name', 'content', 'without it'],
+      files.map((file) => [code(file.name), file.content, file.loss])
+    )
+
+  const rows = files.map((file) => [
     code(file.name),
     file.content,
     file.writer,
@@ -107,34 +114,43 @@ const OLD_RELEASES = [
 
 const paragraphs = (...texts: string[]): string => texts.join('\n\n')
 
-export function extensionsPage(): string {
+export function extensionsPage(isForSite: boolean): string {
   const introduction =
     'Clients do not need any of these extensions. They matter to you if you write a proxy, copy log directories, or run Odradek and Apache Kafka in one cluster. Odradek adds no new request types.'
+  const scope = `On the site, this page describes each value with its format, its writer and its reader. So do the comments in ${code(`packages/${FILE}`)}.`
+  const list: typeof listTable = (name, values) =>
+    isForSite ? listTable(name, values) : `${Object.values(values).map(String).map(code).join(', ')}.`
 
-  return page("Extensions to Kafka's protocol and files", introduction, {
+  return page("Extensions to Kafka's protocol and files", isForSite ? introduction : `${introduction}\n${scope}`, {
     'Tagged fields': paragraphs(
       'Apache Kafka skips a tag that it does not know, and never sends one.',
-      listTable('ExtensionTag', ExtensionTag)
+      list('ExtensionTag', ExtensionTag)
     ),
-    'Special values': listTable('ExtensionValue', ExtensionValue, [...LABELS, 'Apache Kafka']),
+    'Special values': paragraphs(
+      'Restores, repairs, delayed delivery and quorum recovery give special values to ordinary fields. For example, a topic that is being restored has a `retention.ms` of about 230,000 years. Apache Kafka refuses the requests of a restore, and stores the control records of delayed delivery without delivering them.',
+      ...(isForSite ? [listTable('ExtensionValue', ExtensionValue, [...LABELS, 'Apache Kafka'])] : [])
+    ),
     'Settings used as commands': paragraphs(
-      'Tools set these dynamic broker settings. Apache Kafka stores them, hides their values, and otherwise ignores them. The other settings that Odradek adds are in the [list of settings](settings.md).',
-      listTable('CommandSetting', CommandSetting)
+      'Tools set these dynamic broker settings. Apache Kafka stores them, hides their values, and otherwise ignores them. They are also in the [list of settings](settings.md).',
+      list('CommandSetting', CommandSetting)
     ),
     'Metrics in DescribeConfigs': paragraphs(
       `A broker returns these read-only entries only when they are requested by name, such as ${code(METRIC_ENTRY_PREFIX + ClusterMetric.EXTENSIONS)}. Their values are JSON, and reading them requires the DescribeConfigs permission on the cluster. Apache Kafka leaves them out of its response.`,
-      listTable('ClusterMetric', ClusterMetric)
+      list('ClusterMetric', ClusterMetric)
     ),
     'Feature detection between nodes': paragraphs(
       `A node detects extensions from each request or response, and does not cache the capabilities of its peers. A peer can therefore change its version at any restart. A timeout is never taken to mean that an extension is unsupported. Tools ask for the metric ${code(ClusterMetric.EXTENSIONS)}.`,
-      table(['a node needs', 'how it learns that', 'fallback'], EVIDENCE)
+      ...(isForSite ? [table(['a node needs', 'how it learns that', 'fallback'], EVIDENCE)] : [])
     ),
     'Mixed releases': paragraphs(
       `Nodes, workers and images can be mixed only with Odradek ${OLDEST_MIXED_RELEASE} or later, and with Apache Kafka. Only a version that a running process reports causes an error, so a cluster starts after all its nodes were stopped for an upgrade.`,
       table(['situation', 'evidence', 'result'], OLD_RELEASES)
     ),
-    'Files in a log directory': filesTable('directory'),
-    'Files in a partition directory': filesTable('partition'),
-    'Files in the metadata log directory': filesTable('metadata')
+    'Files in a log directory': paragraphs(
+      'Apache Kafka ignores the files in this and the following sections, except that it removes those that end in `.deleted` at startup.',
+      filesTable('directory', isForSite)
+    ),
+    'Files in a partition directory': filesTable('partition', isForSite),
+    'Files in the metadata log directory': filesTable('metadata', isForSite)
   })
 }

@@ -39,11 +39,19 @@ const NOTES: Readonly<Record<string, string>> = {
 const formatOperation = (name: string): string =>
   name.toLowerCase().replace(/(?:^|_)(.)/g, (_, letter: string) => letter.toUpperCase())
 
-function formatRow({ resourceType, template, isPrefix, operations, purpose }: RolePermission): string {
+function formatResource({ resourceType, template, isPrefix }: RolePermission): string {
   const type = resourceType.toLowerCase().replace('_', ' ')
   const name = template.replace(/\{(\w+)\}/g, (_, parameter: string) => formatPlaceholder(parameter))
-  const resource = resourceType === 'CLUSTER' ? type : `${type} \`${name}${isPrefix ? '…' : ''}\``
-  return `| ${resource} | ${operations.map(formatOperation).join(', ')} | ${purpose ?? ''} |`
+  return resourceType === 'CLUSTER' ? type : `${type} \`${name}${isPrefix ? '…' : ''}\``
+}
+
+/** Resources that get the same operations for the same purpose share a row. */
+function formatRows(permissions: readonly RolePermission[]): string[] {
+  const rows = Map.groupBy(
+    permissions,
+    ({ operations, purpose }) => `${operations.map(formatOperation).join(', ')} | ${purpose ?? ''}`
+  )
+  return Array.from(rows, ([cells, same]) => `| ${same.map(formatResource).join(', ')} | ${cells} |`)
 }
 
 export function permissionsPage(): string {
@@ -51,7 +59,7 @@ export function permissionsPage(): string {
     const { summary, required, optional = [], permissions }: Role = ROLES[name]
     const names = [...required.map((each) => `\`${each}\``), ...optional.map((each) => `\`${each}\` (optional)`)]
     const text = [`The user ${summary}.`, names.length > 0 && `Names: ${names.join(', ')}.`, NOTES[name]]
-    const table = ['| resource | operations | only for |', '|---|---|---|', ...permissions.map(formatRow)]
+    const table = ['| resource | operations | only for |', '|---|---|---|', ...formatRows(permissions)]
     const risks = permissions.flatMap(({ risk }) => (risk === undefined ? [] : `- The user can also ${risk}.`))
     const paragraphs = [`## ${name}`, text.filter(Boolean).join(' '), table.join('\n'), risks.join('\n')]
     return `${paragraphs.filter(Boolean).join('\n\n')}\n`

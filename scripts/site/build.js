@@ -23,6 +23,7 @@ writeFileSync(
   join(pages, 'docs/reference/settings.md'),
   execFileSync(process.execPath, [join(root, 'scripts/generate/compatibility.ts'), '--all-settings'])
 )
+execFileSync(process.execPath, [join(root, 'scripts/generate/reference.ts'), '--site', pages])
 
 // The README links to a sample configuration, which is not a page.
 process.env.VITE_EXTRA_EXTENSIONS = 'properties'
