@@ -29,7 +29,7 @@ export {
   NO_COVERAGE
 } from './consumer/resume/decide-removals.ts'
 export { decideResume, STALE_EXPLANATIONS, type StaleReason } from './consumer/resume/decide-resume.ts'
-export { listEpochEnds, readTopicCleanup } from './consumer/resume/evidence.ts'
+export { DELETE_RETENTION_MS, listEpochEnds, readTopicCleanup } from './consumer/resume/evidence.ts'
 export { type Freshness, GuardedReader } from './consumer/resume/guarded-reader.ts'
 export {
   FIND_LEADER_EPOCH,

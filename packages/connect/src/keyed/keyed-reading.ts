@@ -360,12 +360,10 @@ export class KeyedReading {
     return grown
   }
 
-  async #readTombstoneMs(topic: string): Promise<number> {
+  async #readTombstoneMs(topic: string): Promise<number | undefined> {
     const { copy, signal } = this.#options
     const warn = (message: string): void => this.#warnOnce(message)
-    return copy.appliesTombstones
-      ? await readTombstoneMs(this.#admin, topic, { warn, signal })
-      : Number.POSITIVE_INFINITY
+    return copy.appliesTombstones ? await readTombstoneMs(this.#admin, topic, { warn, signal }) : undefined
   }
 
   get #startsAtEarliest(): boolean {

@@ -14,6 +14,7 @@ import { topicPartitionKey } from '@odradek/base'
 import { type Admin, type ConsumerRecord, KafkaError, type TopicPartition } from '@odradek/client'
 import {
   type Coverage,
+  DELETE_RETENTION_MS,
   decideRemovals,
   type FetchedSpan,
   FULL_COVERAGE,
@@ -67,8 +68,8 @@ export interface LossWatchOptions {
     caughtUpAgoMs(partition: TopicPartition): number
   }
   beginningOffsets(partitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, number>>
-  /** How long the topic keeps the tombstones that the sink needs. Infinity without compaction. */
-  readTombstoneMs(topic: string): Promise<number>
+  /** How long the topic keeps the tombstones that the sink needs. Infinity without compaction, undefined if it needs none. */
+  readTombstoneMs(topic: string): Promise<number | undefined>
   /** Throws, unless the user accepts the loss. */
   onLoss(loss: Loss): void
   warn(message: string): void
@@ -100,7 +101,7 @@ interface Progress extends TopicPartition {
 export class LossWatch {
   readonly #options: LossWatchOptions
   readonly #partitions = new Map<string, Progress>()
-  readonly #tombstones = new Map<string, { readonly keptMs: number; readonly readAtMs: number }>()
+  readonly #tombstones = new Map<string, { readonly keptMs: number | undefined; readonly readAtMs: number }>()
   /** By topic: whether it is a CDC topic. */
   readonly #isDatabase = new Map<string, boolean>()
   readonly #skips = new Map<string, Skips>()
@@ -337,9 +338,15 @@ export class LossWatch {
     }
   }
 
+  /** A report shows that the topic was compacted, even if its settings are unreadable or have changed since. */
+  #findKeptMs({ topic, spans }: Progress): number | undefined {
+    const keptMs = this.#tombstones.get(topic)?.keptMs
+    if (keptMs !== Number.POSITIVE_INFINITY) return keptMs
+    return spans.some(({ removals }) => removals) ? DELETE_RETENTION_MS : undefined
+  }
+
   /** Judges the gap from the sink's position to `end`. */
   #judgeRemovals({ next, spans, coverage, safeMs, trustedUntilMs }: Progress, end: number, keptMs: number) {
-    if (!Number.isFinite(keptMs)) return 'complete'
     const nowMs = this.#options.clock.now()
     const read = spans.filter(({ offset }) => offset < end)
     const withGap = (read.length > 0 ? read : [{ offset: next, removals: undefined }]).map((span, at, all) => {
@@ -353,11 +360,12 @@ export class LossWatch {
   /** `isTransactional` is that of the record at `end`, if there is one. */
   #checkGap(progress: Progress, end: number, isTransactional: boolean | undefined): void {
     const { clock, onLoss, warn } = this.#options
-    const { next, start, safeMs, topic } = progress
+    const { next, start, safeMs, topic, spans } = progress
     const key = topicPartitionKey(progress)
 
     // A transaction ends with a marker, which takes one offset and is not a record.
-    const isMarker = end === next + 1 && (progress.isTransactional ?? isTransactional)
+    const isRemoved = spans.some(({ gapOffset, removals }) => gapOffset === next && next < (removals?.endOffset ?? 0))
+    const isMarker = end === next + 1 && !isRemoved && (progress.isTransactional ?? isTransactional)
     if (isMarker === undefined) {
       if (start !== undefined)
         warn(
@@ -366,8 +374,8 @@ export class LossWatch {
       return
     }
 
-    const keptMs = this.#tombstones.get(topic)?.keptMs ?? Number.POSITIVE_INFINITY
-    const verdict = isMarker ? 'complete' : this.#judgeRemovals(progress, end, keptMs)
+    const keptMs = this.#findKeptMs(progress)
+    const verdict = isMarker || keptMs === undefined ? 'complete' : this.#judgeRemovals(progress, end, keptMs)
     if (!isMarker && start !== undefined) {
       this.#onMissingRecords({
         kind: 'changes',
@@ -376,9 +384,9 @@ export class LossWatch {
       })
     } else if (verdict !== 'complete') {
       const since = new Date(safeMs).toISOString()
-      const cause = `${key} was compacted ahead of the target table, which was last up to date at ${since}. The topic keeps tombstones for ${keptMs} ms (delete.retention.ms), so the table may keep rows that were deleted`
+      const cause = `${key} was compacted ahead of the target table, which was last up to date at ${since}. Tombstones are removed after delete.retention.ms, so the table may keep rows that were deleted`
       onLoss({ kind: 'tombstones', topic, cause })
-    } else if (!isMarker && !progress.hasGaps && Number.isFinite(keptMs) && isFuture(safeMs, clock.now())) {
+    } else if (!isMarker && !progress.hasGaps && keptMs !== undefined && isFuture(safeMs, clock.now())) {
       warn(
         `${key} was compacted ahead of the target table, whose last update has a timestamp in the future. If the sink was stopped for more than ${keptMs} ms (delete.retention.ms), the table may keep rows that were deleted: read the topic into an empty table`
       )
@@ -390,7 +398,7 @@ export class LossWatch {
   }
 }
 
-/** A client that may not read the topic's settings assumes no compaction, and logs a warning. */
+/** A client that may not read the topic's settings assumes no compaction unless it is reported, and logs a warning. */
 export async function readTombstoneMs(
   admin: Pick<Admin, 'describeConfigs'>,
   topic: string,
@@ -404,7 +412,7 @@ export async function readTombstoneMs(
   } catch (error) {
     const isRefused = error instanceof KafkaError && (!error.retriable || error.code === 'UNKNOWN_TOPIC_OR_PARTITION')
     if (!isRefused || signal?.aborted) throw error
-    warn(`the settings of ${topic} cannot be read (${error.code}), so tombstones that compaction removes go unnoticed`)
+    warn(`the settings of ${topic} cannot be read (${error.code}), so compaction is noticed only if the brokers report it`)
     return Number.POSITIVE_INFINITY
   }
 }

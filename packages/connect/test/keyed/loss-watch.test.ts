@@ -10,9 +10,13 @@ const PARTITION = { topic: 'rows', partition: 0 }
 /** A sink that has read up to offset 10. Each `run` is a task that starts from the stored checkpoint. */
 class Sink {
   day = 100
-  keptMs = DAY_MS
+  keptMs: number | undefined = DAY_MS
   readonly reports: string[] = []
-  #stored: Checkpoint = { offset: 10, isTransactional: false, safeMs: this.day * DAY_MS }
+  #stored: Checkpoint
+
+  constructor({ isTransactional = false } = {}) {
+    this.#stored = { offset: 10, isTransactional, safeMs: this.day * DAY_MS }
+  }
 
   /** Each step is a poll on a day, at whose end the consumer is at `offset` and has caught up. */
   async run(...polls: { day: number; offset: number; keptMs?: number; removedEndOffset?: number }[]): Promise<void> {
@@ -62,6 +66,29 @@ test("with a broker's report, a gap is a loss only if a removal has passed the s
   await sink.run({ day: 140, offset: 20, removedEndOffset: 10 })
   assert.deepEqual(sink.reports, [])
   await sink.run({ day: 140, offset: 30, removedEndOffset: 10 }, { day: 140, offset: 40, removedEndOffset: 31 })
+  assert.deepEqual(sink.reports, ['tombstones'])
+})
+
+test('a reported removal is a loss even if the settings of the topic are unreadable, or no longer compact it', async () => {
+  const running = Object.assign(new Sink(), { keptMs: Number.POSITIVE_INFINITY })
+  await running.run({ day: 100, offset: 20, removedEndOffset: 10 }, { day: 100, offset: 30, removedEndOffset: 21 })
+  assert.deepEqual(running.reports, ['tombstones'])
+
+  const restarted = Object.assign(new Sink(), { keptMs: Number.POSITIVE_INFINITY })
+  await restarted.run({ day: 103, offset: 20, removedEndOffset: 11 })
+  assert.deepEqual(restarted.reports, ['tombstones'])
+})
+
+test('a sink that needs no tombstones ignores their removal', async () => {
+  const sink = Object.assign(new Sink(), { keptMs: undefined })
+  await sink.run({ day: 103, offset: 20, removedEndOffset: 11 })
+  await sink.run({ day: 103, offset: 30, removedEndOffset: 11 }, { day: 106, offset: 40, removedEndOffset: 31 })
+  assert.deepEqual(sink.reports, [])
+})
+
+test('one removed offset after a transaction is not taken for its marker', async () => {
+  const sink = new Sink({ isTransactional: true })
+  await sink.run({ day: 103, offset: 11, removedEndOffset: 11 })
   assert.deepEqual(sink.reports, ['tombstones'])
 })
 

@@ -88,7 +88,7 @@ export class TableLosses {
       consumer,
       beginningOffsets: (partitions) => consumer.beginningOffsets(partitions),
       readTombstoneMs: async (topic) =>
-        environment.settings.upserts ? await readTombstoneMs(admin, topic, { warn }) : Number.POSITIVE_INFINITY,
+        environment.settings.upserts ? await readTombstoneMs(admin, topic, { warn }) : undefined,
       onLoss: (loss) => this.#onLoss(loss),
       warn
     })
