@@ -35,6 +35,8 @@ import { schemas } from './schemas.ts'
 import { journal } from './storage/journal.ts'
 import { producerGaps } from './storage/producer-gaps.ts'
 import { savedRetention } from './storage/saved-retention.ts'
+import { coverage } from './streams/coverage.ts'
+import { watermarks } from './streams/watermarks.ts'
 import { successors } from './successors.ts'
 import { tables } from './tables.ts'
 import { tieredStorage } from './tiered-storage.ts'
@@ -73,6 +75,8 @@ export const dataFormats = [
   producerGaps,
   schemas,
   changelogs,
+  coverage,
+  watermarks,
   successors,
   producerEpochs,
   outbox,
