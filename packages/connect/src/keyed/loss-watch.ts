@@ -412,7 +412,9 @@ export async function readTombstoneMs(
   } catch (error) {
     const isRefused = error instanceof KafkaError && (!error.retriable || error.code === 'UNKNOWN_TOPIC_OR_PARTITION')
     if (!isRefused || signal?.aborted) throw error
-    warn(`the settings of ${topic} cannot be read (${error.code}), so compaction is noticed only if the brokers report it`)
+    warn(
+      `the settings of ${topic} cannot be read (${error.code}), so compaction is noticed only if the brokers report it`
+    )
     return Number.POSITIVE_INFINITY
   }
 }

@@ -26,6 +26,7 @@ test('every kind of task bulk loads overwrites and tombstones with one merge', {
     value: at % 7 === 0 ? null : `${at}`.padEnd(1200)
   }))
   await kafka.producer().sendBatch(CHANGELOG, records)
+  await kafka.admin().alterConsumerGroupOffsets('app', [{ topic: 'in', partition: 0, offset: 0 }])
   const model = new Map(
     [...new Map(records.map(({ key, value }) => [key, value]))].filter(([, value]) => value !== null)
   )

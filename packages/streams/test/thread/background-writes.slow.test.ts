@@ -153,8 +153,7 @@ test('a failed write stops the application, and the changelog restores its entri
   {
     await using streams = countingInstance(instance('a'))
     await streams.start().catch(() => {})
-    await eventually(() => assert.equal(streams.state, 'ERROR'))
-    assert.match(String(streams.error), /cannot be written/)
+    await assert.rejects(streams.closed, /cannot be written/)
     assert.equal(commit.mock.callCount(), 1, 'no write follows the failed one')
   }
   await using streams = countingInstance(instance('a'))
