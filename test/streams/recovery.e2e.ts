@@ -33,7 +33,12 @@ async function until(isDone: () => unknown): Promise<void> {
 
 /** undefined while the store cannot be read. */
 function stored(streams: KafkaStreams, key: string): unknown {
-  return streams.query({ store: 's', query: KeyQuery.withKey(key) }).onlyPartitionResult
+  try {
+    return streams.query({ store: 's', query: KeyQuery.withKey(key) }).onlyPartitionResult
+  } catch (error) {
+    if (Object(error).code === 'STORE_UNAVAILABLE') return undefined
+    throw error
+  }
 }
 
 const runs = (streams: KafkaStreams): boolean =>
@@ -130,6 +135,7 @@ describe('applications that recover', { timeout: 300_000, concurrency: 4, skip: 
     const { create } = await application('open', 2)
     const changelog = { ...counts, name: 'open-s-changelog' }
     await kafka.admin().createTopics([{ name: changelog.name, numPartitions: 2 }])
+    await kafka.admin().alterConsumerGroupOffsets('open', [{ topic: 'open', partition: 0, offset: 0 }])
     const crashed = kafka.producer({ transactionalId: 'crashed' })
     await crashed.initTransactions()
     crashed.beginTransaction()
@@ -460,7 +466,9 @@ describe('applications that recover', { timeout: 300_000, concurrency: 4, skip: 
         .groupBy((key) => key)
         .reduce((sum, { a }) => ({ a: sum.a + a }), { store: 's' })
     })
-    const bytes = (await serdeOf(['a', 'b'])).serialize({ a: 7 }, 'schemas')
+    const writer = await serdeOf(['a', 'b'])
+    await writer.prepareWriting()
+    const bytes = writer.serialize({ a: 7 }, 'schemas')
     for (const name of ['schemas', 'schemas', 'schemas-out'])
       await kafka.producer().send(name, { key: 'k', value: bytes })
     {
