@@ -41,6 +41,24 @@ postgresTest(
   }
 )
 
+postgresTest('a refused row is found although every term ends after one batch', async (database, context) => {
+  const { kafka, pool, store, startRelay, read, drained } = await startService(database, context)
+  await kafka.admin().createTopics(TOPICS)
+  await inTransaction(pool, async (tx) => {
+    await store.send(tx, 'strict', { value: 'no key' })
+    await store.send(tx, 'orders', { value: 'tea' })
+  })
+  let claims = 0
+  const failing = intercept(pool, (text, isDone) => {
+    if (!isDone && text.includes('position > least(') && ++claims % 2 === 0) throw new Error('The connection is lost')
+  })
+  startRelay(postgresStore(kafka, failing))
+  await drained()
+
+  assert.equal((await store.listRefused()).length, 1)
+  assert.equal((await read('orders')).length, 1)
+})
+
 postgresTest('a refused row is kept if the lease ends before it is parked', async (database, context) => {
   const { kafka, pool, store, startRelay, read, drained } = await startService(database, context)
   await kafka.admin().createTopics(TOPICS)

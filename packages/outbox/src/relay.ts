@@ -41,20 +41,27 @@ const STOP_MS = 3000
 /** A term ends after this many rejected batches in a row for which no row was parked. */
 const REJECTIONS_MAX = 3
 
+/** What failures have taught the relay. It outlasts a term, so that the next one does not repeat the same attempt. */
+interface Lessons {
+  pace: Pace
+  /** The topics whose rows are screened before they are sent, until a screening finds nothing. */
+  readonly suspects: Set<string>
+}
+
 /** Rejects only if the tables are wrong when the database is first reached. */
 export async function runRelay(host: RelayHost, signal: AbortSignal): Promise<void> {
   const { database, failures } = host
   const { world } = database
   let hasSeenTables = false
   let standbyChecks = 0
-  const link = { pace: INITIAL_PACE }
+  const lessons: Lessons = { pace: INITIAL_PACE, suspects: new Set() }
   while (!signal.aborted) {
     let pauseMs = STANDBY_MS
     try {
       const attempt = async (): Promise<void> => {
         const lease = await Lease.acquire(database, host.history)
         hasSeenTables = true
-        if (lease !== undefined) await new Term(host, lease, link, signal).run()
+        if (lease !== undefined) await new Term(host, lease, lessons, signal).run()
         // Instances that all fail take turns, so one check without the lease does not show that the failure is over.
         else if (++standbyChecks >= QUIET_CHECKS) failures.end()
       }
@@ -62,7 +69,8 @@ export async function runRelay(host: RelayHost, signal: AbortSignal): Promise<vo
       await unlessAborted(running, signal).catch(() => endsWithin(world, running, STOP_MS))
     } catch (error) {
       if (!hasSeenTables && error instanceof OdradekError && error.code === 'OUTBOX_SCHEMA_MISMATCH') throw error
-      if (hasErrorCode(error, ErrorCode.INVALID_TRANSACTION_TIMEOUT)) link.pace = paceAfterRejectedTimeout(link.pace)
+      if (hasErrorCode(error, ErrorCode.INVALID_TRANSACTION_TIMEOUT))
+        lessons.pace = paceAfterRejectedTimeout(lessons.pace)
       if (!signal.aborted) failures.report(error)
       standbyChecks = 0
       // This is longer than a standby waits, so that another instance gets its turn.
@@ -81,20 +89,18 @@ class Term {
   readonly #blocked = new Map<string, BlockedTopic>()
   /** Kafka has committed it, and its rows are not deleted yet. */
   #sent: Batch | undefined
-  readonly #link: { pace: Pace }
-  /** The topics whose rows are screened before they are sent, until a screening finds nothing. */
-  readonly #suspects = new Set<string>()
+  readonly #lessons: Lessons
   /** The topics that have had a row for a missing partition. A write would wait for that partition. */
   readonly #misplacing = new Set<string>()
   #rejections = 0
 
-  constructor(host: RelayHost, lease: Lease, link: { pace: Pace }, signal: AbortSignal) {
+  constructor(host: RelayHost, lease: Lease, lessons: Lessons, signal: AbortSignal) {
     const { world, pool } = host.database
     this.#host = host
     this.#lease = lease
-    this.#link = link
-    const isPatient = world.clock.monotonicMs() < link.pace.patientUntilMs
-    this.#publisher = new Publisher(host, lease.name, isPatient ? link.pace.patienceMs : undefined)
+    this.#lessons = lessons
+    const isPatient = world.clock.monotonicMs() < lessons.pace.patientUntilMs
+    this.#publisher = new Publisher(host, lease.name, isPatient ? lessons.pace.patienceMs : undefined)
     this.#alarm = new Alarm(world, host.notify ? pool : undefined)
     this.#end = linked(signal)
     this.#end.controller.signal.addEventListener('abort', () => this.#alarm.close())
@@ -145,7 +151,7 @@ class Term {
 
   async #drain(): Promise<void> {
     const { clock } = this.#host.database.world
-    const link = this.#link
+    const lessons = this.#lessons
     while (!this.#isOver) {
       const startMs = clock.monotonicMs()
       const measure = (rows: readonly Row[]) => ({
@@ -155,14 +161,14 @@ class Term {
       })
       let batch: Batch | undefined
       try {
-        batch = await this.#lease.claim(this.#sent, link.pace.bytesMax, [...this.#blocked.values()])
+        batch = await this.#lease.claim(this.#sent, lessons.pace.bytesMax, [...this.#blocked.values()])
         if (batch === undefined) return
 
         this.#sent = undefined
         await this.#send(batch)
-        link.pace = paceAfterSuccess(link.pace, measure(batch.rows))
+        lessons.pace = paceAfterSuccess(lessons.pace, measure(batch.rows))
       } catch (error) {
-        link.pace = paceAfterFailure(link.pace, measure(batch?.rows ?? []))
+        lessons.pace = paceAfterFailure(lessons.pace, measure(batch?.rows ?? []))
         throw error
       }
 
@@ -213,7 +219,7 @@ class Term {
       refused.set(row, { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: `There is no partition ${row.partition}` })
     }
 
-    const suspects = rows.filter((row) => this.#suspects.has(row.topic) && !refused.has(row))
+    const suspects = rows.filter((row) => this.#lessons.suspects.has(row.topic) && !refused.has(row))
     const found = await findRefused(suspects, async (part) => {
       const rejection = await this.#publisher.trial(part)
       if (rejection === undefined) return undefined
@@ -226,9 +232,9 @@ class Term {
       return { ...rejection, error }
     })
 
-    for (const row of suspects) this.#suspects.delete(row.topic)
+    for (const row of suspects) this.#lessons.suspects.delete(row.topic)
     for (const [row, refusal] of found) {
-      this.#suspects.add(row.topic)
+      this.#lessons.suspects.add(row.topic)
       refused.set(row, refusal)
     }
     return refused
@@ -238,7 +244,7 @@ class Term {
   async #findSuspects(rows: readonly Row[], { error, refused }: Rejection): Promise<void> {
     if (refused.size === 0 && (await this.#findUnusable(rows))) return
     if (!isRefusal(error) || ++this.#rejections >= REJECTIONS_MAX) throw error
-    for (const row of refused.size > 0 ? refused.keys() : rows) this.#suspects.add(row.topic)
+    for (const row of refused.size > 0 ? refused.keys() : rows) this.#lessons.suspects.add(row.topic)
   }
 
   /** Resolves to true if the metadata shows another unusable topic, or another topic that lacks a row's partition. */
