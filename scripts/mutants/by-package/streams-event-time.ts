@@ -53,6 +53,12 @@ export const streamsEventTimeMutants: readonly Mutant[] = [
     ...byLimit('a versioned table behind a repartition is restored with all its rows')
   },
   {
+    name: 'event time: a table expires the version that a buffered record needs',
+    file: 'packages/streams/src/processor/stream-table-join.ts',
+    edits: [['historyStart - 1 + graceMs', 'historyStart - 2 + graceMs']],
+    ...byLimit('a buffered record is joined before its table version expires (delay: none)')
+  },
+  {
     name: 'event time: the last unmatched records wait for another record',
     file: 'packages/streams/src/processor/stream-join.ts',
     edits: [['if (this.#time.streamTime === scannedTime) return', 'return']],

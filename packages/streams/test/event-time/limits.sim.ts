@@ -78,6 +78,32 @@ test('a join with a one-sided window finds a match at its far end', () => {
   )
 })
 
+for (const delay of ['none', 'async'])
+  test(`a buffered record is joined before its table version expires (delay: ${delay})`, async () => {
+    await simulate(CALM, async (sim) => {
+      const cluster = await SimulatedCluster.start(sim, { orders: 1, prices: 1, out: 1 })
+      const program: Program = (builder, sleep) => {
+        const prices = builder.table('prices', { ...text, historyMs: 1000 })
+        builder
+          .stream('orders', text)
+          .peek(() => (delay === 'async' ? sleep(500) : undefined))
+          .join(prices, concat, { ...text, graceMs: 1000 })
+          .to('out', text)
+      }
+      const startMs = sim.node('client').world.clock.now() - 60_000
+      const toRecords = (times: number[]) =>
+        times.map((time) => ({ key: 'a', value: String(time), timestamp: startMs + time }))
+      const results = cluster.follow('out')
+
+      // The price of 5000 is exactly the grace late. The price of 6001 expires it before the next order arrives.
+      await sim.complete(cluster.kafka.producer().sendBatch('prices', toRecords([4000, 6000, 5000, 6001])))
+      await sim.complete(cluster.kafka.producer().sendBatch('orders', toRecords([5000, 9000])))
+      await sim.complete(cluster.instance('a', program).start())
+      await sim.advance(5000)
+      assert.deepEqual(results, ['a=5000+5000'])
+    })
+  })
+
 test('a cogroup can repartition two streams without names', () => {
   const program = (builder: StreamsBuilder): void => {
     const [first, second] = ['first', 'second'].map((topic) => builder.stream(topic, text).groupBy(() => 'all', text))
