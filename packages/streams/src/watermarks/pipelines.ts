@@ -1,14 +1,17 @@
 // Finds the subtopologies that take part in watermarks. A pipeline is a connected set of them: those that need event
 // time behind a repartition, and all that feed them. Pipelines do not wait for each other.
 import { type Group, readGroups } from '../assignment/topics-plan.ts'
-import type { TopologyBuilder } from '../topology/topology-builder.ts'
+import { connectedStores } from '../processor/task.ts'
+import type { StoreBuilder } from '../state/state-store.ts'
+import { storeTraits } from '../topology/store-traits.ts'
+import type { TopologyBuilder, TopologyNode } from '../topology/topology-builder.ts'
+
+const BUFFER_KINDS: ReadonlySet<string | undefined> = new Set(['suppress', 'outer-join', 'join-buffer'])
 
 export interface Pipeline {
   readonly groups: readonly Group[]
   /** The topics between its subtopologies, upstream ones first. */
   readonly links: readonly string[]
-  /** True if a subtopology reads one link and writes another. */
-  readonly hasSeries: boolean
 }
 
 /** A pattern may match a topic that the application writes, even if that topic does not exist yet. */
@@ -50,11 +53,21 @@ export function planPipelines(groups: readonly Group[], needsTime: (group: Group
     const own = [...reachable([member], neighbours)]
     pipelines.push({
       groups: own,
-      links: links.filter((topic) => own.some(({ sources }) => sources.has(topic))),
-      hasSeries: own.flatMap(writers).some((writer) => linksInto(writer).length > 0)
+      links: links.filter((topic) => own.some(({ sources }) => sources.has(topic)))
     })
   }
   return pipelines
+}
+
+/** Returns the ids of the subtopologies with an operator that holds its results back until their time has passed. */
+export function findDelayingSubtopologies(topology: TopologyBuilder): Set<number> {
+  const emitsFinal = (node: TopologyNode): boolean =>
+    node.kind === 'processor' && 'emitsFinal' in node.supplier && node.supplier.emitsFinal === true
+  const isBuffer = (store: StoreBuilder): boolean => BUFFER_KINDS.has(storeTraits(store)?.kind)
+  const delaying = topology
+    .groups()
+    .filter(({ nodes }) => nodes.some(emitsFinal) || connectedStores(topology, nodes).values().some(isBuffer))
+  return new Set(delaying.map(({ id }) => id))
 }
 
 function reachable<T>(start: readonly T[], next: (item: T) => readonly T[]): Set<T> {

@@ -10,7 +10,7 @@ import type { TaskSlot, TasksHost, ThreadTasks } from '../thread/thread-tasks.ts
 import { CHECK_INTERVAL_MS, type TimeSlices } from '../thread/time-slices.ts'
 import { AWAITED_TIME, LEAD_MAX, Lead } from './lead.ts'
 import { type Bound, lowest, Marks } from './marks.ts'
-import { planPipelines, readSubtopologies } from './pipelines.ts'
+import { findDelayingSubtopologies, planPipelines, readSubtopologies } from './pipelines.ts'
 import { SnapshotReader } from './snapshots.ts'
 
 interface WatermarksParts {
@@ -20,11 +20,11 @@ interface WatermarksParts {
   readonly work: WorkTracker
 }
 
-/** The intervals of snapshots: while a task is about to pause, normally, and while nothing changes. */
-const SNAPSHOT_MS = { urgent: 50, normal: 150, quiet: 1000 }
+/** The intervals of snapshots: while results or tasks wait for them, normally, and while nothing changes. */
+const SNAPSHOT_MS = { prompt: 50, normal: 150, quiet: 1000 }
 const QUIET_AFTER_MS = 3000
-/** Watermarks advance only with commits. Between repartitions in series, they wait for a further commit. */
-const COMMIT_MS = { urgent: 100, inSeries: 200, normal: 1000 }
+/** Watermarks advance only with commits. Each commit emits the cached updates, so most pipelines keep them rare. */
+const COMMIT_MS = { prompt: 100, normal: 1000 }
 /** `health()` lists a watermark that has stood still for this long. */
 const LISTED_AFTER_MS = 5000
 const WARN_AFTER_MS = 300_000
@@ -40,10 +40,13 @@ export class Watermarks {
   readonly #leads = new WeakMap<StreamTask, Lead>()
   /** The subtopologies without expiring stores whose processors have scheduled a stream-time punctuation. */
   readonly #punctuated = new Set<number>()
+  /** The subtopologies whose results wait for the watermark. */
+  readonly #delaying: Set<number>
   #pipelines: readonly Marks[] = []
   /** For each pipeline that a task of this thread waits for, the timestamp that it has to pass. */
   readonly #seenTimes = new Map<Marks, number>()
   #defaultCommitMs = Number.POSITIVE_INFINITY
+  /** True while a task of any instance is about to pause. */
   #isUrgent = false
   #isAwaited = false
   #held: (Bound & { readonly sinceMs: number; readonly waiter: Waiter; readonly lagMs: number }) | undefined
@@ -59,12 +62,13 @@ export class Watermarks {
     const message = 'Windows stay open until the offsets of the application can be read'
     this.#failures = parts.work.waiter({ kind: 'watermark offsets', message, loggerName })
     this.#hasPatterns = parts.tasks.sources().some(({ pattern }) => pattern !== undefined)
+    this.#delaying = findDelayingSubtopologies(host.topology)
     this.#plan([])
   }
 
   /** The longest time until the next commit. An explicit interval is shortened only to keep a task from pausing. */
   get commitWithinMs(): number {
-    if (this.#isUrgent) return COMMIT_MS.urgent
+    if (this.#isUrgent) return COMMIT_MS.prompt
     return this.#host.options.hasCommitInterval ? Number.POSITIVE_INFINITY : this.#defaultCommitMs
   }
 
@@ -92,10 +96,8 @@ export class Watermarks {
     for (const slot of running) {
       const marks = this.#pipelineOf(slot.task)
       if (marks === undefined) continue
-      this.#defaultCommitMs = Math.min(
-        this.#defaultCommitMs,
-        marks.pipeline.hasSeries ? COMMIT_MS.inSeries : COMMIT_MS.normal
-      )
+      const commitMs = this.#delaysResults(marks) ? COMMIT_MS.prompt : COMMIT_MS.normal
+      this.#defaultCommitMs = Math.min(this.#defaultCommitMs, commitMs)
       if (isPaused || slot.task.isCancelled || slot.task.isFilling) continue
       holds.push(...this.#limitLead(slot, marks), ...this.#advance(slot, marks))
     }
@@ -123,7 +125,12 @@ export class Watermarks {
 
   get #intervalMs(): number {
     if (this.#now() - this.#last.changedAtMs > QUIET_AFTER_MS) return SNAPSHOT_MS.quiet
-    return this.#isUrgent ? SNAPSHOT_MS.urgent : SNAPSHOT_MS.normal
+    const isPrompt = this.#isUrgent || this.#defaultCommitMs === COMMIT_MS.prompt
+    return isPrompt ? SNAPSHOT_MS.prompt : SNAPSHOT_MS.normal
+  }
+
+  #delaysResults({ pipeline }: Marks): boolean {
+    return pipeline.groups.some(({ id }) => this.#delaying.has(id) || this.#punctuated.has(id))
   }
 
   #now(): number {

@@ -2,25 +2,34 @@
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { simulate } from '@odradek/testkit'
+import { CALM } from '@odradek/testkit/cluster'
 import type { KStream } from '../../src/dsl/k-stream.ts'
 import { TimeWindows } from '../../src/dsl/windows.ts'
 import type { ProcessorContext } from '../../src/processor/types.ts'
 import { LEAD_MAX } from '../../src/watermarks/lead.ts'
 import { exactlyOnce, type Program, SimulatedCluster, text } from '../simulated.ts'
 
-function scenario(name: string, run: (cluster: SimulatedCluster) => Promise<void>): void {
+function scenario(
+  name: string,
+  run: (cluster: SimulatedCluster) => Promise<void>,
+  options: Parameters<typeof simulate>[0] = { seed: 1 }
+): void {
   test(name, async () => {
-    await simulate({ seed: 1 }, async (sim) => {
+    await simulate(options, async (sim) => {
       const cluster = await SimulatedCluster.start(sim, { in: 2 }, 1, { 'log.retention.ms': '-1' })
       await sim.complete(run(cluster))
     })
   })
 }
 
-function countWindows(stream: KStream<string, string>, onFinal: (end: number, count: number) => void): void {
+function countWindows(
+  stream: KStream<string, string>,
+  onFinal: (end: number, count: number) => void,
+  sizeMs = 1000
+): void {
   stream
     .groupByKey()
-    .windowedBy(new TimeWindows(1000))
+    .windowedBy(new TimeWindows(sizeMs))
     .emitStrategy('onWindowClose')
     .count()
     .toStream()
@@ -43,47 +52,61 @@ async function openTransaction({ kafka }: SimulatedCluster, partition: number) {
   return producer
 }
 
-for (const repartitions of [1, 2])
-  scenario(
-    `${repartitions} repartitions delay final results by at most 200 ms each on average, and idling is free`,
-    async (cluster) => {
-      const { clock } = cluster.sim.node('a').world
-      // Without watermarks, a window closes when the first later record arrives.
-      const passedAtMs = new Map<number, number>()
-      const delaysMs: number[] = []
-      const program: Program = (builder) => {
-        let stream = builder.stream('in', text)
-        for (let left = repartitions; left > 0; left--) stream = stream.repartition()
-        const watched = stream.peek((_, second) => void passedAtMs.getOrInsert(Number(second), clock.now()))
-        countWindows(watched, (end) => delaysMs.push(clock.now() - (passedAtMs.get(end) as number)))
-      }
-      for (const node of ['a', 'b']) {
-        await cluster.instance(node, program).start()
-        await cluster.sleep(430)
-      }
-      await cluster.sleep(3000)
-      const producer = cluster.kafka.producer()
-      for (let at = 0; at < 300; at++, await cluster.sleep(23)) {
-        const timestamp = clock.now()
-        await producer.send('in', {
-          partition: at % 2,
-          key: 'k',
-          value: String(timestamp - (timestamp % 1000)),
-          timestamp
-        })
-      }
-      await cluster.sleep(3000)
-      const meanMs = delaysMs.reduce((sum, ms) => sum + ms) / delaysMs.length
-      assert.ok(delaysMs.length >= 6 && meanMs <= 200 * repartitions, String(delaysMs))
+/** Starts two instances, and returns the time of each window's last final result. */
+async function startCounting(cluster: SimulatedCluster, repartitions: number): Promise<Map<number, number>> {
+  const { clock } = cluster.sim.node('client').world
+  const closedAtMs = new Map<number, number>()
+  const program: Program = (builder) => {
+    let stream = builder.stream('in', text)
+    for (let left = repartitions; left > 0; left--) stream = stream.repartition()
+    countWindows(stream, (end) => closedAtMs.set(end, clock.now()), 170)
+  }
+  for (const node of ['a', 'b']) {
+    await cluster.instance(`${node}${repartitions}`, program, { applicationId: `app${repartitions}` }).start()
+    await cluster.sleep(430)
+  }
+  return closedAtMs
+}
 
-      const requests = mock.method(Object.getPrototypeOf(cluster.admin), 'listConsumerGroupOffsets')
-      await cluster.sleep(10_000)
-      assert.equal(requests.mock.callCount(), 0)
-      await write(cluster, 'in', 0, [clock.now()])
-      await cluster.until(() => requests.mock.callCount() > 0)
-      requests.mock.restore()
+// A slow network or disk would delay the three applications by different times.
+scenario(
+  'each repartition delays final results by at most 200 ms, and idling is free',
+  async (cluster) => {
+    const { clock } = cluster.sim.node('client').world
+    const [direct, ...repartitioned] = await Promise.all([0, 1, 2].map((count) => startCounting(cluster, count)))
+    await cluster.sleep(3000)
+    const producer = cluster.kafka.producer()
+    const phases = [
+      { count: 250, gapMs: 23, partitions: (at: number) => [at % 2] },
+      { count: 30, gapMs: 131, partitions: () => [0, 1] },
+      { count: 6, gapMs: 1370, partitions: () => [0, 1] }
+    ]
+    for (const { count, gapMs, partitions } of phases) {
+      for (let at = 0; at < count; at++, await cluster.sleep(gapMs)) {
+        const record = { key: 'k', value: 'v', timestamp: clock.now() }
+        await producer.sendBatch(
+          'in',
+          partitions(at).map((partition) => ({ ...record, partition }))
+        )
+      }
+      await cluster.sleep(2500)
     }
-  )
+
+    assert.ok(direct.size >= 50, String(direct.size))
+    for (const [at, closedAtMs] of repartitioned.entries()) {
+      const delaysMs = [...direct].map(([end, directMs]) => (closedAtMs.get(end) ?? Number.NaN) - directMs)
+      assert.ok(Math.max(...delaysMs) <= 200 * (at + 1), String(delaysMs))
+    }
+
+    const requests = mock.method(Object.getPrototypeOf(cluster.admin), 'listConsumerGroupOffsets')
+    await cluster.sleep(10_000)
+    assert.equal(requests.mock.callCount(), 0)
+    await write(cluster, 'in', 0, [clock.now()])
+    await cluster.until(() => requests.mock.callCount() > 0)
+    requests.mock.restore()
+  },
+  CALM
+)
 
 scenario(
   'a backlog keeps a bounded number of windows open, and does not wait for a long commit interval',
