@@ -5,11 +5,11 @@ import { StreamsBuilder } from '../../src/dsl/streams-builder.ts'
 import { JoinWindows, SessionWindows, TimeWindows } from '../../src/dsl/windows.ts'
 import { findDelayingSubtopologies } from '../../src/watermarks/pipelines.ts'
 
-type Query = (stream: KStream<unknown, unknown>, builder: StreamsBuilder) => unknown
+type Query = (stream: KStream<Buffer, Buffer>, builder: StreamsBuilder) => unknown
 
-const windowed = (stream: KStream<unknown, unknown>) => stream.groupByKey().windowedBy(new TimeWindows(1000))
+const windowed = (stream: KStream<Buffer, Buffer>) => stream.groupByKey().windowedBy(new TimeWindows(1000))
 const versioned = (builder: StreamsBuilder) => builder.table('other', { historyMs: 1000 })
-const first = (left: unknown): unknown => left
+const first = (left: Buffer): Buffer => left
 
 const delaying: Record<string, Query> = {
   'final windows': (stream) => windowed(stream).emitStrategy('onWindowClose').count(),
