@@ -56,7 +56,7 @@ export const streamsEventTimeMutants: readonly Mutant[] = [
     name: 'event time: a table expires the version that a buffered record needs',
     file: 'packages/streams/src/processor/stream-table-join.ts',
     edits: [['historyStart - 1 + graceMs', 'historyStart - 2 + graceMs']],
-    ...byLimit('a buffered record is joined before its table version expires (delay: none)')
+    ...byLimit('a buffered record is joined before its table version expires')
   },
   {
     name: 'event time: the last unmatched records wait for another record',
