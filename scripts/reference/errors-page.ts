@@ -1,5 +1,4 @@
 // The codes of errors, with their causes and remedies.
-import assert from 'node:assert/strict'
 import { members } from './doc-comments.ts'
 import { code, page, table } from './markdown.ts'
 
@@ -15,15 +14,14 @@ const REASONS = `Where one code has several causes, an error can also have a \`r
 tests for a reason and narrows the type of \`details\`. The \`reason\` of a \`RegistryError\` is different: it is the registry's own message, so test its \`errorCode\` instead.`
 
 export function errorsPage(): string {
-  const operational = members(FILE, 'OperationalCodes').map(({ name, doc }) => {
-    const [cause, remedy] = doc.split(' Remedy: ')
-    assert.ok(remedy !== undefined, `the comment of ${name} has no remedy`)
-    return [code(name), cause, remedy]
-  })
+  const operational = members(FILE, 'OperationalCodes').map(({ name, doc }) => [
+    code(name),
+    doc.replace(' Remedy:', '')
+  ])
   const ofClients = members(FILE, 'ClientCodes').map(({ name, doc }) => [code(name), doc])
   const reasons = members('base/src/error-reasons.ts', 'ErrorReasons').map(({ name, doc }) => [code(name), doc])
   return page('Error codes', INTRODUCTION, {
-    Everywhere: table(['code', 'when', 'what to do'], operational),
+    Everywhere: table(['code', 'cause and remedy'], operational),
     'Only in clients': table(['code', 'when'], ofClients),
     Reasons: `${REASONS}\n\n${table(['reason', 'meaning, and fields of `details`'], reasons)}`
   })

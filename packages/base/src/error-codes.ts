@@ -1,11 +1,8 @@
 // Error codes. These types provide autocompletion, and docs/reference/errors.md is generated from their comments.
 
-/** In alphabetical order, each with its cause and its remedy. */
+/** In alphabetical order, each with its cause, and with a remedy unless the message or the cause implies it. */
 interface OperationalCodes {
-  /**
-   * The node cannot write the `odradek.audit.log` file at startup. Remedy: Correct the setting or the directory's
-   * permissions.
-   */
+  /** The node cannot write the `odradek.audit.log` file at startup. */
   AUDIT_LOG_UNWRITABLE: true
   /**
    * No AWS credentials were found, or a role could not be assumed. Remedy: Configure credentials as for the AWS CLI,
@@ -18,7 +15,7 @@ interface OperationalCodes {
    * replaces the damaged data if the cluster still has it.
    */
   BACKUP_DAMAGED: true
-  /** A backup or restore cannot continue. Remedy: The message explains why, and how to proceed. */
+  /** A backup or restore cannot continue. */
   BACKUP_REFUSED: true
   /**
    * A broker process of a multi-core node has exited and will not be restarted. Remedy: Check that broker's log
@@ -42,13 +39,11 @@ interface OperationalCodes {
    * another address with `--brokers`.
    */
   CLUSTER_UNREACHABLE: true
-  /**
-   * A setting is missing, is malformed, or conflicts with another. Remedy: Correct the setting shown in the message.
-   */
+  /** A setting is missing, is malformed, or conflicts with another. */
   CONFIG_INVALID: true
-  /** A properties file cannot be read. Remedy: Correct its path or its permissions. */
+  /** A properties file cannot be read. */
   CONFIG_UNREADABLE: true
-  /** A client connection has 10,000 queued requests. Remedy: Wait for responses before sending more. */
+  /** A client connection has 10,000 queued requests. */
   CONNECTION_BUSY: true
   /** The connection closed before the response arrived. Remedy: Retried automatically on a new connection. */
   CONNECTION_CLOSED: true
@@ -61,9 +56,9 @@ interface OperationalCodes {
    * port or address (`--console`, `odradek.console.listener`; `--port` and `--host` of `odradek console`).
    */
   CONSOLE_ADDRESS: true
-  /** Too many logins are waiting for verification. Remedy: Try again. */
+  /** Too many logins are waiting for verification. */
   CONSOLE_BUSY: true
-  /** Another controller in the quorum has the same `node.id`. Remedy: Give each node a unique ID. */
+  /** Another controller in the quorum has the same `node.id`. */
   CONTROLLER_DOUBLED: true
   /**
    * A coordinator cannot load a partition of its internal topic. Remedy: Retried automatically; check the disk if the
@@ -79,30 +74,25 @@ interface OperationalCodes {
    * is closed.
    */
   DECODE: true
-  /** A value does not fit its protocol field. Remedy: Shorten the value. */
+  /** A value does not fit its protocol field. */
   ENCODE: true
-  /** A file named on the command line cannot be read. Remedy: Correct its path or its permissions. */
+  /** A file named on the command line cannot be read. */
   FILE_UNREADABLE: true
-  /** A log directory cannot be formatted. Remedy: Correct the directory or option shown in the message. */
+  /** A log directory cannot be formatted. */
   FORMAT_FAILED: true
-  /** An input line is not a valid record. Remedy: Correct the line shown in the message. */
+  /** An input line is not a valid record. */
   INPUT_INVALID: true
-  /** An option or entry has an unknown name, or a setting has an invalid value. Remedy: Follow the message. */
+  /** An option or entry has an unknown name, or a setting has an invalid value. */
   INVALID_CONFIG: true
-  /**
-   * JSON does not match the structure of its Kafka message type. Remedy: Correct the field shown in the error message.
-   */
+  /** JSON does not match the structure of its Kafka message type. */
   INVALID_JSON: true
-  /** Some items of a command failed. Remedy: The message lists each with its error. */
+  /** Some items of a command failed. */
   ITEMS_FAILED: true
-  /** A node cannot join the cluster. Remedy: Provide the credentials, setting or address that the message asks for. */
+  /** A node cannot join the cluster. */
   JOIN_REFUSED: true
-  /**
-   * The Kerberos library is missing, or cannot use a listener's keytab. Remedy: Check the library's error in the
-   * message.
-   */
+  /** The Kerberos library is missing, or cannot use a listener's keytab. */
   KERBEROS_FAILED: true
-  /** The node cannot bind an address in `listeners`. Remedy: Free the port, or change `listeners`. */
+  /** The node cannot bind an address in `listeners`. */
   LISTENER_BIND_FAILED: true
   /** The metadata quorum could not be started. Remedy: Check `cause` and `metadata.log.dir`. */
   METADATA_FAILED: true
@@ -120,10 +110,7 @@ interface OperationalCodes {
    * the node from the quorum.
    */
   METADATA_RECORD_INVALID: true
-  /**
-   * The cluster is not ready to migrate from ZooKeeper. Nothing was changed. Remedy: Complete the step described in the
-   * message, then retry.
-   */
+  /** The cluster is not ready to migrate from ZooKeeper. Nothing was changed. */
   MIGRATION_REFUSED: true
   /** This node does not lead the metadata quorum. Remedy: Retried automatically against the leader. */
   NOT_LEADER: true
@@ -132,7 +119,7 @@ interface OperationalCodes {
    * migration.
    */
   OUTBOX_SCHEMA_MISMATCH: true
-  /** A principal does not have the form TYPE:NAME. Remedy: Include the type, as in `User:alice`. */
+  /** A principal does not have the form TYPE:NAME. */
   PRINCIPAL_INVALID: true
   /**
    * `ssl.principal.mapping.rules` has an invalid rule. Remedy: Write rules as `RULE:pattern/replacement/`, and
@@ -149,7 +136,7 @@ interface OperationalCodes {
    * persists.
    */
   PRODUCER_IDS_UNAVAILABLE: true
-  /** The profiles file is corrupt. Remedy: Correct or delete the file shown in the message. */
+  /** The profiles file is corrupt. */
   PROFILES_UNREADABLE: true
   /** No profile has that name. Remedy: `odradek profile ls` lists the profiles. */
   PROFILE_UNKNOWN: true
@@ -170,12 +157,9 @@ interface OperationalCodes {
    * controller addresses, or start the voter with its original directory.
    */
   QUORUM_UNSUPPORTED: true
-  /** A quorum recovery step is unnecessary, unsafe or incomplete. Remedy: Follow the instructions in the message. */
+  /** A quorum recovery step is unnecessary, unsafe or incomplete. */
   RECOVERY_REFUSED: true
-  /**
-   * The controller rejected this broker's registration. Remedy: Check the Kafka error in the message, and correct the
-   * cluster ID or node ID.
-   */
+  /** The controller rejected this broker's registration. */
   REGISTRATION_FAILED: true
   /**
    * The schema registry returned an error, with an HTTP status and a registry error code. Remedy: Check the registry's
@@ -209,51 +193,37 @@ interface OperationalCodes {
    * credentials; a token function is called again for an expired token.
    */
   SASL_AUTHENTICATION_FAILED: true
-  /**
-   * `sasl.jaas.config` is malformed. Remedy: Fix the problem described in the message, which omits the setting's value.
-   */
+  /** `sasl.jaas.config` is malformed. */
   SASL_CONFIG_INVALID: true
-  /**
-   * The client cannot obtain an OAUTHBEARER token, a Kerberos ticket, or the credentials or region for Amazon MSK.
-   * Remedy: Check the endpoint, file, profile or function shown in the message.
-   */
+  /** The client cannot obtain an OAUTHBEARER token, a Kerberos ticket, or the credentials or region for Amazon MSK. */
   SASL_LOGIN_FAILED: true
-  /**
-   * A schema is invalid, has missing references, or cannot read another version. Remedy: Correct the schema or its
-   * references.
-   */
+  /** A schema is invalid, has missing references, or cannot read another version. */
   SCHEMA_INVALID: true
   /**
    * A record was read before its schema was loaded. Remedy: Try again: consumers load schemas first, but the registry
    * was too slow. For bytes from other sources await `loadSchemas`.
    */
   SCHEMA_NOT_LOADED: true
-  /** The `--add-scram` argument of `kafka-storage` is malformed. Remedy: Correct the argument. */
+  /** The `--add-scram` argument of `kafka-storage` is malformed. */
   SCRAM_ARGUMENT_INVALID: true
-  /**
-   * A value does not match its schema, or bytes do not match their format. Remedy: Correct the value, or the producer
-   * of the bytes.
-   */
+  /** A value does not match its schema, or bytes do not match their format. */
   SERIALIZATION_FAILED: true
   /**
    * The TLS handshake failed because of incompatible settings or an untrusted certificate. Remedy: Check the trust
    * store, the host name in the certificate, and the client certificate if one is required.
    */
   SSL_AUTHENTICATION_FAILED: true
-  /**
-   * A certificate or key in the `ssl.*` settings cannot be read. Remedy: Correct the setting or file shown in the
-   * message, or its password.
-   */
+  /** A certificate or key in the `ssl.*` settings cannot be read. */
   SSL_STORE_INVALID: true
-  /** The node was stopped during startup. Remedy: Start it again. */
+  /** The node was stopped during startup. */
   START_INTERRUPTED: true
   /** A checkpoint file cannot be parsed. Remedy: Delete the file; it is rebuilt. */
   STORAGE_CHECKPOINT_MALFORMED: true
-  /** Two directories of `log.dirs` have the same `directory.id`. Remedy: Remove the copy from `log.dirs`. */
+  /** Two directories of `log.dirs` have the same `directory.id`. */
   STORAGE_DUPLICATE_DIRECTORY: true
   /** Two directories hold the same partition. Remedy: Move one copy out of `log.dirs`. */
   STORAGE_DUPLICATE_LOG: true
-  /** Another process uses the log directory. Remedy: Stop that process. */
+  /** Another process uses the log directory. */
   STORAGE_LOCKED: true
   /** A log was closed or deleted, or its directory failed. Remedy: Check the disk of that directory. */
   STORAGE_LOG_UNUSABLE: true
@@ -279,11 +249,11 @@ interface OperationalCodes {
    * the `kafka-storage format` command shown in the message.
    */
   STORAGE_NOT_FORMATTED: true
-  /** No directory of `log.dirs` can be used. Remedy: Repair a directory, or change `log.dirs`. */
+  /** No directory of `log.dirs` can be used. */
   STORAGE_NO_DIRECTORY: true
   /** This broker does not have the log to move. Remedy: Find its broker with DescribeLogDirs. */
   STORAGE_NO_LOG: true
-  /** `kafka-storage` failed. Remedy: Check the message for the missing option or the cause. */
+  /** `kafka-storage` failed. */
   STORAGE_TOOL: true
   /**
    * The stored data requires something unavailable, such as a remote store for tiered logs or a newer
@@ -302,41 +272,33 @@ interface OperationalCodes {
    * owner processes the record again.
    */
   TASK_CLOSED: true
-  /**
-   * A command failed, for example because of an unknown option, a missing topic or an unreadable file. Remedy: Check
-   * the message for the cause, and `--help` for the options.
-   */
+  /** A command failed, for example because of an unknown option, a missing topic or an unreadable file. */
   TOOL_FAILED: true
   /**
    * A topology test read from an output topic that has no more records. Remedy: Call `isEmpty()` first, or check the
    * topology's output.
    */
   TOPIC_EMPTY: true
-  /** An embedded broker could not create a topic. Remedy: Check the Kafka error in the message. */
+  /** An embedded broker could not create a topic. */
   TOPIC_NOT_CREATED: true
-  /**
-   * The topology of a Streams application is invalid. Remedy: Correct the processors or settings listed in the message.
-   */
+  /** The topology of a Streams application is invalid. */
   TOPOLOGY_INVALID: true
-  /** No Kafka message type has this name. Remedy: Correct the name. */
+  /** No Kafka message type has this name. */
   UNKNOWN_MESSAGE: true
-  /** The SASL mechanism is not enabled on the broker. Remedy: Use one of the mechanisms listed in the message. */
+  /** The SASL mechanism is not enabled on the broker. */
   UNSUPPORTED_SASL_MECHANISM: true
-  /** This version of a request or feature is not supported. Remedy: Use a version listed in the message. */
+  /** This version of a request or feature is not supported. */
   UNSUPPORTED_VERSION: true
-  /** A command received invalid arguments. Remedy: See the message and `--help`. */
+  /** A command received invalid arguments. */
   USAGE: true
-  /**
-   * A broker with `zookeeper.connect` finds log directories or znodes of another cluster or broker. Remedy: Correct the
-   * setting, or run the migration, as described in the message.
-   */
+  /** A broker with `zookeeper.connect` finds log directories or znodes of another cluster or broker. */
   ZOOKEEPER_JOIN_REFUSED: true
   /**
    * The log or a snapshot of the ZooKeeper service is invalid. Remedy: Restore `dataDir` from a backup, or start with
    * an empty one.
    */
   ZOOKEEPER_LOG_INVALID: true
-  /** ZooKeeper rejected a command's request. Remedy: Check the error and the znode in the message. */
+  /** ZooKeeper rejected a command's request. */
   ZOOKEEPER_REFUSED: true
 }
 
