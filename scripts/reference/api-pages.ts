@@ -2,21 +2,31 @@
 import { members } from './doc-comments.ts'
 import { code, page, table } from './markdown.ts'
 
+/** Settings with the meaning that they have in Java. The page only names them, and their types have the comments. */
+const AS_IN_JAVA = new Set(
+  `application.server replication.factor max.task.idle.ms buffered.records.per.partition poll.ms
+  repartition.purge.interval.ms acceptable.recovery.lag max.warmup.replicas probing.rebalance.interval.ms
+  rack.aware.assignment.traffic_cost rack.aware.assignment.non_overlap_cost state.cleanup.delay.ms
+  state.cleanup.dir.max.age.ms task.timeout.ms default.dsl.store dsl.store.suppliers.class
+  ensure.explicit.internal.resource.naming num.standby.replicas`.split(/\s+/)
+)
+
 /** Each source is a file below `packages`, followed by names of its types. */
 function options(...sources: string[]): string {
   const all = sources.flatMap((source) => {
     const [file, ...types] = source.split(' ')
     return types.flatMap((type) => members(file, type))
   })
-  const rows = all.filter(({ doc }) => doc !== '').map(({ name, doc }) => [code(name), doc])
-  const plain = all.filter(({ doc }) => doc === '').map(({ name }) => code(name))
+  const described = all.filter(({ name, doc }) => doc !== '' && !AS_IN_JAVA.has(name))
+  const rows = described.map(({ name, doc }) => [code(name), doc])
+  const plain = all.filter((member) => !described.includes(member)).map(({ name }) => code(name))
   return table(['option', 'description'], rows) + (plain.length === 0 ? '' : `\n\nAlso: ${plain.join(', ')}.`)
 }
 
 export const optionsPage = (): string =>
   page(
     'Options',
-    "Clients also take [Kafka's settings](settings.md#every-client). A name with dots can be written in camelCase: `application.id` is `applicationId`.",
+    "Clients also take [Kafka's settings](settings.md#every-client). A name with dots can be written in camelCase: `application.id` is `applicationId`. A setting that is only named here has the same meaning as in Java.",
     {
       Kafka: options('client/src/kafka.ts KafkaOptions', 'client/src/security/security.ts TypedSecurity'),
       TLS: options('client/src/security/security.ts TlsClientOptions'),
