@@ -23,6 +23,7 @@ interface LeaderFields {
 }
 
 export const RETRY_HEADER = 'queue.retry'
+const OPENING_BRACE = 0x7b
 
 export function toRetryHeaders(state: RetryState & LeaderFields): RecordHeader[] {
   return [
@@ -37,6 +38,8 @@ export function readRetryState(headers: readonly RecordHeader[]): RetryState | u
 
   const at = headers.findLastIndex(({ key }) => key === RETRY_HEADER)
   if (at < 0 || headers.at(at + 1)?.key !== DELIVER_AT_HEADER) return undefined
+  // Every held job has a lineage under the same name, and a failed parse costs more than the rest of a job.
+  if (headers[at].value?.[0] !== OPENING_BRACE) return undefined
 
   try {
     const { partition, offset, timestamp, attempts, crashes, dueMs, postponements } = JSON.parse(
