@@ -5,9 +5,9 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Kafka } from '@odradek/client'
 import { formatTicket } from '@odradek/protocol'
-import { toResultRecord } from '../packages/client/src/queue/results/records.ts'
+import { Kafka } from '@odradek/queue'
+import { toResultRecord } from '../packages/queue/src/results/records.ts'
 
 const RESULTS = 1_000_000
 const WAITERS = 10_000

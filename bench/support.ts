@@ -1,7 +1,7 @@
 // Helpers of the benchmarks: clients, CPU and memory of a process tree, medians.
 import { readdirSync, readFileSync } from 'node:fs'
 import { connect } from 'node:net'
-import { Kafka } from '../packages/client/src/index.ts'
+import { Kafka } from '@odradek/queue'
 import type { BrokerProcess } from '../test/interop/support/brokers.ts'
 import { runProcess } from '../test/interop/support/java-tools.ts'
 import { builtGo } from '../test/interop/support/toolchains.ts'

@@ -1,8 +1,8 @@
 // Each party starts a worker, and returns the function that adds a job in the caller's transaction.
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { Kafka } from '@odradek/client'
 import { postgresStore } from '@odradek/outbox'
+import { Kafka } from '@odradek/queue'
 import type { TestClient, TestPool } from '../../test/outbox/support.ts'
 
 export interface Order {

@@ -1,8 +1,8 @@
 // The service process of one party. It places orders and handles their jobs, or drains a backlog.
 import assert from 'node:assert/strict'
 import { setTimeout } from 'node:timers/promises'
-import { Kafka } from '@odradek/client'
 import { postgresStore } from '@odradek/outbox'
+import { Kafka } from '@odradek/queue'
 import { inTransaction, type TestPool } from '../../test/outbox/support.ts'
 import { load, PARTIES, type Setup } from './parties.ts'
 

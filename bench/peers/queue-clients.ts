@@ -1,7 +1,7 @@
 // Odradek's queue and BullMQ behind one interface. A worker runs 10 jobs at once, and finished jobs are not kept.
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import type { Kafka } from '@odradek/client'
+import type { Kafka } from '@odradek/queue'
 import type { Order } from './orders.ts'
 import type { Redis } from './redis.ts'
 

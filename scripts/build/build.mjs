@@ -167,9 +167,10 @@ async function writeLib(emitted, to, modules, folders) {
 
 /**
  * Builds a package other than `odradek` from the sources in `folder`. `changes` overrides fields of its package.json.
- * Only its commands and its main entry point are published, because its subpaths serve the other workspaces.
+ * Only its commands and its main entry point are published, because its subpaths serve the other workspaces. The entry point
+ * is taken from `entryFolder`.
  */
-async function buildOther(emitted, to, folder, changes = {}) {
+async function buildOther(emitted, to, folder, changes = {}, entryFolder = folder) {
   const source = { ...readJson(root, 'packages', folder, 'package.json'), ...changes }
   const { name, version, description, license, type, bin = {} } = source
   const exports = changes.exports ?? ('.' in source.exports ? { '.': source.exports['.'] } : {})
@@ -177,7 +178,7 @@ async function buildOther(emitted, to, folder, changes = {}) {
   const parts = await writeLib(
     emitted,
     to,
-    modules.map((path) => moduleOf(folder, path)),
+    modules.map((path) => moduleOf(entryFolder, path)),
     Object.keys(bin).length === 0 ? [] : [folder]
   )
   /** The external dependencies of the bundled sources. */
@@ -187,7 +188,7 @@ async function buildOther(emitted, to, folder, changes = {}) {
     )
     return Object.fromEntries(all.filter(([dependency]) => !dependency.startsWith('@odradek/')))
   }
-  const entry = (path) => conditionsOf(moduleOf(folder, path))
+  const entry = (path) => conditionsOf(moduleOf(entryFolder, path))
   const mapValues = (object, change) =>
     Object.fromEntries(Object.entries(object).map(([key, value]) => [key, change(value)]))
   const main = exports['.'] && entry(exports['.']).require
@@ -277,8 +278,9 @@ async function buildAll(out, isPacked) {
   mkdirSync(out, { recursive: true })
   const emitted = await emit(join(out, 'lib'))
   await buildPublished(emitted, join(out, 'odradek'))
-  for (const folder of ['cli', 'client', 'opentelemetry', 'schema-registry'])
-    await buildOther(emitted, join(out, folder), folder)
+  for (const folder of ['cli', 'opentelemetry', 'schema-registry']) await buildOther(emitted, join(out, folder), folder)
+  // The published client includes the queues.
+  await buildOther(emitted, join(out, 'client'), 'client', {}, 'queue')
   // This package is installed under the name `kafkajs`. Its version is that of the kafkajs interface, which dependents
   // check.
   const asKafkajs = {

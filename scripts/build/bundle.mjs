@@ -20,7 +20,7 @@ const brokerPackages = [
 ]
 
 /** The packages that programs load whole. Commands and connectors are loaded one by one, when they are used. */
-export const bundledPackages = [...brokerPackages, 'client', 'streams']
+export const bundledPackages = [...brokerPackages, 'client', 'queue', 'streams']
 
 /**
  * Replaces the compiled `entries` (`./src/node/index.ts`) of the package in `folder`. Their shared code goes to

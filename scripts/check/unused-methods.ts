@@ -10,7 +10,7 @@ const KEYWORDS = new Set(['constructor', 'if', 'for', 'while', 'switch', 'super'
  * dead.
  */
 const LIBRARIES =
-  /^packages\/(client|streams|outbox|kafkajs|embedded|schema-registry|opentelemetry|testkit|world\/src\/sim)\//
+  /^packages\/(client|queue|streams|outbox|kafkajs|embedded|schema-registry|opentelemetry|testkit|world\/src\/sim)\//
 const TESTS = /(^|\/)test\/|^scripts\/mutants\//
 
 /**

@@ -5,7 +5,7 @@
 import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Kafka } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { Browser } from '@odradek/testkit/browser'
 import { startConsole } from '@odradek/testkit/console'
 import { ordersOf, shopPages, startShop } from '../../packages/console/test/support/shop.ts'

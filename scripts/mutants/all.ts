@@ -14,7 +14,6 @@ import { cliMutants } from './by-package/cli.ts'
 import { clientMutants } from './by-package/client.ts'
 import { clientConsumerMutants } from './by-package/client-consumer.ts'
 import { clientFailuresMutants } from './by-package/client-failures.ts'
-import { clientQueueMutants } from './by-package/client-queue.ts'
 import { clientShareMutants } from './by-package/client-share.ts'
 import { configMutants } from './by-package/config.ts'
 import { connectMutants } from './by-package/connect.ts'
@@ -30,6 +29,7 @@ import { mirrorMutants } from './by-package/mirror.ts'
 import { odradekMutants } from './by-package/odradek.ts'
 import { operationsMutants } from './by-package/operations.ts'
 import { outboxMutants } from './by-package/outbox.ts'
+import { queueMutants } from './by-package/queue.ts'
 import { raftMutants } from './by-package/raft.ts'
 import { registryServerMutants } from './by-package/registry-server.ts'
 import { restServerMutants } from './by-package/rest-server.ts'
@@ -65,7 +65,6 @@ export const allMutants: readonly Mutant[] = [
   ...cliMutants,
   ...clientConsumerMutants,
   ...clientFailuresMutants,
-  ...clientQueueMutants,
   ...clientShareMutants,
   ...clientMutants,
   ...configMutants,
@@ -82,6 +81,7 @@ export const allMutants: readonly Mutant[] = [
   ...operationsMutants,
   ...outboxMutants,
   ...connectPostgresMutants,
+  ...queueMutants,
   ...raftMutants,
   ...registryServerMutants,
   ...restServerMutants,

@@ -42,11 +42,11 @@ export const optionsPage = (): string =>
       describeGroupLag: options('client/src/admin/group-lag.ts GroupLagOptions'),
       retryTopics: options('client/src/consumer/run/run-options.ts RetryTopicsOptions'),
       'run of a share consumer': options('client/src/share/options.ts ShareRunOptions'),
-      queue: options('client/src/queue/options.ts QueueOptions'),
-      'add of a queue': options('client/src/queue/options.ts JobOptions', 'client/src/queue/options.ts AddManyOptions'),
-      'work of a queue': options('client/src/queue/work-options.ts WorkOptions'),
-      'results of a queue': options('client/src/queue/results/options.ts ResultsOptions'),
-      'result of a queue': options('client/src/queue/results/options.ts WaitOptions'),
+      queue: options('queue/src/options.ts QueueOptions'),
+      'add of a queue': options('queue/src/options.ts JobOptions', 'queue/src/options.ts AddManyOptions'),
+      'work of a queue': options('queue/src/work-options.ts WorkOptions'),
+      'results of a queue': options('queue/src/results/options.ts ResultsOptions'),
+      'result of a queue': options('queue/src/results/options.ts WaitOptions'),
       SchemaRegistry: options(
         'schema-registry/src/registry-connection.ts ConnectionOptions',
         'schema-registry/src/schema-registry.ts SchemaRegistryOptions'

@@ -1,7 +1,7 @@
 // Declarations set a queue's limits, and never touch its pause.
 import assert from 'node:assert/strict'
-import type { LimitChanges } from '@odradek/client'
 import { executePlan, mergeDeclarations, NOTHING, parseDeclarations, planApply } from '@odradek/operations/apply'
+import type { LimitChanges } from '@odradek/queue'
 import { odradek } from './operator.ts'
 import { topic } from './resources.ts'
 import { scenario, signal } from './scene.ts'

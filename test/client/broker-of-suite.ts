@@ -1,6 +1,7 @@
 // The setup and end of most suites of client tests: a broker in its own process, and a client of it.
 import { after, before } from 'node:test'
-import { Kafka, type KafkaOptions } from '@odradek/client'
+import type { KafkaOptions } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import {
   type BrokerKind,
   type BrokerOptions,

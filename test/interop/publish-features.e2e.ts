@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSy
 import { join } from 'node:path'
 import { before, describe, test } from 'node:test'
 import { VERSION } from '@odradek/base'
-import { Kafka } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { eventually } from '@odradek/testkit'
 import { testShop } from '../queue/shop.ts'
 import { installed, project, runIn } from './node/projects.ts'
@@ -32,7 +32,6 @@ import { otherRuntimes, repositoryRoot, toolchain } from './support/toolchains.t
  * zstd, timers).
  */
 const clientOnly = `
-import { Kafka } from '@odradek/client'
 const [brokers, name] = process.argv.slice(2)
 const kafka = new Kafka({ brokers })
 await kafka.admin().createTopics([{ name, numPartitions: 2, replicationFactor: 1 }])

@@ -1,5 +1,5 @@
-import { Kafka } from '@odradek/client'
 import { MirrorMaker, parseRoutes } from '@odradek/mirror'
+import { Kafka } from '@odradek/queue'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Kafka } from '@odradek/client'
 import { listWarnings, mirrorConnectors, parseHeartbeat, parseRoutes } from '@odradek/mirror'
+import { Kafka } from '@odradek/queue'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
 import { eventually } from '../../packages/connect/test/support/test-worker.ts'

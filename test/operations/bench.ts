@@ -1,10 +1,10 @@
 // One broker that notes and refuses requests, and runs the lines of an operator: calls of the console, and commands.
 import { Readable } from 'node:stream'
 import { type InterceptedRequest, isNodeClientId } from '@odradek/broker'
-import { Kafka } from '@odradek/client'
 import { Console } from '@odradek/console'
 import { imageHash } from '@odradek/metadata'
 import { apiKeys, ErrorCode } from '@odradek/protocol'
+import { Kafka } from '@odradek/queue'
 import { clientsOf } from '@odradek/server/console'
 import { startBroker } from '../../packages/broker/test/support/test-broker.ts'
 import { memoryIo } from '../../packages/cli/test/support/memory-io.ts'

@@ -1,8 +1,9 @@
 // One instance of the service of faults.e2e.ts: it changes accounts, relays the outbox, and handles records and jobs.
 import { createRequire } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { backoff, Kafka, onShutdown, string, topic } from '@odradek/client'
+import { backoff, onShutdown, string, topic } from '@odradek/client'
 import { isDatabaseOutage, postgresStore } from '@odradek/outbox'
+import { Kafka } from '@odradek/queue'
 import type { TestClient } from './support.ts'
 
 /** The relay is held there, so that a fault hits the few milliseconds that matter. */

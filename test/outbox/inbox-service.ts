@@ -1,7 +1,7 @@
 // A broker, a client and a store on one test database. The table `effects` has a row for each write of a handler.
 import { createRequire } from 'node:module'
-import { Kafka } from '@odradek/client'
 import { postgresStore } from '@odradek/outbox'
+import { Kafka } from '@odradek/queue'
 import { startKafka } from '../../packages/odradek/src/index.ts'
 import { PASSWORD, type TestDatabase } from '../connect/postgres/server.ts'
 

@@ -1,8 +1,9 @@
 // A store on a new database and an embedded broker.
 import { createRequire } from 'node:module'
 import type { TestContext } from 'node:test'
-import { type ConsumerRecord, Kafka } from '@odradek/client'
+import type { ConsumerRecord } from '@odradek/client'
 import { type PostgresStoreOptions, postgresStore, type Queryable, schema } from '@odradek/outbox'
+import { Kafka } from '@odradek/queue'
 import { startKafka } from '../../packages/odradek/src/index.ts'
 import { PASSWORD, type TestDatabase } from '../connect/postgres/instance.ts'
 

@@ -1,8 +1,8 @@
 // Where the tables are, how they are created, and in which transaction a message is inserted.
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
-import { Kafka } from '@odradek/client'
 import { type PostgresStoreOptions, postgresStore, schema } from '@odradek/outbox'
+import { Kafka } from '@odradek/queue'
 import { createSchemaSql, STEPS } from '../../packages/outbox/src/schema.ts'
 import { postgresTest, type TestDatabase } from '../connect/postgres/server.ts'
 import { inTransaction, openPool, startService, type TestClient } from './support.ts'

@@ -1,7 +1,7 @@
 // A broker registers with a feature for queue limits, which a controller of Apache Kafka does not know.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Kafka } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { eventually } from '@odradek/testkit'
 import { freePort, startBroker } from '../interop/support/brokers.ts'
 import { Controllers } from '../interop/support/controllers.ts'

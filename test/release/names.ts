@@ -26,7 +26,8 @@ export async function publicNames(): Promise<Record<string, string[]>> {
     const { name, exports, bin = {} } = JSON.parse(readFileSync(join(packages, folder, 'package.json'), 'utf8'))
     names[`commands of ${name}`] = Object.keys(bin)
     for (const [entry, file] of Object.entries<string>(exports)) {
-      const path = join(packages, folder, file)
+      // The published client has the entry point of the queues.
+      const path = join(packages, name + entry === '@odradek/client.' ? 'queue' : folder, file)
       const module = await import(pathToFileURL(path).href)
       names[name + entry.slice(1)] = [...Object.keys(module), ...exportedTypes(path)]
       for (const [key, value] of Object.entries<object>(module))

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Kafka } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { eventually } from '@odradek/testkit'
 import { createNodeWorld } from '@odradek/world/node'
 import { memoryIo } from '../../packages/cli/test/support/memory-io.ts'

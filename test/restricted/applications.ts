@@ -1,6 +1,7 @@
 // The programs of the client, queue and Streams guides. They run on simulated brokers and on Apache Kafka.
 import assert from 'node:assert/strict'
-import { json, type Kafka, type KafkaOptions, retryTopics, string, topic } from '@odradek/client'
+import { json, type KafkaOptions, retryTopics, string, topic } from '@odradek/client'
+import type { Kafka } from '@odradek/queue'
 import type { Grant } from '@odradek/security'
 import { KafkaStreams, StreamsBuilder, type StreamsOptions, TimeWindows } from '@odradek/streams'
 import type { World } from '@odradek/world'

@@ -1,5 +1,5 @@
 // Runs one program in a new restricted cluster, in virtual time.
-import { Kafka } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { expandGrant, type RoleAcl } from '@odradek/security'
 import { withCluster } from '@odradek/testkit/cluster'
 import type { World } from '@odradek/world'

@@ -185,44 +185,6 @@ export type {
   SendOptions,
   TopicLike
 } from './producer/types.ts'
-export type {
-  DelayedJob,
-  FailedJob,
-  Job,
-  JobBreakdown,
-  JobCounts,
-  JobStatus,
-  ListedJob,
-  Schedule,
-  WaitingJob
-} from './queue/jobs.ts'
-export type { PauseOptions, QueueLimits, QueuePause } from './queue/limits/options.ts'
-export type {
-  AddManyOptions,
-  AddOptions,
-  CountsOptions,
-  FailedJobSelection,
-  JobIdOptions,
-  JobOptions,
-  LimitChanges,
-  ListFailedOptions,
-  ListJobsOptions,
-  ListSchedulesOptions,
-  NewJob,
-  QueueOptions,
-  ScheduleOptions
-} from './queue/options.ts'
-export type { Queue } from './queue/queue.ts'
-export type {
-  ResultContext,
-  ResultHandler,
-  ResultQueueOptions,
-  ResultsOptions,
-  TicketStatus,
-  WaitOptions
-} from './queue/results/options.ts'
-export type { ResultQueue } from './queue/results/result-queue.ts'
-export type { JobContext, JobFailure, JobHandler, WorkOptions } from './queue/work-options.ts'
 export type { SaslOptions } from './security/sasl.ts'
 export type { TlsClientOptions, TypedSecurity } from './security/security.ts'
 export { type JsonOptions, json } from './serdes/json.ts'

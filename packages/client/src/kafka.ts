@@ -1,5 +1,5 @@
 // The entry point. A `Kafka` object represents one cluster, and creates clients that share its settings. Clients
-// connect on first use.
+// connect on first use. Applications get the subclass in the package `queue`, which adds `kafka.queue()`.
 
 import { randomUuid } from '@odradek/base'
 import {
@@ -17,7 +17,6 @@ import { type SocketFactory, withSocketFactory } from '@odradek/world/socket-fac
 import { Admin } from './admin/admin.ts'
 import { type NamesOf, requireNames, withTimeouts } from './call-checks.ts'
 import { checkClients } from './checked-clients.ts'
-import { AFTER_CLOSE } from './close-hook.ts'
 import { Consumer } from './consumer/consumer.ts'
 import { type ConsumerOptions, ownConsumerOptions } from './consumer/options.ts'
 import {
@@ -28,6 +27,7 @@ import {
 import { createDeadLetterSender, type DeadLetterSender } from './failures/copies.ts'
 import { type ReplayOptions, type ReplayResult, replayDeadLetters } from './failures/replay.ts'
 import { type Health, HealthMonitor, type HealthOptions } from './health/health-monitor.ts'
+import { AFTER_CLOSE, CLOSE_SENDERS, OPEN_CLUSTER, WORLD } from './kafka-hooks.ts'
 import type { LogMethods } from './logging.ts'
 import type { FindBrokers } from './network/bootstrap.ts'
 import { Cluster, type ClusterOptions, probeCluster } from './network/cluster.ts'
@@ -46,12 +46,6 @@ import {
 } from './options.ts'
 import { Producer, type ProducerOptions } from './producer/producer.ts'
 import { UNTIL_IDLE } from './producer/transaction-runner.ts'
-import { queueLayout } from './queue/layout.ts'
-import type { QueueOptions } from './queue/options.ts'
-import { QueuePool } from './queue/pool.ts'
-import { Queue } from './queue/queue.ts'
-import type { ResultQueueOptions } from './queue/results/options.ts'
-import { ResultQueue } from './queue/results/result-queue.ts'
 import { checkSecurityNames, type TypedSecurity } from './security/security.ts'
 import { ownShareConsumerOptions, type ShareConsumerOptions } from './share/options.ts'
 import { ShareConsumer } from './share/share-consumer.ts'
@@ -84,8 +78,6 @@ export interface KafkaOptions extends ClientOptions<Omit<AdminSettings, 'bootstr
 }
 
 export type AdminOptions = ClientOptions<AdminSettings>
-
-type PlainQueueOptions<V, In> = QueueOptions<V, In> & { readonly results?: undefined }
 
 /** The methods of a created client that Kafka uses. */
 interface Closeable {
@@ -120,7 +112,6 @@ export class Kafka implements AsyncDisposable {
   readonly #clients = new Set<Closeable>()
   readonly #works = new WeakMap<object, TransactionalWork<unknown, unknown>>()
   readonly #closeHooks: (() => Promise<unknown>)[] = []
-  #queues: QueuePool | undefined
   readonly #health: HealthMonitor
   #isClosed = false
   #made = 0
@@ -193,29 +184,6 @@ export class Kafka implements AsyncDisposable {
         createReader: (readerOptions) => this.#disown(this.consumer(readerOptions))
       })
     )
-  }
-
-  /** Creates the client of a queue whose jobs have results, with `submit`, `status` and `result`. */
-  queue<V = unknown, R = unknown, In = V, Out = R>(
-    name: string,
-    options: ResultQueueOptions<V, R, In, Out>
-  ): ResultQueue<V, R, In, Out>
-  /** Creates a job queue client, with `add` and `work`. All queues of this `Kafka` object share their connections. */
-  queue<V = unknown, In = V>(name: string, options?: PlainQueueOptions<V, In>): Queue<V, In>
-  queue<V, In>(
-    name: string,
-    options: QueueOptions<V, In> & Partial<ResultQueueOptions<V, unknown, In>> = {}
-  ): Queue<V, In> {
-    const openCluster = (): Cluster => {
-      const { settings, given } = this.#resolve<AdminSettings>('queue', adminConfigDefinitions, {})
-      return this.#cluster(settings, { given, kind: 'admin-client', clientId: this.#nextClientId('queue') })
-    }
-    if (this.#queues === undefined || this.#queues.isClosed) {
-      this.#queues = new QueuePool({ world: this.#world, clients: this, openCluster })
-    }
-    if (options?.results !== undefined)
-      return new ResultQueue(queueLayout(name), this.#queues, options as ResultQueueOptions<V, unknown, In>)
-    return new Queue(queueLayout(name), this.#queues, options)
   }
 
   /**
@@ -330,9 +298,8 @@ export class Kafka implements AsyncDisposable {
     const producers = [...this.#clients].filter((client) => client instanceof Producer)
     await Promise.all(producers.map((producer) => producer[UNTIL_IDLE](workMs)))
 
-    // Queues close before the producers, because an `add` may still be waiting for its queue's setup.
-    const queuesMs = Math.max(timeoutMs === undefined ? IDLE_MS_MIN : 0, deadlineMs - clock.monotonicMs())
-    if (this.#queues !== undefined) await this.#queues.close(queuesMs)
+    const sendersMs = Math.max(timeoutMs === undefined ? IDLE_MS_MIN : 0, deadlineMs - clock.monotonicMs())
+    await this[CLOSE_SENDERS](sendersMs)
 
     const leftMs = Math.max(0, deadlineMs - clock.monotonicMs())
     const limit = timeoutMs === undefined ? { idleTimeoutMs: Math.max(leftMs, IDLE_MS_MIN) } : { timeoutMs: leftMs }
@@ -350,6 +317,19 @@ export class Kafka implements AsyncDisposable {
   /** Makes `close` call `hook` once all clients have closed, and wait for it. */
   [AFTER_CLOSE](hook: () => Promise<unknown>): void {
     this.#closeHooks.push(hook)
+  }
+
+  /** A subclass closes here what still needs a producer. `close` calls it after the consumers have closed. */
+  protected async [CLOSE_SENDERS](_timeoutMs: number): Promise<void> {}
+
+  protected get [WORLD](): World {
+    return this.#world
+  }
+
+  /** Opens connections for admin requests, which the caller must close. `kind` starts their client id. */
+  protected [OPEN_CLUSTER](kind: string): Cluster {
+    const { settings, given } = this.#resolve<AdminSettings>(kind, adminConfigDefinitions, {})
+    return this.#cluster(settings, { given, kind: 'admin-client', clientId: this.#nextClientId(kind) })
   }
 
   /** Closes a consumer after its running `transaction` has finished. Both share one timeout. */

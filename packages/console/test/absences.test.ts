@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
-import { Kafka } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { startConsole } from '@odradek/testkit/console'
 import { startKafka } from 'odradek'
 

@@ -1,8 +1,8 @@
 // The console while its cluster changes or fails, and its responses to mistakes.
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { Kafka } from '@odradek/client'
 import { Console } from '@odradek/console'
+import { Kafka } from '@odradek/queue'
 import { clientsOf } from '@odradek/server/console'
 import { startConsole } from '@odradek/testkit/console'
 import { type EmbeddedKafka, startKafka } from 'odradek'

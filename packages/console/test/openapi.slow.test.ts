@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
-import { Kafka } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { startConsole } from '@odradek/testkit/console'
 import { Ajv2020 } from 'ajv/dist/2020.js'
 import { startKafka } from 'odradek'

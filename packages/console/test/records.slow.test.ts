@@ -1,8 +1,8 @@
 // Reading records in the console: pages, conditions, bytes without a schema, and live streams of topics that grow.
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { Kafka } from '@odradek/client'
 import { Console } from '@odradek/console'
+import { Kafka } from '@odradek/queue'
 import { clientsOf } from '@odradek/server/console'
 import { startConsole } from '@odradek/testkit/console'
 import { type EmbeddedKafka, startKafka } from 'odradek'

@@ -1,7 +1,7 @@
 // The controls of simulateKafka for long scenarios: skip, spawn and maxVirtualMs.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Kafka } from '@odradek/client'
+import type { Kafka } from '@odradek/queue'
 import { type SimulatedKafka, type SimulateKafkaOptions, simulateKafka } from '../src/simulate-kafka.ts'
 
 const HOUR = 3_600_000

@@ -2,7 +2,6 @@
 import type { SimulatedKafka, SimulateKafkaOptions } from '@odradek/embedded/simulate-kafka'
 import type { EmbeddedKafka, StartKafkaOptions } from '@odradek/embedded/start-kafka'
 
-export * from '@odradek/client'
 export type { EmbeddedBroker } from '@odradek/embedded/embedded-broker'
 export type { LoginOptions, PropertiesFormat } from '@odradek/embedded/logins'
 export type { ActiveFault, ApiName, RequestFault } from '@odradek/embedded/request-faults'
@@ -14,6 +13,7 @@ export type {
   SimulateKafkaOptions
 } from '@odradek/embedded/simulate-kafka'
 export type { EmbeddedKafka, StartKafkaOptions, TopicOfClient, TopicOptions } from '@odradek/embedded/start-kafka'
+export * from '@odradek/queue'
 export { TestClock } from '@odradek/world/node'
 
 /**

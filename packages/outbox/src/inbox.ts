@@ -9,11 +9,10 @@ import {
   identify,
   illegalState,
   invalidConfig,
-  type Message,
-  requireOptions,
   SerializedResult,
   trackJobs
 } from '@odradek/client/internal'
+import { type Message, requireOptions } from '@odradek/queue/internal'
 import type { TimerHandle, World } from '@odradek/world'
 import {
   ISOLATION_LEVELS,

@@ -3,33 +3,34 @@
 
 import { QUEUE_OPTIONS } from '@odradek/base'
 import {
-  type JobOptions,
   json,
   type ProducerInterceptor,
   type ProducerOptions,
   type ProducerRecord,
-  type QueueOptions,
   type RecordMetadata,
   type TopicLike,
   topic
 } from '@odradek/client'
 import {
   checkInterceptors,
-  checkOrder,
   copyBytes,
   createRecordPreparer,
   Interceptors,
   invalidConfig,
+  type RecordPreparer,
+  toHeaders
+} from '@odradek/client/internal'
+import { JOB_COMMAND_HEADER } from '@odradek/protocol'
+import type { JobOptions, QueueOptions } from '@odradek/queue'
+import {
+  checkOrder,
   isOrdered,
   jobHints,
   queueLayout,
-  type RecordPreparer,
   requireOptions,
   toDueTime,
-  toHeaders,
   toRecord
-} from '@odradek/client/internal'
-import { JOB_COMMAND_HEADER } from '@odradek/protocol'
+} from '@odradek/queue/internal'
 import type { World } from '@odradek/world'
 import { type Transaction, toQuery } from './adapters.ts'
 import { type Database, randomId } from './database.ts'

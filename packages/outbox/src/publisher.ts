@@ -1,17 +1,7 @@
 // The relay's side in Kafka. A transaction writes the rows of a batch, and commits the batch id as offset metadata. So
 // Kafka knows whether a batch was sent, whatever became of the relay.
+import { type Admin, buffer, type Producer, type ProducerOptions, type Transaction, topic } from '@odradek/client'
 import {
-  type Admin,
-  buffer,
-  type Kafka,
-  type Producer,
-  type ProducerOptions,
-  type Queue,
-  type Transaction,
-  topic
-} from '@odradek/client'
-import {
-  hasErrorCode,
   listDeniedTopics,
   mergeOptions,
   type ProducerBatch,
@@ -20,6 +10,8 @@ import {
   SHARING
 } from '@odradek/client/internal'
 import { ErrorCode, OUTBOX_TOPIC, parseJobRefusal } from '@odradek/protocol'
+import type { Kafka, Queue } from '@odradek/queue'
+import { hasErrorCode } from '@odradek/queue/internal'
 import { type Batch, type BlockedTopic, QUEUE_FULL, type Refusal, type Row, TOPIC_UNAVAILABLE } from './lease.ts'
 import { decodeHeaders, decodeOrder, decodeQueue } from './messages.ts'
 import { MESSAGE_ID_HEADER } from './schema.ts'

@@ -4,8 +4,9 @@
 // A term is the time of one lease and one producer. Any failure that no row explains ends the term, and the next one
 // asks Kafka what was sent. So there is one recovery path for errors, crashes and takeovers.
 import { OdradekError } from '@odradek/base'
-import { hasErrorCode, linked, type Waiter } from '@odradek/client/internal'
+import { linked, type Waiter } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
+import { hasErrorCode } from '@odradek/queue/internal'
 import { endsWithin, sleep, unlessAborted } from '@odradek/world'
 import { Alarm } from './alarm.ts'
 import type { Database } from './database.ts'

@@ -4,18 +4,17 @@ import { assert } from '@odradek/base'
 import type {
   Admin,
   HandlerContext,
-  Kafka,
   MetricsSnapshot,
   ProducerInterceptor,
   ProducerOptions,
   ProducerRecord,
-  Queue,
   RecordFor,
   Topic,
   TopicLike
 } from '@odradek/client'
-import type { Message } from '@odradek/client/internal'
 import { AFTER_CLOSE, findSupervision, invalidConfig, linked, requireNames } from '@odradek/client/internal'
+import type { Kafka, Queue } from '@odradek/queue'
+import type { Message } from '@odradek/queue/internal'
 import type { Transaction } from './adapters.ts'
 import { Backlog } from './backlog.ts'
 import { type ClientPool, guardPool, type PlainClient, type PoolClient } from './connection.ts'

@@ -1,7 +1,8 @@
 // A serde registers a new version of a subject only when something is sent with it.
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import { Kafka, string, topic } from '@odradek/client'
+import { string, topic } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { avro, SchemaRegistry } from '@odradek/schema-registry'
 import { startKafka } from 'odradek'
 

@@ -1,8 +1,9 @@
 // A console in this process, for a browser without scripts.
 
-import type { Admin, Kafka } from '@odradek/client'
+import type { Admin } from '@odradek/client'
 import { Console } from '@odradek/console'
 import type { Clients } from '@odradek/operations'
+import type { Kafka } from '@odradek/queue'
 import { clientsOf, createConsoleServer, listenForConsole } from '@odradek/server/console'
 
 export const serveConsole = (shown: Console, port = 0) =>

@@ -8,7 +8,7 @@ export const brokerDeliveryMutants: readonly Mutant[] = [
     file: 'packages/broker/src/delivery/open-groups.ts',
     edits: [['open.get(record.raises ?? -1)', 'open.get(-1)']],
     killedBy: {
-      file: 'packages/client/test/queue/order/model.sim.ts',
+      file: 'packages/queue/test/order/model.sim.ts',
       title: 'jobs run in the order of their turns'
     }
   },
@@ -18,7 +18,7 @@ export const brokerDeliveryMutants: readonly Mutant[] = [
     file: 'packages/broker/src/delivery/job-commands.ts',
     edits: [['this.#options.baseOffset + this.held.length', 'this.#options.baseOffset']],
     killedBy: {
-      file: 'packages/client/test/queue/ids/retries.sim.ts',
+      file: 'packages/queue/test/ids/retries.sim.ts',
       title: 'retryFailed runs every failed occurrence'
     }
   },
@@ -47,7 +47,7 @@ export const brokerDeliveryMutants: readonly Mutant[] = [
     breaks: 'the alternation with a backlog',
     file: 'packages/broker/src/delivery/job-releases.ts',
     edits: [['this.#held.jobs.running.values().find(isAvailable)', 'this.#unfetched.values().find(isAvailable)']],
-    killedBy: { file: 'packages/client/test/queue/ids/ids.sim.ts', title: 'a job that a stopping worker gives back' }
+    killedBy: { file: 'packages/queue/test/ids/ids.sim.ts', title: 'a job that a stopping worker gives back' }
   },
   {
     name: 'queue limits: jobs with ids are released without a place',
@@ -55,7 +55,7 @@ export const brokerDeliveryMutants: readonly Mutant[] = [
     file: 'packages/broker/src/delivery/job-releases.ts',
     edits: [['this.#progress?.allowance ?? Infinity', 'Infinity']],
     killedBy: {
-      file: 'packages/client/test/queue/limits/limits.sim.ts',
+      file: 'packages/queue/test/limits/limits.sim.ts',
       title: 'jobs with ids are released only for free places'
     }
   },
@@ -64,7 +64,7 @@ export const brokerDeliveryMutants: readonly Mutant[] = [
     breaks: 'a job that cannot start can be cancelled',
     file: 'packages/broker/src/delivery/job-releases.ts',
     edits: [['Math.max(this.#wantedLater, inTurn)', '(this.#credit ?? 0)']],
-    killedBy: { file: 'packages/client/test/queue/limits/held-ids.sim.ts', title: 'a pause leaves every job' }
+    killedBy: { file: 'packages/queue/test/limits/held-ids.sim.ts', title: 'a pause leaves every job' }
   },
   {
     name: 'queue limits: a pause during the read does not stop a release',
@@ -78,14 +78,14 @@ export const brokerDeliveryMutants: readonly Mutant[] = [
     breaks: 'the alternation with a backlog',
     file: 'packages/broker/src/delivery/job-releases.ts',
     edits: [['(this.#credit ?? 0) - ids.length', 'this.#credit ?? 0']],
-    killedBy: { file: 'packages/client/test/queue/limits/held-ids.sim.ts', title: 'the kinds alternate' }
+    killedBy: { file: 'packages/queue/test/limits/held-ids.sim.ts', title: 'the kinds alternate' }
   },
   {
     name: 'queue limits: another job takes the place of a released one',
     breaks: 'a job that cannot start can be cancelled',
     file: 'packages/broker/src/delivery/job-releases.ts',
     edits: [['(hasWaited || this.#isLimited)', 'hasWaited']],
-    killedBy: { file: 'packages/client/test/queue/limits/held-ids.sim.ts', title: 'released for the last place' }
+    killedBy: { file: 'packages/queue/test/limits/held-ids.sim.ts', title: 'released for the last place' }
   },
   {
     name: 'a leader accepts the retry of a finished record',
@@ -113,7 +113,7 @@ export const brokerDeliveryMutants: readonly Mutant[] = [
     file: 'packages/broker/src/delivery/job-table.ts',
     edits: [["isFinished ? 'late' : 'current'", "isFinished || !isRunning ? 'late' : 'current'"]],
     killedBy: {
-      file: 'packages/client/test/queue/ids/retries.sim.ts',
+      file: 'packages/queue/test/ids/retries.sim.ts',
       title: 'a record with an id that no leader has released is retried'
     }
   },

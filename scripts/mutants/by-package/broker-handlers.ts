@@ -16,7 +16,7 @@ export const brokerHandlersMutants: readonly Mutant[] = [
     file: 'packages/broker/src/handlers/00-produce.ts',
     edits: [['rewrite: findCommandCheck(partition)', 'rewrite: undefined']],
     killedBy: {
-      file: 'packages/client/test/queue/adding.sim.ts',
+      file: 'test/queue/adding.sim.ts',
       title: 'no command becomes an ordinary job just after'
     }
   },
@@ -177,7 +177,7 @@ export const brokerHandlersMutants: readonly Mutant[] = [
     file: 'packages/broker/src/handlers/44-incremental-alter-configs.ts',
     edits: [['configs.length !== 1', 'configs.length === 0']],
     killedBy: {
-      file: 'packages/client/test/queue/limits/worker-pause.sim.ts',
+      file: 'packages/queue/test/limits/worker-pause.sim.ts',
       title: 'a worker may request a pause, and change nothing else'
     }
   },
@@ -187,7 +187,7 @@ export const brokerHandlersMutants: readonly Mutant[] = [
     file: 'packages/broker/src/handlers/44-incremental-alter-configs.ts',
     edits: [[' && gate.shows(WRITE, TOPIC, resourceName)', '']],
     killedBy: {
-      file: 'packages/client/test/queue/limits/worker-pause.sim.ts',
+      file: 'packages/queue/test/limits/worker-pause.sim.ts',
       title: 'only a worker may request a pause'
     }
   },

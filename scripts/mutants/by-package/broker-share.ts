@@ -18,7 +18,7 @@ export const brokerShareMutants: readonly Mutant[] = [
     file: 'packages/broker/src/share/queue-limiter.ts',
     edits: [['this.#starts.prepend(', 'void (']],
     killedBy: {
-      file: 'packages/client/test/queue/limits/limits.sim.ts',
+      file: 'packages/queue/test/limits/limits.sim.ts',
       title: 'a new leader allows exactly the unused part of the window'
     }
   },
@@ -44,14 +44,14 @@ export const brokerShareMutants: readonly Mutant[] = [
     breaks: 'only a job uses the rate',
     file: 'packages/broker/src/share/share-fetch.ts',
     edits: [['!isWorker || isLimited }', '!isWorker }']],
-    killedBy: { file: 'packages/client/test/queue/limits/held-ids.sim.ts', title: 'the offsets of held jobs' }
+    killedBy: { file: 'packages/queue/test/limits/held-ids.sim.ts', title: 'the offsets of held jobs' }
   },
   {
     name: 'queue: a job with an id overtakes a backlog that is not in the state',
     breaks: 'the delivery of every job',
     file: 'packages/broker/src/share/share-partition.ts',
     edits: [['records.extendTo(preferred.lastOffset + 1)', '']],
-    killedBy: { file: 'packages/client/test/queue/ids/ids.sim.ts', title: 'jobs with ids alternate with a backlog' }
+    killedBy: { file: 'packages/queue/test/ids/ids.sim.ts', title: 'jobs with ids alternate with a backlog' }
   },
   {
     name: 'queue: the gaps between overtaking jobs are never closed',
@@ -69,7 +69,7 @@ export const brokerShareMutants: readonly Mutant[] = [
     file: 'packages/broker/src/share/share-partition.ts',
     edits: [['acquisition.isStrict || allowance < Infinity', 'acquisition.isStrict']],
     killedBy: {
-      file: 'packages/client/test/queue/limits/limits.sim.ts',
+      file: 'packages/queue/test/limits/limits.sim.ts',
       title: 'a polling consumer gets no whole batch'
     }
   },
@@ -79,7 +79,7 @@ export const brokerShareMutants: readonly Mutant[] = [
     file: 'packages/broker/src/share/share-partition.ts',
     edits: [['this.#reservedEnd > 0 ? Infinity : ', '']],
     killedBy: {
-      file: 'packages/client/test/queue/limits/limits.sim.ts',
+      file: 'packages/queue/test/limits/limits.sim.ts',
       title: 'running jobs keep their places through a leader change'
     }
   },
@@ -88,7 +88,7 @@ export const brokerShareMutants: readonly Mutant[] = [
     breaks: 'retries count towards the rate',
     file: 'packages/broker/src/share/share-partition.ts',
     edits: [['isRetry && this.allowance === 0', 'false']],
-    killedBy: { file: 'packages/client/test/queue/limits/limits.sim.ts', title: 'a retry in memory takes no place' }
+    killedBy: { file: 'packages/queue/test/limits/limits.sim.ts', title: 'a retry in memory takes no place' }
   },
   {
     name: 'queue limits: a declined job uses the rate',
@@ -96,7 +96,7 @@ export const brokerShareMutants: readonly Mutant[] = [
     file: 'packages/broker/src/share/share-partition.ts',
     edits: [['const unstarted = isOffer ?', 'const unstarted = false ?']],
     killedBy: {
-      file: 'packages/client/test/queue/limits/limits.sim.ts',
+      file: 'packages/queue/test/limits/limits.sim.ts',
       title: 'a job that a worker declines does not use the rate'
     }
   },
@@ -106,7 +106,7 @@ export const brokerShareMutants: readonly Mutant[] = [
     file: 'packages/broker/src/share/share-partitions.ts',
     edits: [['if (delivery !== undefined) delivery.workers = shared', '']],
     killedBy: {
-      file: 'packages/client/test/queue/ids/retries.sim.ts',
+      file: 'packages/queue/test/ids/retries.sim.ts',
       title: 'a record with an id that no leader has released is retried'
     }
   },
@@ -116,7 +116,7 @@ export const brokerShareMutants: readonly Mutant[] = [
     file: 'packages/broker/src/share/share-partitions.ts',
     edits: [['    this.openBatches.drop(shared)\n', '    this.#limiters.delete(shared.partition)\n']],
     killedBy: {
-      file: 'packages/client/test/queue/limits/limits.sim.ts',
+      file: 'packages/queue/test/limits/limits.sim.ts',
       title: 'a burst starts at once, and new workers do not reset the window'
     }
   },

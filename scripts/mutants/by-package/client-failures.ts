@@ -65,7 +65,7 @@ export const clientFailuresMutants: readonly Mutant[] = [
   {
     name: 'inbox: a retried failed job is a new message',
     breaks: "a handler's writes commit once",
-    file: 'packages/client/src/failures/identity.ts',
+    file: 'packages/queue/src/lineage.ts',
     edits: [['(readLineage(record)?.id ?? jobId(record))', 'jobId(record)']],
     killedBy: {
       file: 'packages/client/test/consumer/run/identity.test.ts',

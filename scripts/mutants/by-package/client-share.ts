@@ -8,7 +8,7 @@ export const clientShareMutants: readonly Mutant[] = [
     file: 'packages/client/src/share/share-fetcher.ts',
     edits: [['leader.isLimited && leader.interruptibleMs > 0', 'false']],
     killedBy: {
-      file: 'packages/client/test/queue/limits/limits.sim.ts',
+      file: 'packages/queue/test/limits/limits.sim.ts',
       title: 'a worker with free handlers frees a place'
     }
   },
@@ -28,7 +28,7 @@ export const clientShareMutants: readonly Mutant[] = [
     file: 'packages/client/src/share/worker/executor.ts',
     edits: [['remembered?.timestamp === record.timestamp ? remembered : undefined', 'remembered']],
     killedBy: {
-      file: 'packages/client/test/queue/reused-offsets.sim.ts',
+      file: 'packages/queue/test/reused-offsets.sim.ts',
       title: 'a new job runs at the reused offset of a job that this worker has finished'
     }
   },
@@ -38,7 +38,7 @@ export const clientShareMutants: readonly Mutant[] = [
     file: 'packages/client/src/share/worker/executor.ts',
     edits: [['known?.record.timestamp === record.timestamp', 'known !== undefined']],
     killedBy: {
-      file: 'packages/client/test/queue/reused-offsets.sim.ts',
+      file: 'packages/queue/test/reused-offsets.sim.ts',
       title: 'a new job at a reused offset runs while the lost job is still running'
     }
   },
@@ -47,7 +47,7 @@ export const clientShareMutants: readonly Mutant[] = [
     breaks: 'no job starts during a pause',
     file: 'packages/client/src/share/worker/executor.ts',
     edits: [['await this.#options.pauseQueue(afterMs)', 'void this.#options.pauseQueue(afterMs)']],
-    killedBy: { file: 'packages/client/test/queue/retry-later.sim.ts', title: 'pauseQueue stops other workers' }
+    killedBy: { file: 'packages/queue/test/retry-later.sim.ts', title: 'pauseQueue stops other workers' }
   },
   {
     name: 'outages: each deployment uses a delivery on Apache Kafka',
@@ -55,7 +55,7 @@ export const clientShareMutants: readonly Mutant[] = [
     file: 'packages/client/src/share/worker/executor.ts',
     edits: [['delivery.backend.onOutage(delivery)', 'void 0']],
     killedBy: {
-      file: 'packages/client/test/queue/outages.sim.ts',
+      file: 'packages/queue/test/outages.sim.ts',
       title: 'an outage with more deployments than a job has deliveries fails no job'
     }
   },
@@ -64,7 +64,7 @@ export const clientShareMutants: readonly Mutant[] = [
     breaks: 'resume() ends the pause of a worker',
     file: 'packages/client/src/share/worker/holds.ts',
     edits: [['this.#now() + delayMs + LAST_REQUEST_MS > readUntilMs()', 'true']],
-    killedBy: { file: 'packages/client/test/queue/limits/worker-pause.sim.ts', title: 'requested during an outage' }
+    killedBy: { file: 'packages/queue/test/limits/worker-pause.sim.ts', title: 'requested during an outage' }
   },
   {
     name: 'handovers: a job is acknowledged although its copy has failed',
@@ -89,7 +89,7 @@ export const clientShareMutants: readonly Mutant[] = [
         'return hasHandler(job) ? onThrew(job, false, policy)'
       ]
     ],
-    killedBy: { file: 'packages/client/test/queue/retry-later.sim.ts', title: 'RetryLater uses no attempt' }
+    killedBy: { file: 'packages/queue/test/retry-later.sim.ts', title: 'RetryLater uses no attempt' }
   },
   {
     name: 'prefetched jobs start after RetryLater has paused the queue',
@@ -97,7 +97,7 @@ export const clientShareMutants: readonly Mutant[] = [
     file: 'packages/client/src/share/worker/scheduler.ts',
     edits: [['if (this.isPaused(nowMs)) return undefined', '']],
     killedBy: {
-      file: 'packages/client/test/queue/retry-later.sim.ts',
+      file: 'packages/queue/test/retry-later.sim.ts',
       title: 'with pauseQueue, no job starts during the delay'
     }
   },
@@ -107,7 +107,7 @@ export const clientShareMutants: readonly Mutant[] = [
     file: 'packages/client/src/share/worker/scheduler.ts',
     edits: [[' && !this.#isLimited', '']],
     killedBy: {
-      file: 'packages/client/test/queue/limits/limits.sim.ts',
+      file: 'packages/queue/test/limits/limits.sim.ts',
       title: 'a worker does not prefetch the jobs of a limited queue'
     }
   }

@@ -26,7 +26,7 @@ export const clientMutants: readonly Mutant[] = [
     file: 'packages/client/src/admin/offsets.ts',
     edits: [['unknownTaggedFields: topicId ?', 'unknownTaggedFields: false ?']],
     killedBy: {
-      file: 'packages/client/test/queue/trim.slow.test.ts',
+      file: 'packages/queue/test/trim.slow.test.ts',
       title: 'a trim whose request arrives late spares the jobs of a topic that was created again'
     }
   },

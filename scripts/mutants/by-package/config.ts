@@ -17,6 +17,6 @@ export const configMutants: readonly Mutant[] = [
     breaks: 'a queue works on an existing topic',
     file: 'packages/config/src/describe-config.ts',
     edits: [["name === 'odradek.deliver.at.enable' && names?.has(name) === true", 'false']],
-    killedBy: { file: 'packages/client/test/queue/adding.sim.ts', title: 'setUp enables delays on an existing topic' }
+    killedBy: { file: 'test/queue/adding.sim.ts', title: 'setUp enables delays on an existing topic' }
   }
 ]

@@ -209,7 +209,7 @@ export const metadataMutants: readonly Mutant[] = [
     file: 'packages/metadata/src/controller/queue-settings.ts',
     edits: [['active?.untilMs ?? 0', '0']],
     killedBy: {
-      file: 'packages/client/test/queue/limits/worker-pause.sim.ts',
+      file: 'packages/queue/test/limits/worker-pause.sim.ts',
       title: 'pause shortens no other, and lasts at most a day'
     }
   },

@@ -1,9 +1,9 @@
 // Copies of a compacted log that take days, and replicas that return after a night or a week.
 import assert from 'node:assert/strict'
-import { Kafka } from '@odradek/client'
 import { CONFIG_RESOURCE_BROKER } from '@odradek/metadata'
 import { examineCluster } from '@odradek/operations/checkup'
 import { decodeRecords, encodeBatch, iterateBatches } from '@odradek/protocol'
+import { Kafka } from '@odradek/queue'
 import { clientsOf } from '@odradek/server/clients'
 import { type Incident, incident } from '../incident.ts'
 

@@ -1,6 +1,7 @@
 // A planned restart logs no warning in any node or client, and an outage does.
 import assert from 'node:assert/strict'
-import { Kafka, string, topic } from '@odradek/client'
+import { string, topic } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { RestService, readRestSettings } from '@odradek/rest-server'
 import { KafkaStreams, StreamsBuilder } from '@odradek/streams'
 import { sweepSeeds } from '@odradek/testkit'

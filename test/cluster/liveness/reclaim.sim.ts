@@ -1,6 +1,6 @@
 // A new leader withholds the jobs that may still be running, and no others.
 import assert from 'node:assert/strict'
-import { Kafka } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { sweepSeeds } from '@odradek/testkit'
 import { hostOf, PORT } from '../sim-cluster.ts'
 import { startCluster } from './cluster.ts'

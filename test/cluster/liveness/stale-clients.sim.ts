@@ -1,6 +1,6 @@
 // Clients that have had no reason to refresh their metadata still follow a failover.
 import assert from 'node:assert/strict'
-import { Kafka } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { sweepSeeds } from '@odradek/testkit'
 import { hostOf, PORT, TOPIC } from '../sim-cluster.ts'
 import { findRoles, PARTITIONS, startCluster } from './cluster.ts'

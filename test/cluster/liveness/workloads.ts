@@ -1,7 +1,8 @@
 // One application of each kind, with the client's default timeouts. A workload repeats a round that touches every
 // partition, so a round ends only if all of its leaders and coordinators work.
 import assert from 'node:assert/strict'
-import { Kafka, string, topic } from '@odradek/client'
+import { string, topic } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { KafkaStreams, StreamsBuilder } from '@odradek/streams'
 import { sleep, type World } from '@odradek/world'
 import { attempt, readAll } from '../loads/clients.ts'

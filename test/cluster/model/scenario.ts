@@ -1,8 +1,8 @@
 // What the steps of a scenario work with: the cluster, the operator's clients, and the model.
 import { type Job, openArchive } from '@odradek/backup'
 import type { Prng } from '@odradek/base'
-import { Kafka } from '@odradek/client'
 import { Admin, Cluster } from '@odradek/client/internal'
+import { Kafka } from '@odradek/queue'
 import { sleep } from '@odradek/world'
 import type { SimNode } from '@odradek/world/sim'
 import { type Backup, GROUP, type Moment, type Row, type Settings, type State, type Topic } from './model.ts'

@@ -1,6 +1,6 @@
 // A queue with schedules and workers that crash, and a topic whose delayed records outlast its retention.
 import assert from 'node:assert/strict'
-import type { Kafka } from '@odradek/client'
+import type { Kafka } from '@odradek/queue'
 import { sleep } from '@odradek/world'
 import type { SimNode } from '@odradek/world/sim'
 import { QueueOperator } from './queue-operator.ts'

@@ -1,7 +1,7 @@
 // An operator who pauses and limits a queue. A pause often lasts through several episodes.
 import assert from 'node:assert/strict'
 import type { Prng } from '@odradek/base'
-import type { Queue, QueueLimits } from '@odradek/client'
+import type { Queue, QueueLimits } from '@odradek/queue'
 import { releaseOf } from './old-nodes.ts'
 import { DAY_MS, MINUTE_MS, type Scenario } from './scenario.ts'
 

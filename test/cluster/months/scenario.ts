@@ -1,9 +1,10 @@
 // What the steps of a seed work with: the cluster that the seed has chosen, its clients, its clocks and the oracle.
 import assert from 'node:assert/strict'
 import type { Prng } from '@odradek/base'
-import { Kafka, type Producer } from '@odradek/client'
+import type { Producer } from '@odradek/client'
 import type { Admin } from '@odradek/client/internal'
 import { imageHash } from '@odradek/metadata'
+import { Kafka } from '@odradek/queue'
 import type { SimNode, Simulation } from '@odradek/world/sim'
 import { hostOf, PORT, SimCluster, type SimServer } from '../sim-cluster.ts'
 import { DeletionOracle } from './deletion-oracle.ts'

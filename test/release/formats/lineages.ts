@@ -1,6 +1,6 @@
 // A delayed job and a dead letter, with the headers by which a point-in-time restore follows a job across its ids.
 import assert from 'node:assert/strict'
-import { readLineage } from '@odradek/client/internal'
+import { readLineage } from '@odradek/queue/internal'
 import { eventually } from '@odradek/testkit'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { archived, withPortableStack } from './archive.ts'

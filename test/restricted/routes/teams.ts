@@ -4,7 +4,8 @@
 // records and schemas contain `salary`. No response may contain a name that the user neither sent nor may describe.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type AclBinding, Kafka } from '@odradek/client'
+import type { AclBinding } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { Registry, type Rights } from '@odradek/registry-server'
 import { CLUSTER_NAME, expandGrant, listRoleParameters, ROLE_NAMES, type RoleName } from '@odradek/security'
 import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'

@@ -1,8 +1,8 @@
 // A backup of a running cluster, using only standard Kafka requests: read, plan, store, and then prune.
 import { BufferPool, errorText, formatAddress } from '@odradek/base'
-import { queueLayout } from '@odradek/client/internal'
 import { readGeneration } from '@odradek/operations/generation'
 import { listQueueNames } from '@odradek/operations/queues'
+import { queueLayout } from '@odradek/queue/internal'
 import { Lease } from '../archive/leases.ts'
 import { COORDINATOR_TOPICS, FORMAT_VERSION, type Manifest } from '../archive/manifest.ts'
 import { isDiskFull } from '../archive/objects.ts'

@@ -1,7 +1,8 @@
 // Jobs with ids and schedules are added, replaced, cancelled and run between two backups, while the queue may clean up.
 // Each moment in between is then restored as a copy, whose ids are compared with the model's.
 import assert from 'node:assert/strict'
-import { PermanentError, type Queue, RetryLater } from '@odradek/client'
+import { PermanentError, RetryLater } from '@odradek/client'
+import type { Queue } from '@odradek/queue'
 import { type Fixture, scenario, WITH_SHARES } from '../support/restore-fixture.ts'
 
 const HOUR_MS = 3_600_000

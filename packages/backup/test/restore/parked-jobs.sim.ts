@@ -1,6 +1,7 @@
 // What a restore does with the jobs that workers have set aside.
 import assert from 'node:assert/strict'
-import { backoff, Kafka } from '@odradek/client'
+import { backoff } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { withoutWorkerExtensions } from '../../../../test/cluster/without-worker-extensions.ts'
 import { blockedBy } from '../support/findings.ts'
 import { type Fixture, scenario, WITH_SHARES } from '../support/restore-fixture.ts'

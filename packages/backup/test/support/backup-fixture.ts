@@ -1,7 +1,7 @@
 // A simulated cluster with a machine for clients, and one that runs backups and restores and has their folder.
 import { type BackupOptions, backUp, type Job, openArchive, type RestoreOptions, restore } from '@odradek/backup'
-import { Kafka } from '@odradek/client'
 import { Admin, Cluster } from '@odradek/client/internal'
+import { Kafka } from '@odradek/queue'
 import { SimulatedStore } from '@odradek/remote/sim'
 import { sleep } from '@odradek/world'
 import type { SimNode, Simulation } from '@odradek/world/sim'

@@ -7,9 +7,9 @@ import { isRetryTopics, type RetryTopicsRun } from '../consumer/run/retry-topics
 import type { HandlerFailure, RunOptions } from '../consumer/run/run-options.ts'
 import { KafkaError } from '../errors.ts'
 import { invalidConfig } from '../options.ts'
-import { errorDetailHeaders } from '../queue/error-details.ts'
 import { toTopicName } from '../types.ts'
 import { type DeadLetter, type DeadLetterSender, describeFailure, isTooLarge } from './copies.ts'
+import { errorDetailHeaders } from './error-details.ts'
 import { identityHeaders } from './identity.ts'
 
 type AnyRecord = ConsumerRecord<unknown, unknown>

@@ -3,15 +3,18 @@
 //
 // Nothing here affects a program without an inbox: jobs are tracked only after `trackJobs`, and only the dead letters of
 // identified records get an id header.
-import { parseOccurrenceMs, type RecordHeader } from '@odradek/protocol'
+import type { RecordHeader } from '@odradek/protocol'
 import { type ConsumerRecord, overrideFields, readSource } from '../consumer/record.ts'
-import { type Job, jobId } from '../queue/jobs.ts'
-import { readLineage } from '../queue/lineage.ts'
-import { RETRY_HEADER } from '../queue/retry-header.ts'
 import type { Serialized } from '../serdes/serde.ts'
 
 type AnyRecord = ConsumerRecord<unknown, unknown>
-export type Message = AnyRecord | Job<unknown>
+type Message = AnyRecord | Job
+
+/** The fields of a queue's job that its identity needs. */
+interface Job {
+  readonly queue?: string
+  readonly headers: readonly RecordHeader[]
+}
 
 /** The header with the id that the outbox gave a message. It stays the same in retry topics and replays. */
 export const MESSAGE_ID_HEADER = 'odradek.message.id'
@@ -27,6 +30,7 @@ export class SerializedResult {
 
 interface JobSource {
   readonly record: AnyRecord
+  readonly readId: (record: AnyRecord) => string
   /** Set if the queue stores the job's result. */
   serializeResult?: (result: unknown) => Serialized | null
 }
@@ -47,23 +51,22 @@ export function trackJobs(): void {
   jobSources ??= new WeakMap()
 }
 
-export function linkJob({ headers }: Job<unknown>, record: AnyRecord): void {
-  jobSources?.set(headers, { record })
+export function linkJob({ headers }: Job, record: AnyRecord, readId: JobSource['readId']): void {
+  jobSources?.set(headers, { record, readId })
 }
 
-export function findJobSource({ headers }: Job<unknown>): JobSource | undefined {
+export function findJobSource({ headers }: Job): JobSource | undefined {
   return jobSources?.get(headers)
 }
 
 /** Undefined for anything that `run` or `work` has not passed to a handler. */
 export function identify<M extends Message>(message: M): Identity<M> | undefined {
   const isRecord = 'topic' in message
-  const source: JobSource | undefined = isRecord ? { record: message } : findJobSource(message)
+  const source: JobSource | undefined = isRecord ? { record: message, readId: readRecordId } : findJobSource(message)
   const batch = source && readSource(source.record)
   if (source === undefined || batch === undefined) return undefined
 
-  const { record, serializeResult } = source
-  const readId = isRecord ? readRecordId : readJobId
+  const { record, readId, serializeResult } = source
   idReaders.set(batch, readId)
 
   // Any client may forward the id header, so the topic and the contents are part of the identity.
@@ -93,13 +96,6 @@ function readRecordId(record: AnyRecord): string {
 function readRetryHeader(record: AnyRecord, name: string): string | undefined {
   const isRetry = record.header('retry.topic')?.toString() === record.topic
   return isRetry ? record.header(`retry.original.${name}`)?.toString() : undefined
-}
-
-/** A lineage survives `retryFailed`. It outranks the header for a schedule, whose jobs all have the same headers. */
-function readJobId(record: AnyRecord): string {
-  const lineage = record.headers.find(({ key }) => key === RETRY_HEADER)?.value?.toString()
-  const given = parseOccurrenceMs(lineage) === undefined ? record.header(MESSAGE_ID_HEADER)?.toString() : undefined
-  return given || (readLineage(record)?.id ?? jobId(record))
 }
 
 function withoutId<M extends Message>(message: M): M {

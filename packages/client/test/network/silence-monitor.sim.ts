@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MetadataRequest, MetadataResponse } from '@odradek/protocol'
+import type { Kafka } from '@odradek/queue'
 import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import { ClientConnection } from '@odradek/transport'
-import type { Kafka } from '../../src/index.ts'
 
 const A0 = { topic: 'a', partition: 0 }
 const settings = { 'broker.session.timeout.ms': '4000', 'broker.heartbeat.interval.ms': '500' }

@@ -1,8 +1,9 @@
 // An application on real brokers in virtual time, whose connections the test can watch and falsify.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Kafka } from '@odradek/queue'
 import { type ClusterOptions, type Machine, type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
-import type { Kafka, KafkaOptions, TopicPartition } from '../../src/index.ts'
+import type { KafkaOptions, TopicPartition } from '../../src/index.ts'
 import { Cluster, type ClusterOptions as NetworkOptions } from '../../src/network/cluster.ts'
 import { Wire } from './wire.ts'
 

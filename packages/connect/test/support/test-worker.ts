@@ -3,7 +3,6 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Kafka } from '@odradek/client'
 import {
   FileBacking,
   type HerderOptions,
@@ -15,6 +14,7 @@ import {
   StandaloneHerder
 } from '@odradek/connect'
 import { binaryDataConverter, cloudEventsConverter, registryConverters } from '@odradek/connectors'
+import { Kafka } from '@odradek/queue'
 import { ownConnectors } from '@odradek/server/connect/own-connectors'
 import type { Check } from '@odradek/testkit'
 import { createNodeWorld, type TestClock } from '@odradek/world/node'

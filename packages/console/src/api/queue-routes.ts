@@ -1,5 +1,5 @@
 // The HTTP API routes for job queues.
-import type { LimitChanges } from '@odradek/client'
+
 import { wholeNumber } from '@odradek/operations'
 import {
   cancelJobs,
@@ -15,6 +15,7 @@ import {
   readJobBreakdown,
   resolveFailedJobs
 } from '@odradek/operations/queues'
+import type { LimitChanges } from '@odradek/queue'
 import { HttpError } from '../http.ts'
 import type { Call } from '../router.ts'
 import type { Operation } from './openapi.ts'

@@ -1,7 +1,7 @@
 // JSON Schemas for the responses of the HTTP API. The compiler checks that each schema has exactly the required and
 // optional fields of its type. Unknown values are omitted from a response, and later releases may add fields.
 
-import type { AclBinding, ClientQuota, GroupListing, QueueLimits, QueuePause, QuorumInfo } from '@odradek/client'
+import type { AclBinding, ClientQuota, GroupListing, QuorumInfo } from '@odradek/client'
 import type {
   Access,
   BrokerRow,
@@ -55,6 +55,7 @@ import type {
   ScheduleRow
 } from '@odradek/operations/queues'
 import type { Undecoded } from '@odradek/operations/undecoded'
+import type { QueueLimits, QueuePause } from '@odradek/queue'
 
 export interface Schema {
   readonly [keyword: string]: unknown

@@ -1,7 +1,7 @@
 // A queue's pause and limits, and the forms that change them.
 
-import type { Queue, QueueLimits } from '@odradek/client'
 import { controlQueue, describeRate, parseLimits, parsePauseMs, type QueueRow } from '@odradek/operations/queues'
+import type { Queue, QueueLimits } from '@odradek/queue'
 import { HttpError } from '../http.ts'
 import { requireAsShown, shownInput } from '../previews.ts'
 import type { Route } from '../router.ts'

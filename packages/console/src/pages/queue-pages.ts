@@ -1,6 +1,5 @@
 // The job queues with their counts, the jobs and schedules of one queue, and their buttons.
 import { KafkaError } from '@odradek/client'
-import { queueLayout } from '@odradek/client/internal'
 import { paginate, sumKnown, wholeNumber } from '@odradek/operations'
 import type { Content } from '@odradek/operations/contents'
 import {
@@ -22,6 +21,7 @@ import {
   resolveFailedJobs,
   type ScheduleRow
 } from '@odradek/operations/queues'
+import { queueLayout } from '@odradek/queue/internal'
 import { HttpError } from '../http.ts'
 import { topicGapHint } from '../list-gaps.ts'
 import type { Call, Route } from '../router.ts'

@@ -1,5 +1,7 @@
 // A small shop that gives every page of the console some content.
-import { Kafka, string } from '@odradek/client'
+
+import { string } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { Consumed, Grouped, KafkaStreams, Materialized, StreamsBuilder } from '@odradek/streams'
 
 export const shopPages = {

@@ -2,8 +2,8 @@
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import type { Kafka } from '@odradek/client'
 import { FileBacking, handleRequest, OffsetStore, Plugins, StandaloneHerder } from '@odradek/connect'
+import type { Kafka } from '@odradek/queue'
 import { ownConnectors } from '@odradek/server/connect/own-connectors'
 import { createNodeWorld } from '@odradek/world/node'
 

@@ -1,6 +1,5 @@
 // odradek queue: ls, jobs, priorities, groups, errors, schedules, cancel, retry, discard, pause, resume, limit, empty, delete.
-import type { QueueLimits } from '@odradek/client'
-import { queueLayout } from '@odradek/client/internal'
+
 import {
   cancelJobs,
   controlQueue,
@@ -26,6 +25,8 @@ import {
   type ScheduleRow,
   tryBacklog
 } from '@odradek/operations/queues'
+import type { QueueLimits } from '@odradek/queue'
+import { queueLayout } from '@odradek/queue/internal'
 import { type Arguments, outputOption, parsePattern, runVerb, usageError, type Verb } from './support/arguments.ts'
 import { adminSettings, withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Kafka } from '@odradek/client'
+import { Kafka } from '@odradek/queue'
 import { SchemaRegistry } from '@odradek/schema-registry'
 import { schemaClients } from '@odradek/server/console'
 import { startConsole } from '@odradek/testkit/console'

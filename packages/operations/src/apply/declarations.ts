@@ -1,15 +1,16 @@
 // The declarations from YAML and modules, in one model. Each declaration records its file and line.
 import { isDeepStrictEqual } from 'node:util'
 import { setAsideTopic } from '@odradek/base'
-import type { AclBinding, LimitChanges } from '@odradek/client'
+import type { AclBinding } from '@odradek/client'
+import { PAUSE_SETTINGS, resultsTopic } from '@odradek/protocol'
+import type { LimitChanges } from '@odradek/queue'
 import {
   failedTopicSettings,
   KEEP_RECORDS,
   queueLayout,
   resultsTopicSettings,
   toLimitSettings
-} from '@odradek/client/internal'
-import { PAUSE_SETTINGS, resultsTopic } from '@odradek/protocol'
+} from '@odradek/queue/internal'
 import type { Grant } from '@odradek/security'
 import { Refusal } from '../refusal.ts'
 import { type ShownSchema, schemaLines } from '../schema-difference.ts'

@@ -2,7 +2,7 @@
 // and a new topic gets the required settings that its declaration omits.
 
 import { counted } from '@odradek/base'
-import { findQueues } from '@odradek/client/internal'
+import { findQueues } from '@odradek/queue/internal'
 import { findOwnerRequirements, type OwnerRequirements } from '../cluster/topic-owners.ts'
 import { type DeclaredTopic, fieldPlace, type Problem } from './declarations.ts'
 

@@ -1,5 +1,5 @@
 // Reports queues that have failed jobs.
-import { queueLayout } from '@odradek/client/internal'
+import { queueLayout } from '@odradek/queue/internal'
 import { BRIEFLY, type Clients } from '../cluster/clients.ts'
 import { identifyQueues } from '../queues/queue-names.ts'
 import { isUnsupported } from '../queues/share-progress.ts'

@@ -1,4 +1,5 @@
-import type { Admin, Consumer, ConsumerOptions, Producer, Queue, ResultQueue, ResultsOptions } from '@odradek/client'
+import type { Admin, Consumer, ConsumerOptions, Producer } from '@odradek/client'
+import type { Queue, ResultQueue, ResultsOptions } from '@odradek/queue'
 import type { World } from '@odradek/world'
 import type { HistoryBatch } from '../events.ts'
 import type { Decoder } from '../records/contents.ts'

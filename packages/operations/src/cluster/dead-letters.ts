@@ -3,14 +3,9 @@
 
 import { replayProgressGroup, topicPartitionKey } from '@odradek/base'
 import type { ReplayResult } from '@odradek/client'
-import {
-  listDeniedTopics,
-  permissionDenied,
-  queueLayout,
-  replayDeadLetters,
-  requireTopicPermission
-} from '@odradek/client/internal'
+import { listDeniedTopics, permissionDenied, replayDeadLetters, requireTopicPermission } from '@odradek/client/internal'
 import { findQueueCandidate } from '@odradek/protocol'
+import { queueLayout } from '@odradek/queue/internal'
 import { requireGroupPermission } from '../permissions.ts'
 import { checkShareMove, requireNoQueueTopic } from '../queues/guards.ts'
 import { findQueueOfGroup } from '../queues/queue-names.ts'

@@ -3,8 +3,9 @@
 // again after a minute, or sooner for an open stream.
 import { createHash } from 'node:crypto'
 import { OdradekError, Shares } from '@odradek/base'
-import { Kafka, type KafkaOptions, type SaslOptions } from '@odradek/client'
+import type { KafkaOptions, SaslOptions } from '@odradek/client'
 import { worldOf } from '@odradek/client/internal'
+import { Kafka } from '@odradek/queue'
 import type { Clock, TimerHandle, World } from '@odradek/world'
 
 interface Credentials {

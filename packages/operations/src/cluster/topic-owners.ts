@@ -2,7 +2,7 @@
 // name or by a key. This heuristic can be wrong, and such topics are also deleted on purpose, so the console asks for
 // confirmation instead of rejecting a change.
 import { findJobsTopic, SCHEMAS_TOPIC } from '@odradek/base'
-import { KEEP_RECORDS } from '@odradek/client/internal'
+import { KEEP_RECORDS } from '@odradek/queue/internal'
 import { readAll } from '../records/read.ts'
 import type { Clients } from './clients.ts'
 import type { TopicView } from './topics.ts'

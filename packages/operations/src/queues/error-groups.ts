@@ -3,7 +3,7 @@
 // A group's id has a hash of its pattern and of the failed-jobs topic's id, and the offset after its last job in each
 // partition. The id therefore selects no job that was not counted in the group, and nothing is stored between calls.
 import { createHash } from 'node:crypto'
-import type { FailedJobSummary } from '@odradek/client/internal'
+import type { FailedJobSummary } from '@odradek/queue/internal'
 import { Refusal } from '../refusal.ts'
 
 export interface ErrorGroup {

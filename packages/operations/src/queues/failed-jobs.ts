@@ -1,5 +1,5 @@
 // Lists the errors of a queue's failed jobs, and retries or removes failed jobs.
-import { type FailedJobSummary, queueLayout, SCAN_FAILED } from '@odradek/client/internal'
+import { type FailedJobSummary, queueLayout, SCAN_FAILED } from '@odradek/queue/internal'
 import { Refusal } from '../refusal.ts'
 import { ERROR_GROUPS_MAX, ErrorCounter, type ErrorGroups, matchErrorGroup } from './error-groups.ts'
 import { openExisting, type QueueClients } from './queues.ts'

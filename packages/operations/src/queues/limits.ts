@@ -1,6 +1,7 @@
 // An operator's changes of a queue's pause and limits, and their typed forms. A mistyped name never creates a queue.
-import type { LimitChanges, Queue, QueueLimits } from '@odradek/client'
+
 import { QUEUE_LIMITS_MAX, type QueueRate } from '@odradek/protocol'
+import type { LimitChanges, Queue, QueueLimits } from '@odradek/queue'
 import { Refusal } from '../refusal.ts'
 import { parseDuration, wholeNumber } from '../typed-values.ts'
 import { openExisting, type QueueClients } from './queues.ts'

@@ -1,8 +1,9 @@
 // Operations on the queues of `kafka.queue`: counting and listing jobs.
 
 import { errorText, OdradekError } from '@odradek/base'
-import type { Admin, ListedJob, Queue, QueueLimits } from '@odradek/client'
-import { queueLayout } from '@odradek/client/internal'
+import type { Admin } from '@odradek/client'
+import type { ListedJob, Queue, QueueLimits } from '@odradek/queue'
+import { queueLayout } from '@odradek/queue/internal'
 import { type Content, toContent } from '../records/contents.ts'
 import { Refusal } from '../refusal.ts'
 import { listQueueNames } from './queue-names.ts'

@@ -1,8 +1,9 @@
 // Empties and deletes queues. Both can be repeated after an interruption.
 import { setAsideTopic } from '@odradek/base'
 import type { Admin, KafkaError } from '@odradek/client'
-import { queueLayout, requireTopicPermission } from '@odradek/client/internal'
+import { requireTopicPermission } from '@odradek/client/internal'
 import { resultsTopic } from '@odradek/protocol'
+import { queueLayout } from '@odradek/queue/internal'
 import { requireDeletableTopics, requireGroupPermission } from '../permissions.ts'
 import { Refusal } from '../refusal.ts'
 import { openExisting, type QueueClients } from './queues.ts'

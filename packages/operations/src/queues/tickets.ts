@@ -1,6 +1,7 @@
 // Looks up the job of a ticket, in a queue with results.
-import { buffer, type TicketStatus } from '@odradek/client'
+import { buffer } from '@odradek/client'
 import { resultsTopic } from '@odradek/protocol'
+import type { TicketStatus } from '@odradek/queue'
 import type { Clients } from '../cluster/clients.ts'
 import { type Content, toContent } from '../records/contents.ts'
 import { openExisting } from './queues.ts'

@@ -1,6 +1,5 @@
 // A simulated cluster with an operator's clients.
 import assert from 'node:assert/strict'
-import { Kafka } from '@odradek/client'
 import { INHERITED_SETTING, loadBrokerConfig } from '@odradek/config'
 import { type ActiveFault, type ApiName, injectInto, type RequestFault } from '@odradek/embedded/request-faults'
 import { formatStorage } from '@odradek/metadata'
@@ -14,6 +13,7 @@ import {
   type TaskProgress,
   TaskSlot
 } from '@odradek/operations/tasks'
+import { Kafka } from '@odradek/queue'
 import { SimulatedStore } from '@odradek/remote/sim'
 import { readMetaProperties } from '@odradek/storage'
 import { sweepSeeds } from '@odradek/testkit'

@@ -120,7 +120,7 @@ function findBeforeTime(headers: readonly Header[], name: string): number {
   return at >= 0 && headers.at(at + 1)?.key === DELIVER_AT_HEADER ? at : -1
 }
 
-/** The headers of a schedule's job: the schedule's own, and a lineage (client/src/queue/lineage.ts) with its time. */
+/** The headers of a schedule's job: the schedule's own, and a lineage (queue/src/lineage.ts) with its time. */
 export function toOccurrenceHeaders(schedule: readonly Header[], lineageId: string, dueMs: number): Header[] {
   return [
     ...withoutJobCommand(schedule),

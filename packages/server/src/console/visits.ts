@@ -1,6 +1,6 @@
 // A console whose Kafka clients are created on the first request and closed ten minutes after the last request
 // finishes. An idle console has no connections, requests or timers, unless it must sample metrics for its charts.
-import { Kafka } from '@odradek/client'
+
 import {
   Console,
   type ConsoleOptions,
@@ -10,6 +10,7 @@ import {
 } from '@odradek/console'
 import { type Clients, Samples } from '@odradek/operations'
 import { type LoginOptions, Logins, onListener } from '@odradek/operations/logins'
+import { Kafka } from '@odradek/queue'
 import type { Logger } from '@odradek/world'
 import { adminSettings, clientsOf, type Settings } from '../services/clients.ts'
 import { type RegistryAccess, schemaClients } from './schemas.ts'

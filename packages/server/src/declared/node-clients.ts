@@ -1,7 +1,9 @@
 // The clients that apply declarations at startup. They log in as the node, at its inter-broker listener.
-import { Kafka, type KafkaOptions } from '@odradek/client'
+
+import type { KafkaOptions } from '@odradek/client'
 import type { HostPort } from '@odradek/config'
 import type { ApplyClients } from '@odradek/operations/apply'
+import { Kafka } from '@odradek/queue'
 import type { RegistryOptions } from '@odradek/registry-server'
 import type { World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'

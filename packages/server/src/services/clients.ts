@@ -1,8 +1,9 @@
 // The Kafka clients used by the console and by health checks.
-import type { ConsumerOptions, Kafka } from '@odradek/client'
+import type { ConsumerOptions } from '@odradek/client'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import { Catalog, type Clients, LagWatch } from '@odradek/operations'
 import { TaskSlot } from '@odradek/operations/tasks'
+import type { Kafka } from '@odradek/queue'
 import type { World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import type { EventSource } from './event-source.ts'

@@ -3,7 +3,7 @@
 // effect, `{}`, counts requests.
 import assert from 'node:assert/strict'
 import { BrokerServer, type InterceptedRequest, isNodeClientId, type RequestInterceptor } from '@odradek/broker'
-import { type Admin, type ConsumerRecord, Kafka, type KafkaOptions } from '@odradek/client'
+import type { Admin, ConsumerRecord, KafkaOptions } from '@odradek/client'
 import { loadBrokerConfig } from '@odradek/config'
 import {
   type ActiveFault,
@@ -14,6 +14,7 @@ import {
 } from '@odradek/embedded/request-faults'
 import { formatStorage } from '@odradek/metadata'
 import { apiKeys } from '@odradek/protocol'
+import { Kafka } from '@odradek/queue'
 import type { LogLevel, World } from '@odradek/world'
 import type { Simulation } from '@odradek/world/sim'
 import { simulate } from './simulate.ts'

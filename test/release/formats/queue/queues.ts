@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { eventually } from '@odradek/testkit'
 import { assertFields } from '@odradek/testkit/assert-fields'
+import { writeParkedJobs } from '@odradek/testkit/parked-jobs'
 import { type Job, PermanentError } from 'odradek'
-import { writeParkedJobs } from '../../../../packages/client/test/support/parked-jobs.ts'
 import { archived, withPortableStack } from '../archive.ts'
 import { startNode, type TestNode } from '../test-node.ts'
 

@@ -1,7 +1,7 @@
 // The processes of the user's program, under a supervisor that restarts one that has exited.
 import { cpSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Kafka } from '@odradek/client'
+import type { Kafka } from '@odradek/queue'
 import { PROGRAMS, type Program } from '../programs/all.ts'
 import type { Controls, Member } from '../programs/member.ts'
 import { applyRecommendations } from '../programs/recommended.ts'

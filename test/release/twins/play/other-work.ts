@@ -1,5 +1,5 @@
 // Other code in the process of a program: an endless timer, or a second consumer with a slow handler and a backlog.
-import type { Kafka } from '@odradek/client'
+import type { Kafka } from '@odradek/queue'
 import type { SimNode } from '@odradek/world/sim'
 import type { CommonPlan, Member } from '../programs/member.ts'
 import { MINUTE, range } from '../scenario.ts'

@@ -1,5 +1,6 @@
 // Everything that takes part in one play.
-import type { Admin, Kafka } from '@odradek/client'
+import type { Admin } from '@odradek/client'
+import type { Kafka } from '@odradek/queue'
 import type { Simulation } from '@odradek/world/sim'
 import type { Scenario } from '../scenario.ts'
 import type { Cluster } from './cluster.ts'

@@ -1,5 +1,6 @@
 // Creates the scenario's topics, and writes the input of its program.
-import type { Admin, Kafka, Producer } from '@odradek/client'
+import type { Admin, Producer } from '@odradek/client'
+import type { Kafka } from '@odradek/queue'
 import { toJsonValue } from '../programs/connect.ts'
 import { isCompacted, range, type Scenario } from '../scenario.ts'
 import type { Cluster } from './cluster.ts'

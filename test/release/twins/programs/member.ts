@@ -1,5 +1,5 @@
 // What a program gets from the play. A program runs as one process, its member, until the member's signal aborts.
-import type { Kafka } from '@odradek/client'
+import type { Kafka } from '@odradek/queue'
 import type { Machine } from '../play/cluster.ts'
 import type { Ledger } from '../play/ledger.ts'
 import type { Recorder } from '../play/recorder.ts'

@@ -2,7 +2,6 @@
 // batches depend only on the plan, so a second run writes the same offsets.
 
 import { findJobsTopic, SET_ASIDE_STATE_HEADER, type Uuid } from '@odradek/base'
-import { countRetries, readRetryState } from '@odradek/client/internal'
 import {
   decodeRecords,
   ExtensionValue,
@@ -12,6 +11,7 @@ import {
   RecordBatch,
   readJobPriority
 } from '@odradek/protocol'
+import { countRetries, readRetryState } from '@odradek/queue/internal'
 import { coversTopic } from '../../catalog/coverage.ts'
 import type { Job } from '../../job.ts'
 import { appendBatches, type LogName } from '../../leaders.ts'

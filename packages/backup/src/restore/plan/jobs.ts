@@ -6,7 +6,7 @@
 // never dropped.
 //
 // A custom id, which the caller of `add` chooses, has at most one pending job. A newer job may have replaced a saved one.
-import type { JobOrigin, Lineage } from '@odradek/client/internal'
+import type { JobOrigin, Lineage } from '@odradek/queue/internal'
 
 /** One saved record of a job. */
 export interface JobForm {

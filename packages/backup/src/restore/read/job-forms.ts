@@ -1,14 +1,5 @@
 // Reads every form in which the backups around a time hold the jobs of a queue (plan/jobs.ts).
-import {
-  callerHeaders,
-  countRetries,
-  type JobOrigin,
-  jobId,
-  LINEAGE_REPORT_HEADER,
-  parseLineage,
-  readLineage,
-  readRetryState
-} from '@odradek/client/internal'
+
 import {
   classifyFailedRecord,
   decodeRecords,
@@ -23,6 +14,16 @@ import {
   readJobId,
   withoutJobCommand
 } from '@odradek/protocol'
+import {
+  callerHeaders,
+  countRetries,
+  type JobOrigin,
+  jobId,
+  LINEAGE_REPORT_HEADER,
+  parseLineage,
+  readLineage,
+  readRetryState
+} from '@odradek/queue/internal'
 import type { Archive } from '../../archive/archive.ts'
 import { type GroupPosition, isAcknowledged } from '../plan/groups.ts'
 import type { CustomId, JobForm } from '../plan/jobs.ts'

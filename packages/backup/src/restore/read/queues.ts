@@ -1,7 +1,6 @@
 // Finds what a point-in-time restore has to change in a queue's records, so that it has each job once (plan/jobs.ts).
 // All topics of the queue are read, even if only one is restored. The recovered jobs are kept in memory.
 import { SHARE_STATE_TOPIC, setAsideTopic, TRANSACTION_STATE_TOPIC } from '@odradek/base'
-import { toRetryHeaders } from '@odradek/client/internal'
 import {
   decodeRecords,
   decodeVersioned,
@@ -11,6 +10,7 @@ import {
   TransactionLogKey,
   TransactionLogValue
 } from '@odradek/protocol'
+import { toRetryHeaders } from '@odradek/queue/internal'
 import type { Archive } from '../../archive/archive.ts'
 import { findTopic, type Manifest, mayLackTopic, savedLogs } from '../../archive/manifest.ts'
 import type { Finding } from '../../findings/findings.ts'

@@ -1,6 +1,7 @@
 // Deployments that change the option `retry` of a run while records wait in its retry topics.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { writeParkedJobs } from '@odradek/testkit/parked-jobs'
 import {
   type Admin,
   backoff,
@@ -12,7 +13,6 @@ import {
   string,
   topic
 } from 'odradek'
-import { writeParkedJobs } from '../../support/parked-jobs.ts'
 
 type Retry = RunOptions['retry']
 type Handler = (record: ConsumerRecord<Buffer, string>) => unknown

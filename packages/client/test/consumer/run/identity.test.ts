@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Job } from '@odradek/queue'
+import { readMessageId, toLineageHeaders } from '@odradek/queue/internal'
 import { type ConsumerRecord, legacyRecord } from '../../../src/consumer/record.ts'
 import { createReplayCopy } from '../../../src/consumer/run/retry-topics.ts'
 import { identify, identityHeaders, linkJob, MESSAGE_ID_HEADER, trackJobs } from '../../../src/failures/identity.ts'
-import type { Job } from '../../../src/queue/jobs.ts'
-import { toLineageHeaders } from '../../../src/queue/lineage.ts'
 
 interface Fields {
   readonly topic?: string
@@ -23,7 +23,7 @@ function record({ topic = 'orders', offset = 5, timestamp = 100, value = 'a', he
 function job(fields: Fields): Job<unknown> {
   const created = { queue: 'mail', headers: [] } as unknown as Job<unknown>
   trackJobs()
-  linkJob(created, record(fields))
+  linkJob(created, record(fields), readMessageId)
   return created
 }
 

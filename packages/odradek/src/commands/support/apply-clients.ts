@@ -1,7 +1,7 @@
 // Creates the clients for odradek apply and odradek export: Kafka, the schema registry and a Connect worker.
 import { clientEnvironment } from '@odradek/cli/tool'
-import { Kafka } from '@odradek/client'
 import type { ApplyClients } from '@odradek/operations/apply'
+import { Kafka } from '@odradek/queue'
 import { parseJaasSection } from '@odradek/security'
 import type { World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'

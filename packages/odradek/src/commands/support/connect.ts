@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { closest, OdradekError } from '@odradek/base'
 import { clientEnvironment, clientSettings, watchAdvertised } from '@odradek/cli/tool'
-import type { Kafka } from '@odradek/client'
+import type { Kafka } from '@odradek/queue'
 import type { Logger } from '@odradek/world'
 import { type Arguments, usageError } from './arguments.ts'
 import type { CommandIo } from './io.ts'
@@ -105,7 +105,7 @@ export async function withKafka<T>(
   use: (kafka: Kafka, settings: Readonly<Record<string, string>>, brokers: string) => Promise<T>
 ): Promise<T> {
   const { brokers, settings } = await resolveConfigProviders(await connectionSettings(args, io), io)
-  const { Kafka, PartialFailureError } = await import('@odradek/client')
+  const { Kafka, PartialFailureError } = await import('@odradek/queue')
   const advertised = watchAdvertised(brokers)
   const withDefaults = { 'default.api.timeout.ms': '15000', ...settings }
   // A queue creates its clients from the settings of its `Kafka` instance.

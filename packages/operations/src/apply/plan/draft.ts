@@ -1,6 +1,7 @@
 // The types of a plan, and `Draft`, which collects the output of the planners for all resource kinds.
 import { errorText, OdradekError } from '@odradek/base'
-import type { Outcomes, Queue, QueueOptions } from '@odradek/client'
+import type { Outcomes } from '@odradek/client'
+import type { Queue, QueueOptions } from '@odradek/queue'
 import { firstCause } from '../../cluster/groups.ts'
 import type { ProbedRegistry } from '../../cluster/whole-lists.ts'
 import type { ShownSchema } from '../../schema-difference.ts'

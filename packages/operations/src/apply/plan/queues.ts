@@ -2,17 +2,16 @@
 // program creates.
 
 import { setAsideTopic } from '@odradek/base'
+import { findDifferences, ownSettings } from '@odradek/client/internal'
+import { QUEUE_SETTINGS, resultsTopic } from '@odradek/protocol'
 import {
   failedTopicSettings,
-  findDifferences,
   KEEP_RECORDS,
-  ownSettings,
   queueLayout,
   READ_ALL_JOBS,
   resultsTopicSettings,
   toLimitSettings
-} from '@odradek/client/internal'
-import { QUEUE_SETTINGS, resultsTopic } from '@odradek/protocol'
+} from '@odradek/queue/internal'
 import { findOwnerRequirements } from '../../cluster/topic-owners.ts'
 import { lookUpTopics } from '../../cluster/whole-lists.ts'
 import { type DeclaredQueue, type DeclaredTopic, queueTopics } from '../declarations.ts'

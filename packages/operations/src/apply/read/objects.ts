@@ -1,6 +1,6 @@
 // Converts the objects that `topic()` and `kafka.queue()` return into declarations.
 import { closest } from '@odradek/base'
-import type { LimitChanges } from '@odradek/client'
+import type { LimitChanges } from '@odradek/queue'
 import { findTopicNameProblem } from '../../access/ineffective-acls.ts'
 import {
   type Declarations,

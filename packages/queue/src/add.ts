@@ -1,0 +1,183 @@
+// Implements `add`, `addMany`, `schedule` and `cancel`: interceptors, serialization, the queue's setup, and the write.
+
+import { type CallOptions, KafkaError, type RecordMetadata, type Serializer } from '@odradek/client'
+import {
+  type Interceptors,
+  invalidConfig,
+  type JoinedProducer,
+  withOutcome,
+  writeError
+} from '@odradek/client/internal'
+import { ErrorCode, TICKET_HEADER } from '@odradek/protocol'
+import { endsWithin, unlessAborted } from '@odradek/world'
+import { readClockLeadMs } from './broker-clock.ts'
+import { type AddProgress, type Command, type Turn, toAddCommand, withId } from './commands.ts'
+import { hasErrorCode, type QueueContext } from './context.ts'
+import { type JobRecord, toDueTime, toRecord, withDueTime } from './new-jobs.ts'
+import type { NewJob } from './options.ts'
+import { isOrdered } from './order/options.ts'
+import type { QueuePool } from './pool.ts'
+import type { Placement } from './results/records.ts'
+import { sendJobs } from './send-jobs.ts'
+import type { Setup } from './setup.ts'
+
+export interface AddHost<In> {
+  readonly context: QueueContext
+  readonly pool: QueuePool
+  readonly setup: Setup
+  readonly serde: Serializer<In>
+  readonly interceptors: Interceptors | undefined
+}
+
+/** Gives the single job of `submit` its ticket. */
+export interface Ticketing {
+  create(): Promise<string>
+  onAdded(placement: Placement): Promise<void>
+}
+
+interface AddCall extends CallOptions {
+  readonly ticketing?: Ticketing | undefined
+  readonly producer: JoinedProducer
+  readonly isOwnProducer: boolean
+  /** Set by `schedule` and `cancel`, which pass one job. That of a cancellation is ignored. */
+  readonly command?: Command | undefined
+}
+
+const CANCELLATION: JobRecord = { key: undefined, value: null, headers: undefined }
+/** A job with an id is always held, so it needs a delivery time, to which its lineage is bound. */
+const AT_ONCE = { ms: 0, isRelative: false }
+const SLOW_WRITE_MS = 500
+
+export async function addJobs<In>(host: AddHost<In>, jobs: readonly NewJob<In>[], call: AddCall): Promise<void> {
+  const { interceptors, context } = host
+  if (interceptors === undefined || call.command?.text === 'cancel') return void (await writeInTime(host, jobs, call))
+
+  const written = Promise.withResolvers<RecordMetadata[]>()
+  const intercepted = [...jobs]
+  const acknowledged = jobs.map((job, at) =>
+    interceptors.around(
+      context.layout.topic,
+      { key: job.key, value: job.value, headers: job.headers },
+      (_, { key, value, headers }) => {
+        intercepted[at] = { ...job, key, value, headers } as NewJob<In>
+        return written.promise.then((results) => results[at])
+      }
+    )
+  )
+  // A job that the interceptors did not pass on must not be written without their changes.
+  const refusal = acknowledged.find((_, at) => intercepted[at] === jobs[at])
+  written.resolve(refusal?.then(() => []) ?? writeInTime(host, intercepted, call))
+  await Promise.all([written.promise, ...acknowledged])
+}
+
+async function writeInTime<In>(
+  host: AddHost<In>,
+  jobs: readonly NewJob<In>[],
+  call: AddCall
+): Promise<RecordMetadata[]> {
+  const { cluster, layout } = host.context
+  const progress = { writes: 0 }
+  const hasIds = call.command !== undefined || jobs.some((job) => job.id !== undefined || isOrdered(job))
+  const turn = hasIds && call.isOwnProducer ? host.pool.commandOrder.takeTurn(layout.name) : undefined
+  try {
+    if (call.timeoutMs === undefined) return await write(host, jobs, call, progress, turn)
+    return await cluster.within('add()', call, (signal) => write(host, jobs, { ...call, signal }, progress, turn))
+  } catch (cause) {
+    const outcome = progress.writes > 0 ? 'unknown' : 'not-done'
+    if (!hasErrorCode(cause, ErrorCode.REQUEST_TIMED_OUT)) throw writeError(cause, outcome, call.signal)
+
+    const effect = outcome === 'unknown' ? 'The jobs may still be added' : 'No job was added'
+    const problem = (cluster.obstacle ?? cause).message
+    const message = `Adding to the queue ${layout.name} timed out (${problem}). ${effect}. Check that the brokers are reachable`
+    throw withOutcome(new KafkaError(cause.errorCode, { message, cause }), outcome)
+  } finally {
+    turn?.pass()
+  }
+}
+
+async function write<In>(
+  host: AddHost<In>,
+  jobs: readonly NewJob<In>[],
+  call: AddCall,
+  progress: AddProgress,
+  turn: Turn | undefined
+): Promise<RecordMetadata[]> {
+  const { context, setup, pool } = host
+  const { producer, isOwnProducer, signal, ticketing } = call
+  const nowMs = context.cluster.world.clock.now()
+  const commands = jobs.map((job) => call.command ?? toAddCommand(job, () => pool.nextLineageId()))
+  const hasIds = commands.some((command) => command !== undefined)
+  const heldKind = jobs.some(isOrdered) ? 'ordered' : 'identified'
+  // A generated id is unique, so an open transaction that holds it delays no other call.
+  if (!isOwnProducer && jobs.some(({ id }) => id !== undefined))
+    throw invalidConfig('A job with an id cannot be added in a transaction')
+
+  const serialized = jobs.map((job, at) => {
+    const command = commands[at]
+    const record = command?.text === 'cancel' ? CANCELLATION : toRecord(job, host.serde, context.layout.topic)
+    return command === undefined ? record : withId(record, command)
+  })
+  const dueTimes = jobs.map(
+    (job) => toDueTime(job, nowMs) ?? (job.id !== undefined || isOrdered(job) ? AT_ONCE : undefined)
+  )
+  if (ticketing !== undefined) {
+    const header = { key: TICKET_HEADER, value: await unlessAborted(ticketing.create(), signal) }
+    serialized[0] = { ...serialized[0], headers: [header, ...(serialized[0].headers ?? [])] }
+  }
+
+  const sending = { context, producer, isOwnProducer, signal, progress, fallbackPartitions: pool.fallbackPartitions }
+  const send = (clockLeadMs: number) => {
+    const records = serialized.map((record, at) => {
+      const due = dueTimes[at]
+      if (due === undefined) return record
+
+      const id = pool.nextLineageId()
+      return withDueTime(record, due, clockLeadMs, { id, addedMs: Math.floor(nowMs), manualRetries: 0 })
+    })
+    return sendJobs(sending, records, commands)
+  }
+
+  let written: Promise<RecordMetadata[]>
+  if (turn && setup.canSkipCheck(heldKind, { isOverlapping: turn.previous !== undefined }) && jobs.length === 1) {
+    const clockLeadMs = dueTimes[0]?.isRelative ? await unlessAborted(readClockLeadMs(context.cluster), signal) : 0
+    written = Promise.resolve(await sendUnchecked(host, heldKind, () => send(clockLeadMs), signal))
+  } else {
+    const kind = hasIds ? heldKind : dueTimes.some((due) => due !== undefined) ? 'delayed' : 'immediate'
+    const { clockLeadMs } = await unlessAborted(setup.prepareAdding(kind), signal)
+    if (turn?.previous !== undefined) await unlessAborted(turn.previous, signal)
+    written = send(clockLeadMs)
+  }
+  turn?.pass()
+  const results = await written
+  call.command?.onWritten?.(results[0].offset)
+
+  const topicId = producer.topicId(context.layout.topic)
+  await unlessAborted(setup.confirmTopic(topicId), signal)
+  if (!isOwnProducer && jobs.length > 0) await unlessAborted(setup.requireOwnTopic(topicId), signal)
+  if (ticketing !== undefined) {
+    const [{ partition, offset }] = results
+    await unlessAborted(ticketing.onAdded({ topicId, partition, offset, id: commands[0]?.id }), signal)
+  }
+  return results
+}
+
+/** Sends a command, and checks the topic only if the write is slow or rejected. The caller holds its turn throughout. */
+async function sendUnchecked<In>(
+  { context, setup }: AddHost<In>,
+  kind: 'identified' | 'ordered',
+  send: () => Promise<RecordMetadata[]>,
+  signal: AbortSignal | undefined
+): Promise<RecordMetadata[]> {
+  const check = () => unlessAborted(setup.prepareAdding(kind), signal)
+  try {
+    const written = send()
+    // Unless brokers create topics automatically, a write to a deleted topic waits until the check has created it.
+    if (!(await endsWithin(context.cluster.world, written, SLOW_WRITE_MS))) await Promise.race([written, check()])
+    return await written
+  } catch (error) {
+    if (!hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION)) throw error
+  }
+
+  await check()
+  return send()
+}

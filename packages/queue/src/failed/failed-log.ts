@@ -1,0 +1,188 @@
+// Reads the failed-jobs topic (its format is in protocol/src/queues/failed-jobs.ts). A first pass indexes the ids, and a second
+// one reads only the range with the wanted jobs.
+
+import type { ConsumerRecord } from '@odradek/client'
+import { CAUSE_HEADER, describeBacklog, STACK_HEADER } from '@odradek/client/internal'
+import {
+  DELIVER_AT_HEADER,
+  ErrorCode,
+  FailedJobIndex,
+  parseFailedJob,
+  parseOccurrenceMs,
+  RESOLUTION_HEADER
+} from '@odradek/protocol'
+import { explainDenial, hasErrorCode, type QueueContext } from '../context.ts'
+import type { FailedJob, RawJob } from '../jobs.ts'
+import { LINEAGE_REPORT_HEADER, type Lineage, parseLineage } from '../lineage.ts'
+import { type LogRange, readLogRanges } from '../progress.ts'
+
+export interface FailedRecord extends RawJob, Pick<FailedJob<unknown>, 'id' | 'error' | 'attempts' | 'failedAt'> {
+  readonly lineage: Lineage | undefined
+}
+
+/** A failed job with the position at which its dead letter was first written. */
+export interface FailedJobSummary extends Pick<FailedRecord, 'id' | 'error' | 'failedAt'> {
+  readonly partition: number
+  readonly offset: number
+}
+
+export const SCAN_FAILED = Symbol.for('odradek.scanFailed')
+
+/** In the report of a job with an id. Without it, `retryFailed` of release 0.11 runs only the last job of each id. */
+export const KEEP_HEADER = 'dlq.job.keep'
+
+/** Polls are short, because a poll that only skips a transaction marker does not return before its timeout. */
+const POLL_MS = 20
+
+export function createResolutionRecord(id: string) {
+  return { partition: 0, value: null, headers: { [RESOLUTION_HEADER]: id } }
+}
+
+/** Uses the leader's count if it has one, and otherwise reads the topic. */
+export async function countFailedJobs(context: QueueContext, signal: AbortSignal): Promise<number> {
+  const { failedTopic } = context.layout
+  try {
+    const { partitions } = await describeBacklog(context.cluster, failedTopic, { isQueue: true, signal })
+    if (partitions.length === 1 && partitions[0].failedJobs !== undefined) return partitions[0].failedJobs
+  } catch (error) {
+    // An empty topic can be counted without the Read permission.
+    if (!hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION, ErrorCode.TOPIC_AUTHORIZATION_FAILED)) throw error
+  }
+  return (await indexFailedJobs(context, signal)).index.failedCount
+}
+
+export async function indexFailedJobs(context: QueueContext, signal: AbortSignal) {
+  const { failedTopic } = context.layout
+  const reading = readLogRanges(context, failedTopic, { signal })
+  const ranges = await explainDenial(context, `Read on the topic ${failedTopic}`, reading)
+
+  const index = new FailedJobIndex()
+  for await (const records of readRecords(context, ranges, signal)) {
+    for (const record of records) index.add(record)
+  }
+  return { ranges, index }
+}
+
+type Entries = ReturnType<FailedJobIndex['listFailed']>
+
+/** Yields the jobs of index entries, in the same order. Those deleted in the meantime are skipped. */
+export async function* readFailedRecords(
+  context: QueueContext,
+  entries: Entries,
+  signal: AbortSignal
+): AsyncGenerator<FailedRecord> {
+  for await (const letter of readLetters(context, entries, signal)) yield parseFailedRecord(letter)
+}
+
+/** Like `readFailedRecords`, but yields the records as they are stored. */
+export async function* readLetters(
+  context: QueueContext,
+  entries: Entries,
+  signal: AbortSignal
+): AsyncGenerator<ConsumerRecord> {
+  const topic = context.layout.failedTopic
+  for (const run of splitIntoRuns(entries)) {
+    const ids = new Map(run.map(({ offset, id }) => [offset, id]))
+    const [{ partition, offset }] = run
+    const range = { topic, partition, logStartOffset: offset, endOffset: run[run.length - 1].offset + 1 }
+
+    for await (const records of readRecords(context, [range], signal)) {
+      yield* records.filter((record) => ids.has(record.offset) && parseFailedJob(record).id === ids.get(record.offset))
+    }
+  }
+}
+
+/** Each run has ascending offsets of one partition. */
+function splitIntoRuns(entries: Entries): Entries[] {
+  const runs: Entries[] = []
+  for (const [at, entry] of entries.entries()) {
+    const continues = at > 0 && entries[at - 1].partition === entry.partition && entries[at - 1].offset < entry.offset
+    if (continues) runs[runs.length - 1].push(entry)
+    else runs.push([entry])
+  }
+  return runs
+}
+
+/** Yields all dead letters that the topic still has, including those of jobs that were retried or removed. */
+export async function* readDeadLetters(context: QueueContext, signal: AbortSignal): AsyncGenerator<FailedRecord> {
+  const { failedTopic } = context.layout
+  const ranges = await readLogRanges(context, failedTopic, { signal })
+  for await (const records of readRecords(context, ranges, signal)) yield* records.map(parseFailedRecord)
+}
+
+/** Keeps only the index in memory. */
+export async function scanFailedJobs(
+  context: QueueContext,
+  visit: (job: FailedJobSummary) => void,
+  signal: AbortSignal
+): Promise<void> {
+  const { ranges, index } = await indexFailedJobs(context, signal)
+  for await (const records of readRecords(context, ranges, signal)) {
+    for (const record of records) {
+      const { id, error, failedAt } = parseFailedRecord(record)
+      if (!index.isFailedAt(id, record)) continue
+      visit({ id, error, failedAt, partition: record.partition, offset: parseFailedJob(record).firstOffset })
+    }
+  }
+}
+
+/** Yields the committed records of the ranges. It waits for open transactions, which may resolve jobs. */
+async function* readRecords(
+  context: QueueContext,
+  ranges: readonly LogRange[],
+  signal: AbortSignal
+): AsyncGenerator<ConsumerRecord[]> {
+  const consumer = context.clients.consumer({
+    isolationLevel: 'read_committed',
+    autoOffsetReset: 'earliest',
+    allowAutoCreateTopics: false
+  })
+
+  try {
+    for (const { topic, partition, logStartOffset, endOffset } of ranges) {
+      if (logStartOffset >= endOffset) continue
+
+      consumer.assign([{ topic, partition }])
+      consumer.seek({ topic, partition }, logStartOffset)
+      while ((await consumer.position({ topic, partition }, { signal })) < endOffset) {
+        const records = await explainDenial(
+          context,
+          `Read on the topic ${topic}`,
+          consumer.poll({ timeoutMs: POLL_MS, signal })
+        )
+        yield [...records].filter(({ offset }) => offset < endOffset)
+      }
+    }
+  } finally {
+    await consumer.close()
+  }
+}
+
+export function readError(readReport: (name: string) => string | undefined) {
+  return {
+    name: readReport('dlq.error.name') ?? 'Error',
+    message: readReport('dlq.error.message') ?? 'The dead letter has no error'
+  }
+}
+
+function parseFailedRecord(record: ConsumerRecord): FailedRecord {
+  const { id, timestamp, headers, readReport } = parseFailedJob(record)
+  const stack = readReport(STACK_HEADER)
+  const cause = readReport(CAUSE_HEADER)
+
+  return {
+    id,
+    key: record.rawKey,
+    value: record.rawValue,
+    headers: headers.filter(({ key }) => key !== DELIVER_AT_HEADER),
+    timestamp: parseOccurrenceMs(readReport(LINEAGE_REPORT_HEADER)) ?? timestamp,
+    lineage: parseLineage(readReport(LINEAGE_REPORT_HEADER), timestamp),
+    error: {
+      ...readError(readReport),
+      ...(stack !== undefined && { stack }),
+      ...(cause !== undefined && { cause })
+    },
+    attempts: Number(readReport('dlq.attempts') ?? 1),
+    failedAt: record.timestamp
+  }
+}

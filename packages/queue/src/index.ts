@@ -1,0 +1,42 @@
+// The client with job queues. The build publishes this entry point as `@odradek/client`, and `odradek` re-exports it.
+
+export * from '@odradek/client'
+export type {
+  DelayedJob,
+  FailedJob,
+  Job,
+  JobBreakdown,
+  JobCounts,
+  JobStatus,
+  ListedJob,
+  Schedule,
+  WaitingJob
+} from './jobs.ts'
+export { Kafka } from './kafka.ts'
+export type { PauseOptions, QueueLimits, QueuePause } from './limits/options.ts'
+export type {
+  AddManyOptions,
+  AddOptions,
+  CountsOptions,
+  FailedJobSelection,
+  JobIdOptions,
+  JobOptions,
+  LimitChanges,
+  ListFailedOptions,
+  ListJobsOptions,
+  ListSchedulesOptions,
+  NewJob,
+  QueueOptions,
+  ScheduleOptions
+} from './options.ts'
+export type { Queue } from './queue.ts'
+export type {
+  ResultContext,
+  ResultHandler,
+  ResultQueueOptions,
+  ResultsOptions,
+  TicketStatus,
+  WaitOptions
+} from './results/options.ts'
+export type { ResultQueue } from './results/result-queue.ts'
+export type { JobContext, JobFailure, JobHandler, WorkOptions } from './work-options.ts'

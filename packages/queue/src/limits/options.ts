@@ -1,0 +1,78 @@
+// The arguments and results of a queue's calls for pauses and limits, and their translation into topic settings.
+
+import type { CallOptions } from '@odradek/client'
+import { invalidConfig, quoted } from '@odradek/client/internal'
+import {
+  formatPauseRequest,
+  formatRate,
+  type HoldReason,
+  QUEUE_LIMITS_MAX,
+  type QueueRate,
+  QueueSetting
+} from '@odradek/protocol'
+import { type LimitChanges, requireOptions } from '../options.ts'
+
+export interface PauseOptions extends CallOptions {
+  /** Ends the pause after this time. Default: the pause lasts until `resume()`. */
+  readonly forMs?: number | undefined
+}
+
+export interface QueuePause {
+  /** `worker` if only a `RetryLater` has paused the queue. */
+  readonly by: 'operator' | 'worker'
+  /** When the pause began, in ms since 1970 on the brokers' clock. */
+  readonly since: number
+  /** When it ends, or null if it lasts until `resume()`. */
+  readonly until: number | null
+}
+
+export interface QueueLimits {
+  readonly pause: QueuePause | null
+  readonly concurrency: number | null
+  readonly concurrencyPerGroup: number | null
+  readonly rate: QueueRate | null
+  /** The pause, or the limit that keeps a waiting job from starting now. */
+  readonly heldBy: HoldReason | null
+}
+
+/** Null removes a setting. */
+export type SettingChanges = Readonly<Record<string, string | null>>
+
+export const RESUME: SettingChanges = { [QueueSetting.PAUSE]: null, [QueueSetting.WORKER_PAUSE]: null }
+
+export function setsLimit(changes: SettingChanges): boolean {
+  return changes[QueueSetting.CONCURRENCY] != null || changes[QueueSetting.RATE] != null
+}
+
+export function toLimitSettings(limits: LimitChanges, what = 'setLimits()'): SettingChanges {
+  requireOptions(what, limits, { concurrency: true, concurrencyPerGroup: true, rate: true }, { limiter: 'rate' })
+  const { concurrency, concurrencyPerGroup: perGroup, rate } = limits ?? {}
+  const changes: Record<string, string | null> = {}
+
+  if (concurrency != null) requireWithin('concurrency', concurrency, QUEUE_LIMITS_MAX.concurrency)
+  if (concurrency !== undefined) changes[QueueSetting.CONCURRENCY] = concurrency === null ? null : String(concurrency)
+
+  if (perGroup != null) requireWithin('concurrencyPerGroup', perGroup, QUEUE_LIMITS_MAX.concurrency)
+  if (perGroup !== undefined) changes[QueueSetting.GROUP_CONCURRENCY] = perGroup === null ? null : String(perGroup)
+
+  if (rate != null) {
+    if (typeof rate !== 'object') throw invalidConfig(`rate must be { jobs, perMs } or null, not ${quoted(rate)}`)
+    requireOptions(`rate of ${what}`, rate, { jobs: true, perMs: true }, { max: 'jobs', duration: 'perMs' })
+    requireWithin('rate.jobs', rate.jobs, QUEUE_LIMITS_MAX.jobs)
+    requireWithin('rate.perMs', rate.perMs, QUEUE_LIMITS_MAX.perMs)
+  }
+  if (rate !== undefined) changes[QueueSetting.RATE] = rate === null ? null : formatRate(rate)
+  return changes
+}
+
+export function toPauseSettings(options: PauseOptions): { changes: SettingChanges; call: CallOptions } {
+  requireOptions('pause()', options, { forMs: true, signal: true, timeoutMs: true })
+  const { forMs, ...call } = options
+  if (forMs !== undefined) requireWithin('forMs', forMs, QUEUE_LIMITS_MAX.pauseMs)
+  return { changes: { [QueueSetting.PAUSE]: formatPauseRequest(forMs ?? Infinity) }, call }
+}
+
+function requireWithin(name: string, value: number, max: number): void {
+  if (Number.isInteger(value) && value >= 1 && value <= max) return
+  throw invalidConfig(`${name} must be an integer from 1 to ${max}, not ${quoted(value)}`)
+}

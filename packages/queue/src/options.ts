@@ -1,0 +1,283 @@
+// The options of a queue and of its methods, with their checks.
+
+import type { CallOptions, Headers, ProducerInterceptor, Serde, Transaction } from '@odradek/client'
+import { invalidConfig, type NamesOf, quoted, requireNames, withTimeouts } from '@odradek/client/internal'
+import { BACKLOG_LIMIT_MAX, type QueueRate } from '@odradek/protocol'
+
+/** Null removes a limit, and an omitted limit stays as it is. */
+export interface LimitChanges {
+  /** The most jobs that run at once, over all workers. */
+  readonly concurrency?: number | null | undefined
+  /** The most jobs of one `group` that run at once, over all workers. */
+  readonly concurrencyPerGroup?: number | null | undefined
+  /** At most `jobs` start in any window of `perMs`, over all workers. */
+  readonly rate?: QueueRate | null | undefined
+}
+
+export interface QueueOptions<V = unknown, In = V> {
+  /** The serde for job values. Default: `json()`. */
+  readonly value?: Serde<V, In>
+  /**
+   * The partition count of a new queue. Any number of workers can share one partition. Default: the broker's
+   * `num.partitions`.
+   */
+  readonly partitions?: number
+  /** The replication factor of a new queue. Default: the broker's `default.replication.factor`. */
+  readonly replicationFactor?: number
+  /**
+   * The minimum time in ms for which failed jobs are kept, or `Infinity`. Default: the topic's current setting, which
+   * is initially unlimited.
+   */
+  readonly failedRetentionMs?: number
+  /**
+   * The queue's limits, as for `setLimits()`. `work()` sets those that the queue never had, and `setUp()` and
+   * `odradek apply` set all. Default: the queue's current limits.
+   */
+  readonly limits?: LimitChanges
+  /** Producer interceptors for the jobs that `add` and `addMany` send, such as `traceSends()`. */
+  readonly interceptorClasses?: readonly ProducerInterceptor[]
+}
+
+export interface JobOptions {
+  /** The key of the job's record. It neither orders nor deduplicates jobs. */
+  readonly key?: string | null
+  /** The headers of the job's record. */
+  readonly headers?: Headers
+  /** Delays the job by this many ms. Not supported on Apache Kafka, where the call rejects. */
+  readonly delayMs?: number
+  /**
+   * Delays the job until this time: a Date, or ms since the epoch. Not supported on Apache Kafka, where the call
+   * rejects.
+   */
+  readonly at?: Date | number
+  /**
+   * Names the job, in up to 128 bytes. An id has at most one pending job and one running job. Not supported in a
+   * transaction or on Apache Kafka, where the call rejects.
+   */
+  readonly id?: string
+  /**
+   * What happens if the id has a pending job: `'keep'` drops the new job, `'replace'` drops the pending one, and
+   * `'update'` gives the new job the time of the pending one. Default `'keep'`.
+   */
+  readonly ifPending?: 'keep' | 'replace' | 'update'
+  /** From 0 to 9. A higher priority runs sooner. Default 0. Not supported on Apache Kafka, where the call rejects. */
+  readonly priority?: number | undefined
+  /**
+   * The tenant or entity of the job, in up to 100 bytes. Groups take turns, and each has its own ids. Not supported on
+   * Apache Kafka, where the call rejects.
+   */
+  readonly group?: string | undefined
+}
+
+export interface JobIdOptions extends CallOptions {
+  /** The `group` with which the job was added. */
+  readonly group?: string | undefined
+}
+
+export interface ScheduleOptions extends Pick<JobOptions, 'key' | 'headers'>, CallOptions {
+  /** A cron expression with five fields, or six if it starts with the seconds. */
+  readonly cron?: string
+  /** The IANA time zone of `cron`, such as 'Europe/Berlin'. Default 'UTC'. */
+  readonly timeZone?: string
+  /** The interval in ms, instead of `cron`. The first run is one interval after the schedule is created. */
+  readonly everyMs?: number
+  /** Has no effect: an ambiguous `cron` or `timeZone` is always rejected. */
+  readonly strict?: true
+}
+
+export interface NewJob<In> extends JobOptions {
+  readonly value: In
+}
+
+export interface AddManyOptions {
+  /** The `tx` of `producer.transaction` or `kafka.transaction`. The jobs run only if it commits. */
+  readonly transaction?: Pick<Transaction, 'sendBatch'>
+  /** Aborting this signal rejects the call. The jobs may still be added. */
+  readonly signal?: AbortSignal
+  /** The timeout of the call in ms. In addition, the queue's setup times out after 60 s, and the write after 120 s. */
+  readonly timeoutMs?: number
+}
+
+export interface AddOptions extends JobOptions, AddManyOptions {}
+
+export interface CountsOptions extends CallOptions {
+  /** Adds `retrying` to the result: how many of the delayed jobs are retries. This reads up to 10,000 delayed jobs. */
+  readonly retrying?: boolean
+  /** Counts only the jobs of this group. This reads the failed jobs. */
+  readonly group?: string | undefined
+  /** Adds `priorities`, `groups` and `groupCount` to the result. */
+  readonly breakdown?: boolean
+}
+
+export interface ListJobsOptions extends CallOptions {
+  /** The maximum number of jobs to list, up to 10,000. Default 100. */
+  readonly limit?: number
+}
+
+export interface ListSchedulesOptions extends CallOptions {
+  /** The maximum number of schedules to list, up to 10,000. Default: all. */
+  readonly limit?: number
+  /** Lists by id, and only the ids after this one. Pass `''` for the first page, and then the last id of each page. */
+  readonly after?: string
+}
+
+export interface ListFailedOptions extends ListJobsOptions {
+  /** The number of jobs to skip. Default 0. */
+  readonly offset?: number
+  /** Whether to list the oldest or the newest failures first. Default 'oldest'. */
+  readonly order?: 'oldest' | 'newest'
+}
+
+/** All failed jobs, or those with these ids. */
+export type FailedJobSelection = 'all' | readonly string[]
+
+const callNames: NamesOf<CallOptions> = { signal: true, timeoutMs: true }
+const queueNames: NamesOf<QueueOptions & { results: unknown }> = {
+  results: true,
+  value: true,
+  partitions: true,
+  replicationFactor: true,
+  failedRetentionMs: true,
+  limits: true,
+  interceptorClasses: true
+}
+const jobNames: NamesOf<JobOptions> = {
+  key: true,
+  headers: true,
+  delayMs: true,
+  at: true,
+  id: true,
+  ifPending: true,
+  priority: true,
+  group: true
+}
+
+export const newJobNames: NamesOf<NewJob<unknown>> = { ...jobNames, value: true }
+export const addManyNames: NamesOf<AddManyOptions> = { transaction: true, ...callNames }
+export const addNames: NamesOf<AddOptions> = { ...jobNames, ...addManyNames }
+export const scheduleNames: NamesOf<ScheduleOptions> = {
+  cron: true,
+  timeZone: true,
+  everyMs: true,
+  strict: true,
+  key: true,
+  headers: true,
+  ...callNames
+}
+export const scheduleHints = { pattern: 'cron', tz: 'timeZone', every: 'everyMs' }
+/** Maps BullMQ's option names and the `deliverAt` header name to ours, for error suggestions. */
+export const jobHints = {
+  data: 'value',
+  jobId: 'id',
+  deduplication: 'id and ifPending',
+  repeat: 'schedule()',
+  delay: 'delayMs',
+  deliverAt: 'at',
+  attempts: 'attempts of work()',
+  backoff: 'backoff of work()'
+}
+
+/** Instances of these classes have no own keys, so they would be mistaken for empty options. */
+const NO_OPTIONS = [Date, Map, Promise, AbortSignal, AbortController]
+
+export const requireOptions: typeof requireNames = (what, given, known, hints) => {
+  // `addMany` checks every job, so plain objects skip the search.
+  const isPlain = given != null && Object.getPrototypeOf(given) === Object.prototype
+  const kind = isPlain ? undefined : NO_OPTIONS.find((each) => given instanceof each)
+  if (kind !== undefined) throw invalidConfig(`${what} takes an object of options, not an instance of ${kind.name}`)
+  requireNames(what, given, known, hints)
+}
+
+/** Rejects a third argument, which is where BullMQ takes its options. */
+export function requireNoThird(what: string, further: readonly unknown[]): void {
+  if (further.some((each) => each !== undefined)) {
+    throw invalidConfig(`${what} takes no third argument: all options belong in the second`)
+  }
+}
+
+function hasLimit(limits: LimitChanges | undefined): boolean {
+  return limits?.concurrency != null || limits?.rate != null
+}
+
+export function checkQueueOptions<V, In>(options: QueueOptions<V, In>): void {
+  requireOptions('queue()', options, queueNames, {
+    numPartitions: 'partitions',
+    removeOnComplete: 'retentionMs of results',
+    removeOnFail: 'failedRetentionMs',
+    interceptors: 'interceptorClasses'
+  })
+  requireCount('partitions', options.partitions)
+  requireCount('replicationFactor', options.replicationFactor)
+  if (options.failedRetentionMs !== Infinity) requireCount('failedRetentionMs', options.failedRetentionMs)
+  if (hasLimit(options.limits) && (options.partitions ?? 1) > 1) {
+    throw invalidConfig('queue(): limits need one partition, because each leader counts only its own jobs')
+  }
+  if (!Array.isArray(options.interceptorClasses ?? []))
+    throw invalidConfig('queue(): interceptorClasses must be an array')
+
+  const { value } = options
+  if (value == null || typeof value.serialize === 'function' || typeof value.deserialize === 'function') return
+  throw invalidConfig(
+    '~standard' in Object(value)
+      ? 'queue(): value is a schema, but must be a serde. Use { value: json(schema) }'
+      : 'queue(): value must be a serde, such as string(), json(schema) or await avro(…)'
+  )
+}
+
+export function checkCallOptions(what: string, options: CallOptions): CallOptions {
+  requireOptions(what, options, callNames)
+  return withTimeouts(what, options)
+}
+
+export function checkJobIdOptions(what: string, options: JobIdOptions): JobIdOptions {
+  requireOptions(what, options, { ...callNames, group: true })
+  return options
+}
+
+export function checkCountsOptions(options: CountsOptions): CountsOptions {
+  requireOptions('counts()', options, { ...callNames, retrying: true, group: true, breakdown: true })
+  const { retrying = false, breakdown = false } = options
+  for (const [name, value] of Object.entries({ retrying, breakdown })) {
+    if (typeof value !== 'boolean') throw invalidConfig(`${name} must be true or false, not ${quoted(value)}`)
+  }
+  if (options.group !== undefined && (retrying || breakdown)) {
+    throw invalidConfig('counts() takes group without retrying and breakdown')
+  }
+  return options
+}
+
+export function checkListOptions(what: string, options: ListJobsOptions): CallOptions & { readonly limit: number } {
+  requireOptions(what, options, { ...callNames, limit: true })
+  const { limit = 100 } = options
+  requireCount('limit', limit)
+  if (limit > BACKLOG_LIMIT_MAX) throw invalidConfig(`limit must be at most ${BACKLOG_LIMIT_MAX}, not ${limit}`)
+  return { ...withTimeouts(what, options), limit }
+}
+
+export function checkListSchedulesOptions(options: ListSchedulesOptions) {
+  requireOptions('listSchedules()', options, { ...callNames, limit: true, after: true }, { offset: 'after' })
+  const { after, ...rest } = options
+  if (after !== undefined && typeof after !== 'string')
+    throw invalidConfig(`after must be the id of a schedule, or '' for the first page, not ${quoted(after)}`)
+  return { ...checkListOptions('listSchedules()', rest), limit: options.limit, after }
+}
+
+export function checkListFailedOptions(options: ListFailedOptions) {
+  requireOptions('listFailed()', options, { ...callNames, limit: true, offset: true, order: true })
+  const { offset = 0, order = 'oldest', ...rest } = options
+  if (!Number.isInteger(offset) || offset < 0)
+    throw invalidConfig(`offset must be a non-negative integer, not ${quoted(offset)}`)
+  if (order !== 'oldest' && order !== 'newest')
+    throw invalidConfig(`order must be 'oldest' or 'newest', not ${quoted(order)}`)
+  return { ...checkListOptions('listFailed()', rest), offset, order }
+}
+
+export function checkSelection(what: string, selection: FailedJobSelection): void {
+  const isList = Array.isArray(selection) && selection.every((id) => typeof id === 'string')
+  if (selection !== 'all' && !isList) throw invalidConfig(`${what} takes 'all', or a list of ids from listFailed()`)
+}
+
+export function requireCount(name: string, value: number | undefined): void {
+  if (value === undefined || (Number.isInteger(value) && value >= 1)) return
+  throw invalidConfig(`${name} must be a positive integer, not ${quoted(value)}`)
+}

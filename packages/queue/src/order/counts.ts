@@ -1,0 +1,46 @@
+// Counts a queue's jobs by priority and by group.
+import { ErrorCode, type JobGroupCounts, parseJobName, readJobId } from '@odradek/protocol'
+import { hasErrorCode, type QueueContext } from '../context.ts'
+import { indexFailedJobs, readFailedRecords } from '../failed/failed-log.ts'
+import type { JobBreakdown, JobCounts } from '../jobs.ts'
+import { askLeader } from '../lookups.ts'
+import { noJobOrder } from './options.ts'
+
+export async function readBreakdown(context: QueueContext, signal: AbortSignal): Promise<JobBreakdown> {
+  const { waitingByPriority = [], jobGroups = [], jobGroupCount = 0 } = await ask(context, '', signal)
+  const priorities = waitingByPriority.map((waiting, priority) => ({ priority, waiting }))
+  return {
+    priorities: priorities.filter(({ priority, waiting }) => priority > 0 && waiting > 0).reverse(),
+    groups: jobGroups.map((counts) => ({ group: counts.group, ...toCounts(counts) })),
+    groupCount: jobGroupCount
+  }
+}
+
+/** The failed jobs are read, because the leader does not know their groups. */
+export async function countGroup(context: QueueContext, group: string, signal: AbortSignal): Promise<JobCounts> {
+  const { jobGroups = [] } = await ask(context, group, signal)
+  const { index } = await indexFailedJobs(context, signal)
+
+  let failed = 0
+  for await (const { headers } of readFailedRecords(context, index.listFailed(), signal)) {
+    if (parseJobName(readJobId(headers) ?? '').group === group) failed++
+  }
+  return { ...toCounts(jobGroups.at(0)), failed, isExact: true }
+}
+
+function toCounts(counts: JobGroupCounts | undefined) {
+  const { waiting = 0, acquired = 0, delayed = 0 } = counts ?? {}
+  return { waiting, active: acquired, delayed }
+}
+
+async function ask(context: QueueContext, jobGroup: string, signal: AbortSignal) {
+  const { topic, groupId } = context.layout
+  const permission = `Read on the topic ${topic}, and Describe on the group ${groupId}`
+  try {
+    const report = await askLeader({ context, signal }, { groupId, limit: 0, breaksDown: true, jobGroup }, permission)
+    if (report.waitingByPriority?.length) return report
+  } catch (error) {
+    if (!hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION)) throw error
+  }
+  throw noJobOrder('the leader of the queue')
+}

@@ -1,0 +1,582 @@
+// A job queue, which consists of a jobs topic, a share group of workers, and a failed-jobs topic (layout.ts). `add` and
+// `work` create these on first use, but counting and listing create nothing. The queue connects on its first call.
+
+import { QUEUE_OPTIONS } from '@odradek/base'
+import {
+  type Backlog,
+  type CallOptions,
+  json,
+  KafkaError,
+  type Producer,
+  type Serde,
+  type ShareConsumer,
+  string,
+  type Topic,
+  topic
+} from '@odradek/client'
+import {
+  checkInterceptors,
+  closedError,
+  describeType,
+  endsWithin,
+  Interceptors,
+  invalidConfig,
+  JOIN,
+  type Joinable,
+  linked,
+  SHUTDOWN_TIMEOUT_MS,
+  unlessAborted,
+  withTimeouts,
+  writeError
+} from '@odradek/client/internal'
+import { BACKLOG_LIMIT_MAX, ErrorCode } from '@odradek/protocol'
+import { type AddHost, addJobs, type Ticketing } from './add.ts'
+import { type Command, checkId, toScheduleCommand } from './commands.ts'
+import { hasErrorCode, type QueueContext } from './context.ts'
+import {
+  countFailedJobs,
+  type FailedJobSummary,
+  indexFailedJobs,
+  readFailedRecords,
+  SCAN_FAILED,
+  scanFailedJobs
+} from './failed/failed-log.ts'
+import { type Resolution, resolveFailedJobs } from './failed/resolve-failed.ts'
+import {
+  type DelayedJob,
+  type FailedJob,
+  type JobBreakdown,
+  type JobCounts,
+  type JobStatus,
+  jobId,
+  type ListedJob,
+  type RawJob,
+  type Schedule,
+  toListedJob,
+  type WaitingJob
+} from './jobs.ts'
+import type { QueueLayout } from './layout.ts'
+import { changeLimits, readLimits } from './limits/calls.ts'
+import {
+  type PauseOptions,
+  type QueueLimits,
+  RESUME,
+  type SettingChanges,
+  toLimitSettings,
+  toPauseSettings
+} from './limits/options.ts'
+import { listSchedules, readJobStatus, readSchedule } from './lookups.ts'
+import {
+  type AddManyOptions,
+  type AddOptions,
+  addManyNames,
+  addNames,
+  type CountsOptions,
+  checkCallOptions,
+  checkCountsOptions,
+  checkJobIdOptions,
+  checkListFailedOptions,
+  checkListOptions,
+  checkListSchedulesOptions,
+  checkQueueOptions,
+  checkSelection,
+  type FailedJobSelection,
+  type JobIdOptions,
+  jobHints,
+  type LimitChanges,
+  type ListFailedOptions,
+  type ListJobsOptions,
+  type ListSchedulesOptions,
+  type NewJob,
+  newJobNames,
+  type QueueOptions,
+  requireNoThird,
+  requireOptions,
+  type ScheduleOptions,
+  scheduleHints,
+  scheduleNames
+} from './options.ts'
+import { countGroup, readBreakdown } from './order/counts.ts'
+import { checkGroup, nameJob } from './order/options.ts'
+import { readParkedJobs } from './parked-jobs.ts'
+import type { QueueConnections, QueuePool } from './pool.ts'
+import { readBacklog, readProgress, trimFinishedJobs } from './progress.ts'
+import { readEffect } from './results/effects.ts'
+import type { ResultWriter } from './results/writer.ts'
+import { readRetryState } from './retry-header.ts'
+import { Setup } from './setup.ts'
+import { runWorker } from './work.ts'
+import type { JobHandler, WorkOptions } from './work-options.ts'
+
+/** What `ResultQueue` needs from its base class. It has no type parameters, which would change the variance of `Queue`. */
+interface QueueInternals {
+  readonly context: QueueContext
+  readonly setup: Setup
+  readonly closed: AbortSignal
+  readonly connections: () => QueueConnections
+  readonly producer: () => Producer
+  add(options: AddManyOptions, readJobs: () => readonly NewJob<unknown>[], ticketing: Ticketing): Promise<void>
+  work(handler: JobHandler<unknown>, options: WorkOptions, further: never[], results: ResultWriter): Promise<void>
+  within<T>(what: string, options: CallOptions, work: (signal: AbortSignal) => Promise<T>): Promise<T>
+}
+
+export const INTERNALS = Symbol('internals')
+
+export class Queue<V = unknown, In = V> implements AsyncDisposable {
+  readonly name: string
+  readonly #context: QueueContext
+  readonly #setup: Setup
+  readonly #topic: Topic<string, V, string, In>
+  readonly #pool: QueuePool
+  readonly #addHost: AddHost<In>
+  readonly #workers = new Set<ShareConsumer>()
+  readonly #adding = new Set<Promise<void>>()
+  readonly #stop = new AbortController()
+  /** The running administrative calls, which `close` aborts. */
+  readonly #calls = new Set<AbortController>()
+  #lease: QueueConnections | undefined
+  #isReleased = false
+  #closed: Promise<void> | undefined
+
+  /** Created by `kafka.queue()`. */
+  constructor(layout: QueueLayout, pool: QueuePool, options: QueueOptions<V, In>) {
+    checkQueueOptions(options)
+    const { clients, world } = pool.options
+    const connections = () => this.#connections
+    const context: QueueContext = {
+      layout,
+      clients,
+      get cluster() {
+        return connections().cluster
+      },
+      get trimCluster() {
+        return connections().trimCluster
+      }
+    }
+    const hooks = checkInterceptors(options.interceptorClasses)
+    const interceptors = hooks.length === 0 ? undefined : new Interceptors(hooks, world.logger)
+    const value = options.value ?? (json() as Serde<V, In>)
+
+    this.name = layout.name
+    this.#context = context
+    this.#setup = new Setup(context, options)
+    this.#topic = topic(layout.topic, { key: string(), value })
+    this.#pool = pool
+    this.#addHost = { context, pool, setup: this.#setup, serde: value, interceptors }
+    Object.defineProperty(this, Symbol.for(QUEUE_OPTIONS), { value: options })
+  }
+
+  /** Adds a job. Resolves when the brokers have acknowledged it. */
+  add(value: In, options: AddOptions = {}, ...further: never[]): Promise<void> {
+    return this.#add(options, () => {
+      requireNoThird('add()', further)
+      requireOptions('add()', options, addNames, jobHints)
+      return [{ ...options, value }]
+    })
+  }
+
+  /**
+   * Adds several jobs: `[{ value, key, delayMs }]`. If the brokers reject some jobs, the others may still be added,
+   * except in a transaction.
+   */
+  addMany(jobs: readonly NewJob<In>[], options: AddManyOptions = {}, ...further: never[]): Promise<void> {
+    return this.#add(options, () => {
+      requireNoThird('addMany()', further)
+      if (!Array.isArray(jobs)) throw invalidConfig(`addMany() takes a list of { value }, not ${describeType(jobs)}`)
+      requireOptions('addMany()', options, addManyNames)
+      for (const job of jobs) requireOptions('A job of addMany()', job, newJobNames, jobHints)
+      return jobs
+    })
+  }
+
+  /**
+   * Creates or changes the schedule `id`, which adds a job with that id at each of its times. If the times are
+   * unchanged, the next run stays as it is, so every instance of a program can call this at startup.
+   */
+  async schedule(id: string, value: In, options: ScheduleOptions): Promise<void> {
+    const readJobs = () => {
+      requireOptions('schedule()', options, scheduleNames, scheduleHints)
+      return [{ value, key: options.key, headers: options.headers }]
+    }
+    const call = { signal: options?.signal, timeoutMs: options?.timeoutMs }
+    await this.#add(call, readJobs, () => toScheduleCommand(id, options))
+  }
+
+  /**
+   * Removes the pending job and the schedule with this id. A running job continues. Resolves to true if it has removed
+   * either, to false if there was none, and to undefined if the leader cannot tell, for example after a failover.
+   */
+  async cancel(id: string, options: JobIdOptions = {}): Promise<boolean | undefined> {
+    const readJobs = () => {
+      checkJobIdOptions('cancel()', options)
+      return [{ value: undefined as In }]
+    }
+    const written = { id, offset: -1 }
+    const onWritten = (offset: number) => {
+      written.offset = offset
+    }
+    await this.#add(options, readJobs, () => {
+      written.id = nameJob(checkId(id), options)
+      return { id: written.id, text: 'cancel', onWritten }
+    })
+
+    // The cancellation has taken effect, so a timeout or a signal ends only the lookup.
+    const { group: _, ...call } = options
+    const asking = this.#within('cancel()', call, (signal) => unlessAborted(readEffect(this.#context, written), signal))
+    return (await asking.catch(() => undefined))?.hasRemoved
+  }
+
+  /** Reports the pending job with this id, and whether one is running. */
+  async get(id: string, options: JobIdOptions = {}): Promise<JobStatus<V>> {
+    const { group, ...call } = checkJobIdOptions('get()', options)
+    const name = nameJob(checkId(id), { group })
+    return this.#within('get()', call, (signal) => readJobStatus(this.#lookup(signal), name))
+  }
+
+  /** Resolves to the schedule with this id, or to undefined. */
+  getSchedule(id: string, options: CallOptions = {}): Promise<Schedule<V> | undefined> {
+    return this.#within('getSchedule()', options, (signal) => readSchedule(this.#lookup(signal), checkId(id)))
+  }
+
+  /**
+   * Lists the schedules, earliest next run first: all of them, or up to `limit`. `{ after, limit }` lists a page in the
+   * order of the ids instead.
+   */
+  async listSchedules(options: ListSchedulesOptions = {}): Promise<Schedule<V>[]> {
+    const { limit, after, ...call } = checkListSchedulesOptions(options)
+    const { schedules, limitMet } = await this.#within('listSchedules()', call, (signal) =>
+      listSchedules(this.#lookup(signal), { limit, after })
+    )
+    requireCompleteList(limit ?? BACKLOG_LIMIT_MAX, limitMet)
+    return schedules
+  }
+
+  /** Runs `handler` for each job, at least once. Resolves when the signal aborts or the queue is closed. */
+  work(handler: JobHandler<V>, options: WorkOptions<V> = {}, ...further: never[]): Promise<void> {
+    return this.#work(handler, options, further, undefined)
+  }
+
+  async #work(handler: JobHandler<V>, options: WorkOptions<V>, further: never[], results: ResultWriter | undefined) {
+    requireNoThird('work()', further)
+    const host = { context: this.#context, setup: this.#setup, topic: this.#topic, workers: this.#workers, results }
+    this.#throwIfClosed()
+    this.#pool.busy.add(this)
+    try {
+      await runWorker({ ...host, closed: this.#stop.signal, producer: () => this.#producer }, handler, options)
+    } finally {
+      this.#leavePoolIfIdle()
+    }
+  }
+
+  /**
+   * Creates the queue's topics and share group, or corrects their settings. `add` and `work` also do this if they have
+   * the required permissions. Only this call replaces a stored limit with that of the option `limits`.
+   */
+  async setUp(options: CallOptions = {}): Promise<void> {
+    await this.#within('setUp()', options, async (signal) => {
+      const changes = await unlessAborted(this.#setup.setUp(), signal)
+      if (Object.keys(changes).length > 0) await changeLimits(this.#context, changes, signal)
+    })
+  }
+
+  /**
+   * Limits how many jobs run at once, and how many start in a time window, over all workers. Null removes a limit, and
+   * an omitted one stays. Creates the queue if it does not exist.
+   */
+  async setLimits(limits: LimitChanges, options: CallOptions = {}): Promise<void> {
+    await this.#changeLimits('setLimits()', toLimitSettings(limits), options)
+  }
+
+  /** Resolves when the brokers hand out no further job. Running jobs finish, and `add` still works. */
+  async pause(options: PauseOptions = {}): Promise<void> {
+    const { changes, call } = toPauseSettings(options)
+    await this.#changeLimits('pause()', changes, call)
+  }
+
+  /** Ends a pause, including one that a worker has requested. */
+  resume(options: CallOptions = {}): Promise<void> {
+    return this.#changeLimits('resume()', RESUME, options)
+  }
+
+  /** Reports the current pause and limits, and which of them is holding jobs back. */
+  limits(options: CallOptions = {}): Promise<QueueLimits> {
+    return this.#within('limits()', options, (signal) => readLimits(this.#context, signal))
+  }
+
+  /** Counts the waiting, active, delayed and failed jobs. `{ retrying: true }` also counts the delayed retries. */
+  counts(options: CountsOptions & { readonly retrying: true }): Promise<JobCounts & { readonly retrying: number }>
+  counts(options: CountsOptions & { readonly breakdown: true }): Promise<JobCounts & JobBreakdown>
+  counts(options?: CountsOptions): Promise<JobCounts>
+  async counts(options: CountsOptions = {}): Promise<JobCounts> {
+    const { retrying, group, breakdown, ...call } = checkCountsOptions(options)
+    if (group !== undefined) {
+      checkGroup(group)
+      return this.#within('counts()', call, (signal) => countGroup(this.#context, group, signal))
+    }
+
+    const limit = retrying ? BACKLOG_LIMIT_MAX : 0
+    return this.#within('counts()', call, async (signal) => {
+      // The states are read in the order in which a job passes through them, so that none is missed.
+      const { waiting, acquired, delayed, delayedRecords, isExact } = await readProgress(this.#context, {
+        signal,
+        limit
+      })
+      const details = breakdown ? await readBreakdown(this.#context, signal) : {}
+      const parked = await readParkedJobs(this.#context, 0, signal)
+      const failed = await countFailedJobs(this.#context, signal)
+      const counts = {
+        waiting: waiting + parked.waiting,
+        active: acquired + parked.acquired,
+        delayed,
+        failed,
+        isExact,
+        ...details
+      }
+      if (!retrying) return counts
+
+      // A job beyond the end of the list counts as a retry, so that a program that waits for 0 never stops too early.
+      const scheduled = delayedRecords.filter(({ headers }) => readRetryState(headers) === undefined).length
+      return { ...counts, retrying: delayed - scheduled, isExact: isExact && delayedRecords.length === delayed }
+    })
+  }
+
+  /** Lists waiting and active jobs, oldest first. Not supported on Apache Kafka, where the call rejects. */
+  async listWaiting(options: ListJobsOptions = {}): Promise<WaitingJob<V>[]> {
+    const { unfinishedRecords, limits } = await this.#readBacklog('listWaiting()', options)
+    const { limit, ...call } = checkListOptions('listWaiting()', options)
+    requireCompleteList(limit, limits.unfinished)
+    const parked = await this.#within('listWaiting()', call, (signal) => readParkedJobs(this.#context, limit, signal))
+
+    // A job that is being parked appears in both lists.
+    const byId = new Map([...unfinishedRecords, ...parked.records].map((record) => [jobId(record), record]))
+    const oldest = [...byId.values()].sort((a, b) => a.timestamp - b.timestamp).slice(0, limit)
+    const jobs = oldest.map(async (record) => ({
+      id: jobId(record),
+      ...(await this.#toListed(record)),
+      isActive: record.isAcquired,
+      deliveryCount: record.deliveryCount
+    }))
+    return Promise.all(jobs)
+  }
+
+  /** Lists delayed jobs, earliest due time first. Not supported on Apache Kafka, where the call rejects. */
+  async listDelayed(options: ListJobsOptions = {}): Promise<DelayedJob<V>[]> {
+    const { delayedRecords, limits } = await this.#readBacklog('listDelayed()', options)
+    requireCompleteList(checkListOptions('listDelayed()', options).limit, limits.delayed)
+
+    const jobs = delayedRecords.map(async (record) => ({
+      ...(await this.#toListed(record)),
+      deliverAt: record.deliverAt
+    }))
+    return Promise.all(jobs)
+  }
+
+  /** Lists one page of failed jobs with their errors: `{ limit, offset, order }`. By default, the oldest 100. */
+  async listFailed(options: ListFailedOptions = {}): Promise<FailedJob<V>[]> {
+    const { limit, offset, order, ...call } = checkListFailedOptions(options)
+    const inOrder = <T>(list: T[]): T[] => (order === 'newest' ? list.reverse() : list)
+
+    return this.#within('listFailed()', call, async (signal) => {
+      const { index } = await indexFailedJobs(this.#context, signal)
+      const page = inOrder(inOrder(index.listFailed()).slice(offset, offset + limit))
+      const failedRecords = readFailedRecords(this.#context, page, signal)
+      return inOrder(
+        await Array.fromAsync(failedRecords, async ({ lineage: _, ...failedRecord }) => ({
+          ...failedRecord,
+          ...(await this.#toListed(failedRecord))
+        }))
+      )
+    })
+  }
+
+  /** Passes every failed job to `visit`, in the order of the log. */
+  [SCAN_FAILED](visit: (job: FailedJobSummary) => void, options: CallOptions): Promise<void> {
+    return this.#within('listFailed()', options, (signal) => scanFailedJobs(this.#context, visit, signal))
+  }
+
+  /**
+   * Requeues failed jobs: `'all'`, or a list of ids. Resolves to the number of requeued jobs, and ignores ids that are
+   * not currently failed. Each job is requeued exactly once, even if calls overlap or are interrupted.
+   */
+  retryFailed(selection: FailedJobSelection, options: CallOptions = {}): Promise<number> {
+    return this.#resolveFailed('retry', selection, options)
+  }
+
+  /** Deletes failed jobs: `'all'`, or a list of ids. Resolves to the number of deleted jobs. */
+  removeFailed(selection: FailedJobSelection, options: CallOptions = {}): Promise<number> {
+    return this.#resolveFailed('remove', selection, options)
+  }
+
+  /**
+   * Deletes the records of finished jobs. `work` does this every 30 s, so call it only if all workers use other Kafka
+   * clients.
+   */
+  trim(options: CallOptions = {}): Promise<void> {
+    return this.#within('trim()', options, (signal) => trimFinishedJobs(this.#context, { signal }))
+  }
+
+  /**
+   * Stops the workers, and waits up to `timeoutMs` (default 9,000) for running jobs and pending `add` calls. Safe to
+   * call more than once.
+   */
+  async close(options: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
+    this.#closed ??= this.#close(checkCallOptions('close()', options))
+    await this.#closed
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  protected get [INTERNALS](): QueueInternals {
+    return {
+      context: this.#context,
+      setup: this.#setup,
+      closed: this.#stop.signal,
+      connections: () => this.#connections,
+      producer: () => this.#producer,
+      add: (options, readJobs, ticketing) => this.#add(options, readJobs as () => NewJob<In>[], undefined, ticketing),
+      work: this.#work.bind(this),
+      within: this.#within.bind(this)
+    }
+  }
+
+  async #close({ timeoutMs }: CallOptions): Promise<void> {
+    const { world } = this.#pool.options
+    const { clock } = world
+    const deadlineMs = clock.monotonicMs() + (timeoutMs ?? SHUTDOWN_TIMEOUT_MS)
+    const leftMs = () => Math.max(0, deadlineMs - clock.monotonicMs())
+
+    // Workers stop first, because their handlers may still add jobs.
+    this.#stop.abort(closedError())
+    try {
+      await Promise.all([...this.#workers].map((worker) => worker.close({ timeoutMs })))
+      await endsWithin(world, Promise.allSettled(this.#adding), leftMs())
+    } finally {
+      this.#isReleased = true
+      for (const call of this.#calls) call.abort(closedError())
+      if (this.#lease !== undefined) await this.#pool.release(leftMs())
+      this.#addHost.interceptors?.close()
+    }
+  }
+
+  #throwIfClosed(): void {
+    if (this.#isReleased || this.#pool.isClosed) throw closedError()
+  }
+
+  #leavePoolIfIdle(): void {
+    if (this.#workers.size + this.#adding.size === 0) this.#pool.busy.delete(this)
+  }
+
+  get #connections(): QueueConnections {
+    if (this.#lease === undefined) this.#throwIfClosed()
+    this.#lease ??= this.#pool.lease()
+    return this.#lease
+  }
+
+  get #producer(): Producer {
+    this.#throwIfClosed()
+    return this.#connections.producer
+  }
+
+  /** Joins the transaction before anything can fail or wait, so that the transaction never commits without the jobs. */
+  #add(
+    options: AddManyOptions,
+    readJobs: () => readonly NewJob<In>[],
+    readCommand?: () => Command,
+    ticketing?: Ticketing
+  ): Promise<void> {
+    try {
+      const { transaction = this.#producer }: { transaction?: object & Joinable } = options ?? {}
+      if (transaction?.[JOIN] === undefined) {
+        throw invalidConfig(
+          `transaction takes the tx of producer.transaction(tx => …), not ${describeType(transaction)}`
+        )
+      }
+
+      return transaction[JOIN]((producer) => {
+        this.#throwIfClosed()
+        const jobs = readJobs()
+        const { signal, timeoutMs } = withTimeouts('add()', options)
+        const isOwnProducer = options.transaction === undefined
+        const command = readCommand?.()
+        const sending = addJobs(this.#addHost, jobs, { producer, isOwnProducer, signal, timeoutMs, command, ticketing })
+
+        this.#adding.add(sending)
+        this.#pool.busy.add(this)
+        return sending.finally(() => {
+          this.#adding.delete(sending)
+          this.#leavePoolIfIdle()
+        })
+      })
+    } catch (error) {
+      return Promise.reject(writeError(error, 'not-done'))
+    }
+  }
+
+  /** A program may set its limits before its first job. `pause()` creates nothing, so that a mistyped name fails. */
+  #changeLimits(what: string, changes: SettingChanges, options: CallOptions): Promise<void> {
+    return this.#within(what, options, async (signal) => {
+      try {
+        await changeLimits(this.#context, changes, signal)
+      } catch (error) {
+        if (what !== 'setLimits()' || !hasErrorCode(error, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) throw error
+        await unlessAborted(this.#setup.setUp(changes), signal)
+        await changeLimits(this.#context, changes, signal)
+      }
+    })
+  }
+
+  #resolveFailed(action: Resolution['action'], selection: FailedJobSelection, options: CallOptions): Promise<number> {
+    const what = `${action}Failed()`
+    return this.#within(what, options, (signal) => {
+      checkSelection(what, selection)
+      const prepareRetrying: Resolution['prepareRetrying'] = (kind) =>
+        unlessAborted(this.#setup.prepareAdding(kind), signal)
+      return resolveFailedJobs(this.#context, { action, selection, signal, prepareRetrying })
+    })
+  }
+
+  async #readBacklog(what: string, options: ListJobsOptions): Promise<Backlog> {
+    const { limit, ...call } = checkListOptions(what, options)
+    try {
+      return await this.#within(what, call, (signal) => readBacklog(this.#context, { limit, signal }))
+    } catch (cause) {
+      if (!hasErrorCode(cause, ErrorCode.UNSUPPORTED_VERSION)) throw cause
+      const message = `${what} needs current brokers of Odradek: Apache Kafka does not report which jobs wait. Failed ones can be listed (odradek queue jobs --state failed)`
+      throw new KafkaError(cause.errorCode, { message, cause })
+    }
+  }
+
+  #lookup(signal: AbortSignal) {
+    return { context: this.#context, serde: this.#topic.value, signal }
+  }
+
+  #toListed(raw: RawJob): Promise<ListedJob<V>> {
+    return toListedJob(raw, this.#topic.value, this.#topic.name)
+  }
+
+  /** Gives all requests of a call one deadline. */
+  async #within<T>(what: string, options: CallOptions, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const { signal, timeoutMs } = checkCallOptions(what, options)
+    this.#throwIfClosed()
+    const { controller, unlink } = linked(signal ?? undefined)
+    this.#calls.add(controller)
+    try {
+      return await this.#context.cluster.within(what, { signal: controller.signal, timeoutMs }, work)
+    } catch (cause) {
+      if (!hasErrorCode(cause, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) throw cause
+      const message = `There is no queue ${this.name} yet, or it lacks a topic: work() or setUp() create it (${cause.message})`
+      throw new KafkaError(cause.errorCode, { message, cause })
+    } finally {
+      unlink()
+      this.#calls.delete(controller)
+    }
+  }
+}
+
+function requireCompleteList(limit: number, limitMet: number): void {
+  if (limitMet >= limit) return
+  const message = `The jobs are too large for a list of ${limit}: set limit to ${limitMet} or less`
+  throw new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, { message })
+}

@@ -1,0 +1,103 @@
+// Writes job records to the jobs topic.
+//
+// A partition holds a limited number of distinct delivery times. Jobs are unordered, even with a key, so jobs that a
+// full partition rejects are retried on each of the other partitions. A rejection aborts a transaction, so in a
+// transaction only the caller's next attempt can use another partition.
+
+import { KafkaError, type RecordMetadata } from '@odradek/client'
+import { DELIVERIES, describeTopics, isNotDone, isTooLarge, raw } from '@odradek/client/internal'
+import { ErrorCode } from '@odradek/protocol'
+import { type Command, sendCommands, type Writer } from './commands.ts'
+import { explainDenial, hasErrorCode, permissionError } from './context.ts'
+import { isDelayed, type JobRecord, measure } from './new-jobs.ts'
+import type { QueuePool } from './pool.ts'
+
+interface Sending extends Writer {
+  readonly fallbackPartitions: QueuePool['fallbackPartitions']
+  readonly isOwnProducer: boolean
+}
+
+const FALLBACK_MS = 60_000
+
+/** `commands` has an entry for each record with an id. */
+export async function sendJobs(
+  sending: Sending,
+  records: readonly JobRecord[],
+  commands: readonly (Command | undefined)[]
+): Promise<RecordMetadata[]> {
+  const { context, fallbackPartitions } = sending
+  const { name, topic } = context.layout
+  const detour = fallbackPartitions.get(name)
+  const partition = detour && context.cluster.world.clock.monotonicMs() < detour.untilMs ? detour.partition : undefined
+  const sendOrdinary = (own: readonly JobRecord[]) => sendWithFallback(sending, own, { partition, attempt: 1 })
+  const sendAll = async (): Promise<RecordMetadata[]> => {
+    const ordinary = records.filter((_, at) => commands[at] === undefined)
+    const withIds = commands.flatMap((command, at) => (command ? [{ command, record: records[at] }] : []))
+    const sent = await Promise.all([
+      ordinary.length === 0 ? [] : sendOrdinary(ordinary),
+      sendCommands(sending, withIds)
+    ])
+
+    const next = [0, 0]
+    return commands.map((command) => (command === undefined ? sent[0][next[0]++] : sent[1][next[1]++]))
+  }
+
+  const permission = `Write on the topic ${topic}`
+  try {
+    const writing = commands.some((command) => command !== undefined) ? sendAll() : sendOrdinary(records)
+    return await explainDenial(context, permission, writing)
+  } catch (cause) {
+    // A user who may not write to any topic is refused a producer id, before the topic is checked.
+    if (hasErrorCode(cause, ErrorCode.CLUSTER_AUTHORIZATION_FAILED)) {
+      throw permissionError(context, cause.errorCode, permission)
+    }
+    if (!(cause instanceof KafkaError && isTooLarge(cause))) throw cause
+
+    const bytes = records.reduce((largest, record) => Math.max(largest, measure(record)), 0)
+    const message = `A job of ${bytes} bytes is too large for the queue ${name}. Increase max.message.bytes of the topic ${topic} (1 MB by default), or store the data elsewhere and add a reference to it`
+    throw new KafkaError(cause.errorCode, { message, cause, reason: 'JOB_TOO_LARGE', details: { queue: name, bytes } })
+  }
+}
+
+async function sendWithFallback(
+  sending: Sending,
+  records: readonly JobRecord[],
+  { partition, attempt }: { readonly partition: number | undefined; readonly attempt: number }
+): Promise<RecordMetadata[]> {
+  const { context, producer, signal } = sending
+  const { cluster, layout } = context
+  const deliveries: Promise<RecordMetadata>[] = []
+  const routed =
+    partition === undefined ? records : records.map((each) => (isDelayed(each) ? { ...each, partition } : each))
+  sending.progress.writes++
+  try {
+    // The raw serdes bypass the serializers of the transaction's producer.
+    return await producer.sendBatch({ name: layout.topic, key: raw, value: raw }, routed, {
+      signal,
+      [DELIVERIES]: deliveries
+    })
+  } catch (error) {
+    if (isNotDone(error)) sending.progress.writes--
+
+    // The delivery times are valid, so this means a full partition.
+    if (!hasErrorCode(error, ErrorCode.INVALID_RECORD)) throw error
+
+    // The search starts at the last partition, because added partitions are the emptiest.
+    const [{ partitions }] = (await describeTopics(cluster, [layout.topic], { signal })).values()
+    const next = ((partition ?? 0) + partitions.length - 1) % partitions.length
+    sending.fallbackPartitions.set(layout.name, {
+      partition: next,
+      untilMs: cluster.world.clock.monotonicMs() + FALLBACK_MS
+    })
+    if (!sending.isOwnProducer || attempt > partitions.length || deliveries.length < records.length) throw error
+
+    const results = await Promise.allSettled(deliveries)
+    for (const result of results) {
+      if (result.status === 'rejected' && !hasErrorCode(result.reason, ErrorCode.INVALID_RECORD)) throw result.reason
+    }
+    const rejected = records.filter((_, at) => results[at].status === 'rejected')
+    const resent = await sendWithFallback(sending, rejected, { partition: next, attempt: attempt + 1 })
+    let resentAt = 0
+    return results.map((result) => (result.status === 'fulfilled' ? result.value : resent[resentAt++]))
+  }
+}

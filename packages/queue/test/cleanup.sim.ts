@@ -1,0 +1,105 @@
+// Retrying and removing failed jobs under a quota, erasing removed jobs, and reporting progress.
+import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
+import { type Kafka, PermanentError, type Queue } from 'odradek'
+import { scenario } from './support/queue-scenario.ts'
+
+async function failAll(queue: Queue<string>, values: readonly string[]): Promise<void> {
+  await queue.addMany(values.map((value) => ({ value })))
+  const stop = new AbortController()
+  let left = values.length
+  const onFailure = () => void (--left === 0 && stop.abort())
+  await queue.work(() => Promise.reject(new PermanentError('down')), { signal: stop.signal, onFailure })
+}
+
+/** The values that a plain consumer finds in the failed-jobs topic. */
+async function readFailedTopic(kafka: Kafka): Promise<string[]> {
+  await using consumer = kafka.consumer({ autoOffsetReset: 'earliest', isolationLevel: 'read_uncommitted' })
+  consumer.assign([{ topic: 'mail.jobs.failed', partition: 0 }])
+  const records = [...(await consumer.poll({ timeoutMs: 1000 }))]
+  return records.flatMap(({ rawValue }) => (rawValue === null ? [] : JSON.parse(String(rawValue)))).sort()
+}
+
+scenario('a removed job is unreadable at once, and the others keep their ids, times and order', async (scene) => {
+  const { kafka, queue, warnings } = scene
+  await failAll(queue, ['a', 'b', 'c', 'd', 'e'])
+  const unreported = ['"x"', '"y"'].map((value) => ({ value, headers: { own: 'header' } }))
+  await kafka.producer().sendBatch('mail.jobs.failed', unreported)
+  let expected = await queue.listFailed()
+
+  for (const [round, removed] of ['c', 'y', 'e', 'a', 'new 1', 'x', 'd'].entries()) {
+    const job = expected.find(({ value }) => value === removed)
+    assert.equal(await queue.removeFailed([String(job?.id)]), 1)
+    expected = expected.filter((each) => each !== job)
+    assert.deepEqual(await queue.listFailed(), expected)
+    assert.deepEqual(await queue.listFailed({ order: 'newest', limit: 2 }), expected.slice(-2).reverse())
+    assert.equal((await queue.counts()).failed, expected.length)
+    assert.deepEqual(await readFailedTopic(kafka), expected.map(({ value }) => value).sort())
+
+    await failAll(queue, [`new ${round}`])
+    expected.push(...(await queue.listFailed({ order: 'newest', limit: 1 })))
+  }
+
+  assert.equal(await queue.retryFailed('all'), expected.length)
+  const values = (jobs: readonly { value?: unknown }[]) => jobs.map(({ value }) => value)
+  assert.deepEqual(values(await queue.listWaiting()), values(expected))
+  assert.deepEqual(
+    warnings.filter((text) => text.includes('stay on the disk')),
+    []
+  )
+})
+
+scenario('removing a job also erases the dead letter of its earlier failure', async ({ kafka, queue }) => {
+  await failAll(queue, ['older', 'erased'])
+  await queue.retryFailed([(await queue.listFailed())[1].id])
+  await failAll(queue, ['newer', 'newest'])
+  const { id } = (await queue.listFailed())[1]
+  await queue.removeFailed([id])
+  assert.ok(!(await readFailedTopic(kafka)).includes('erased'))
+})
+
+scenario('with a retention, a removal copies no job, which would then be kept longer', async ({ kafka }) => {
+  const queue = kafka.queue<string>('mail', { failedRetentionMs: 3_600_000 })
+  await failAll(queue, ['older', 'removed'])
+  await queue.removeFailed([(await queue.listFailed())[1].id])
+  assert.deepEqual(await readFailedTopic(kafka), ['older', 'removed'])
+})
+
+for (const { jobs, bytes, rate } of [
+  { jobs: 100, bytes: 30_000, rate: 102_400 },
+  { jobs: 100, bytes: 10_000, rate: 10_240 },
+  { jobs: 2, bytes: 600_000, rate: 10_240 }
+]) {
+  scenario(`retryFailed adds ${jobs} jobs of ${bytes} bytes once each, at ${rate} bytes a second`, async (scene) => {
+    const { kafka, queue, now } = scene
+    const noise = (n: number) =>
+      createHash('shake128', { outputLength: 0.75 * bytes })
+        .update(`${n}`)
+        .digest('base64')
+    await failAll(
+      queue,
+      Array.from({ length: jobs }, (_, n) => noise(n))
+    )
+    await kafka.admin().alterClientQuotas([{ entity: { 'client-id': null }, ops: { producer_byte_rate: rate } }])
+    await scene.sleep(1000)
+
+    const startMs = now()
+    assert.equal(await queue.retryFailed('all', { timeoutMs: 1_000_000 }), jobs)
+    const slowdown = (now() - startMs) / ((1000 * jobs * bytes) / rate)
+    assert.ok(slowdown < (jobs > 2 ? 2 : 4), `${slowdown} times as long as the quota requires`)
+    const { waiting, failed } = await queue.counts()
+    assert.deepEqual({ waiting, failed }, { waiting: jobs, failed: 0 })
+  })
+}
+
+scenario('a progress report that cannot be stored is skipped with one warning', async ({ kafka, warnings }) => {
+  const queue = kafka.queue('reports', { results: {} })
+  const circular: unknown[] = []
+  circular.push(circular)
+  void queue.work((_, { progress, attempt }) => {
+    for (const value of [undefined, 'x'.repeat(5000), circular, () => {}, 1]) progress(value)
+    return attempt
+  })
+  assert.equal(await queue.result(await queue.submit('a')), 1)
+  assert.equal(warnings.filter((text) => text.includes('progress()')).length, 1)
+})
