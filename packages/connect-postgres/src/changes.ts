@@ -161,6 +161,7 @@ export class Changes {
       const isWatched = cached.shape?.toast === 0 && cached.shape.partitions.length === 0 && canBeUnlogged(cached.shape)
       this.#session.loggedWrites.onRow(message.tableId, this.#transaction, isWatched)
     }
+    if (message.kind === 'truncate') this.#session.loggedWrites.onTruncate(message.tableIds, this.#transaction)
     // Transaction metadata must also count the changes that were already delivered.
     if (isDelivered && this.#bounds === undefined) return []
     const origin = this.#origin(message.lsn)

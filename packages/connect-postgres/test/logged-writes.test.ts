@@ -18,6 +18,17 @@ test('rows have bypassed the log unless it has delivered as many of their transa
   assert.deepEqual([isRewritten(beforeWraparound), isRewritten(7)], [true, false])
 })
 
+test('only a truncate since the last poll explains an emptied table', () => {
+  const writes = new LoggedWrites()
+  const isRewritten = (id: number) => writes.explain(table({ id, isEmptied: true })).isRewritten
+  writes.onTruncate([1], begin(7))
+  writes.forget('7')
+  assert.deepEqual([isRewritten(1), isRewritten(2)], [false, true])
+
+  writes.forget('8')
+  assert.equal(isRewritten(1), true)
+})
+
 test('only commits from the first logged change of a partition on explain its rows', () => {
   const writes = new LoggedWrites()
   for (const [partitionId, transaction] of [begin(9, 10n), begin(8, 20n)].entries()) {

@@ -245,6 +245,16 @@ export const connectPostgresMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'pipelines: a table that was emptied while unlogged keeps its rows in the topic',
+    breaks: 'a topic has no rows that its table has lost',
+    file: 'packages/connect-postgres/src/tables/logged-writes.ts',
+    edits: [[' || lacksTruncate', '']],
+    killedBy: {
+      file: 'packages/connect-postgres/test/logged-writes.test.ts',
+      title: 'only a truncate since the last poll explains an emptied table'
+    }
+  },
+  {
     name: 'pipelines: a renamed column loses its exclusion',
     breaks: 'only the settings lift an exclusion',
     file: 'packages/connect-postgres/src/tables/transitions.ts',

@@ -229,6 +229,25 @@ postgresTest(
 )
 
 postgresTest(
+  'a table that was emptied while it was unlogged gets a snapshot, and one that was emptied in the log does not',
+  async (database) => {
+    const { after, copied } = await start(
+      database,
+      `CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); ${ALL}`
+    )
+    const unlogged = (statement: string) => `ALTER TABLE t SET UNLOGGED; ${statement}; ALTER TABLE t SET LOGGED`
+    assert.equal(await copied(`${unlogged('TRUNCATE t')}; INSERT INTO t VALUES (2)`), 't r2')
+    assert.equal(await copied(unlogged('DELETE FROM t')), 't')
+
+    assert.deepEqual(await after('VACUUM FULL t'), QUIET)
+    assert.deepEqual((await after('TRUNCATE t')).records.length, 1)
+    await database.sql('INSERT INTO t VALUES (3); DELETE FROM t')
+    assert.equal(await copied('CLUSTER t USING t_pkey'), '')
+  },
+  [{ isRestricted: true }, NEWEST]
+)
+
+postgresTest(
   'a table that left a published schema for a while gets a snapshot',
   async (database) => {
     const { copied } = await start(

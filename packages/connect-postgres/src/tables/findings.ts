@@ -27,6 +27,8 @@ export interface Findings {
   readonly partitions: readonly Partition[]
   /** Whether ALTER TABLE has rewritten it without altering a column, as SET UNLOGGED does. Only a poll inspects that. */
   readonly isRewritten?: boolean
+  /** Whether its new file began without rows, which the log must explain with a TRUNCATE. */
+  readonly isEmptied?: boolean
   /** For a new file that has only recent rows. */
   readonly writers?: readonly Writer[]
 }

@@ -31,6 +31,11 @@ interface PartitionEvidence extends Evidence {
   readonly bounds: string
 }
 
+interface FileEvidence extends Evidence {
+  readonly isUncounted: boolean
+  readonly toastCreatedBy: Text
+}
+
 const EVIDENCE = (row: string): string => `${row}.xmin::text AS transaction, ${row}.cmin::text AS command,
   has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(c.relnamespace, 'USAGE') AND NOT row_security_active(c.oid) AS "isReadable"`
 
@@ -53,10 +58,11 @@ const ATTACHED_PARTITIONS = `${PARTITIONS} AND NOT (NOT pg_is_in_recovery() AND 
 
 /**
  * ALTER TABLE creates a TOAST table and links it in one transaction. VACUUM FULL and TRUNCATE keep the TOAST table, and
- * pg_repack links it later.
+ * pg_repack links it later. VACUUM FULL and CLUSTER always count the rows. Since version 14, TRUNCATE and ALTER TABLE leave
+ * an empty file uncounted.
  */
 const FILE = `
-  SELECT ${EVIDENCE('c')},
+  SELECT ${EVIDENCE('c')}, c.reltuples < 0 AS "isUncounted",
     (SELECT a.xmin::text FROM pg_attribute a JOIN pg_depend d ON classid = 'pg_class'::regclass AND objid = attrelid AND d.xmin = a.xmin
      WHERE attrelid = c.reltoastrelid AND attname = 'ctid' LIMIT 1) AS "toastCreatedBy"
   FROM pg_class c WHERE c.oid = $1`
@@ -193,9 +199,7 @@ async function inspectRewrite(
   known: TableShape,
   horizon: string | undefined
 ): Promise<Partial<TableFacts>> {
-  const [file] = await session.database.objects<(Evidence & { toastCreatedBy: Text }) | undefined>(FILE, [
-    String(table.id)
-  ])
+  const [file] = await session.database.objects<FileEvidence | undefined>(FILE, [String(table.id)])
   if (file === undefined) return {}
 
   const usesToast = Boolean(table.toast) && known.toast !== undefined
@@ -205,7 +209,10 @@ async function inspectRewrite(
   if (!file.isReadable || horizon === undefined) return {}
 
   const hasKeptRows = await hasRows(session, `${sqlName(table)} WHERE ${IS_FROM_EARLIER_TRANSACTION}`, [horizon])
-  return hasKeptRows ? {} : { writers: await readWriters(session, sqlName(table), []) }
+  if (hasKeptRows) return {}
+
+  const isEmptied = file.isUncounted && table.publishing?.operations.includes('truncate') === true
+  return { isEmptied, writers: await readWriters(session, sqlName(table), []) }
 }
 
 async function readWriters(session: Session, from: string, values: readonly Text[]): Promise<Writer[]> {

@@ -20,6 +20,8 @@ const precedes = (id: number, horizon: string | undefined): boolean =>
 
 export class LoggedWrites {
   readonly #tables = new Map<number, TableWrites>()
+  /** By table id: the last transaction that has truncated it. */
+  readonly #truncates = new Map<number, number>()
   #transactionCount = 0
 
   /** Counts a new row. Unless `isWatched`, that is needed only while the table has a new partition. */
@@ -33,6 +35,10 @@ export class LoggedWrites {
       transactions.set(id, { commitLsn, rowCount: 1 })
       this.#transactionCount++
     }
+  }
+
+  onTruncate(tableIds: readonly number[], { id }: Begin): void {
+    for (const tableId of tableIds) this.#truncates.set(tableId, id)
   }
 
   onNewPartition({ rootId, partitionId }: { rootId: number; partitionId: number }, transaction: Begin): void {
@@ -57,11 +63,16 @@ export class LoggedWrites {
       if (suspects.some(isBrought)) return { ...partition, hasBroughtRows: true }
       return first !== undefined && partition.isEmpty ? { ...partition, isEmpty: undefined } : partition
     })
-    return { ...table, partitions, isRewritten: table.isRewritten || !writers.every((writer) => isLogged(writer)) }
+    const lacksTruncate = table.isEmptied === true && !this.#truncates.has(table.id)
+    const lacksRows = !writers.every((writer) => isLogged(writer))
+    return { ...table, partitions, isRewritten: table.isRewritten || lacksTruncate || lacksRows }
   }
 
   /** Forgets the transactions that had ended before the last applied poll. */
   forget(horizon: string | undefined): void {
+    for (const [tableId, id] of this.#truncates) {
+      if (precedes(id, horizon)) this.#truncates.delete(tableId)
+    }
     for (const [tableId, { transactions, partitions }] of this.#tables) {
       for (const [id, first] of partitions) {
         if (precedes(first.id, horizon)) partitions.delete(id)
