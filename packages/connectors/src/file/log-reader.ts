@@ -165,8 +165,8 @@ export class LogReader {
     for await (const chunk of content.verifiedChunks(recentEnd, end)) {
       // A chunk is valid only if the file was not truncated before the chunk was read.
       if (!content.isCompressed && !(await hasSamples(content, cursor))) return false
-      // The splitter sees only the start of a file, and only once a line is complete. UTF-16 has zeros in each line end.
-      if (splitter === undefined && chunk.includes(0))
+      // An earlier version may have read the start of the file. UTF-16 has zeros in each line end.
+      if (splitter === undefined && (start === 0 || chunk.includes(0)))
         refuseUtf16(track.file?.path ?? this.#log.path, await content.read(0, 2), this.#settings.encoding)
       recent = Buffer.concat([recent.subarray(-SAMPLE_BYTES), chunk])
       recentEnd += chunk.length

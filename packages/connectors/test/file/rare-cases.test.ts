@@ -306,6 +306,12 @@ test('a UTF-16 log is refused before any line is sent, even if an earlier versio
   }
 })
 
+test('a UTF-16 log without a line is refused, so that its byte order mark joins no line after a rotation', async () => {
+  const { source, disk } = await createLogs({}, '/log')
+  await disk.writeFileAtomic('/log', Buffer.from('\ufeff', 'utf16le'))
+  await assert.rejects(source.runThrough(), /byte order mark of UTF-16/)
+})
+
 test('a looping link stops no other log, and its own log resumes from its offset', async () => {
   const { disk, time, append } = await createLogs({})
   for (const folder of ['/d', '/e']) await disk.mkdir(folder)
