@@ -12,7 +12,7 @@ import { startBroker } from '../test/interop/support/brokers.ts'
 import { repositoryRoot } from '../test/interop/support/toolchains.ts'
 import { prepareConsumer, prepareProducer, prepareQueue } from './peers/node-rows.ts'
 import type { Party, Prepare } from './peers/row.ts'
-import { prepareSink } from './peers/sink-row.ts'
+import { prepareSink, prepareSource } from './peers/sink-row.ts'
 import { prepareStreams } from './peers/streams-rows.ts'
 import { median } from './support.ts'
 
@@ -47,6 +47,7 @@ const ROWS: Record<string, Row> = {
   'add-concurrent': { peers: ['BullMQ'], prepare: prepareQueue },
   process: { peers: ['BullMQ'], prepare: prepareQueue },
   priority: { peers: ['BullMQ'], prepare: prepareQueue, target: { ratio: 1, party: 'BullMQ' } },
+  source: { peers: [], prepare: prepareSource, target: { ratio: 1.05, party: 'old' } },
   sink: { peers: ['Debezium'], prepare: prepareSink, target: { ratio: 1, party: 'Debezium' } }
 }
 

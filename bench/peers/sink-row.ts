@@ -1,4 +1,4 @@
-// The Connect row: a standalone worker upserts change events into PostgreSQL, with the settings of the guide.
+// The Connect rows: a standalone worker captures change events, or upserts them into PostgreSQL, with the guide's settings.
 // The events are a snapshot of a table with 11 columns, and then an update of each row.
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
@@ -61,22 +61,50 @@ async function waitForProgress(worker: ChildProcess, read: () => Promise<number>
   throw new Error('The Connect worker exited')
 }
 
-async function captureChanges(setup: Setup, database: TestDatabase, rows: number): Promise<void> {
+async function startDatabase({ stack }: Setup, rows: number): Promise<TestDatabase> {
+  const server = stack.use(new Server(postgresPrograms(), await freePort()))
+  await server.start('shared_buffers=128MB')
+  const database = stack.use(new TestDatabase(server, 'postgres'))
   await database.sql(createOrders(rows))
-  await setup.kafka.admin().createTopics([{ name: TOPIC, numPartitions: 1 }])
-  const source = {
+  return database
+}
+
+interface Capture {
+  readonly party: Party
+  readonly prefix: string
+  readonly rows: number
+}
+
+/** Resolves to the source's CPU seconds per million events. */
+async function captureChanges(setup: Setup, database: TestDatabase, { party, prefix, rows }: Capture): Promise<number> {
+  const topic = `${prefix}.public.orders`
+  await setup.kafka.admin().createTopics([{ name: topic, numPartitions: 1 }])
+  await using worker = await startWorker(setup, party, {
     ...database.source,
     name: 'source',
+    'topic.prefix': prefix,
+    'slot.name': prefix,
     'table.include.list': 'public.orders',
-    'producer.override.compression.type': 'zstd'
-  }
-  await using worker = await startWorker(setup, { name: 'Odradek', package: setup.builtPackage }, source)
+    'producer.override.compression.type': 'zstd',
+    // Builds differ in these defaults.
+    'skipped.operations': 'none',
+    'unlogged.changes': 'snapshot'
+  })
 
-  const consumer = setup.kafka.consumer()
-  const readEnd = async () => [...(await consumer.endOffsets([{ topic: TOPIC, partition: 0 }])).values()][0]
+  await using consumer = setup.kafka.consumer()
+  const readEnd = async () => [...(await consumer.endOffsets([{ topic, partition: 0 }])).values()][0]
+  const warmEvents = await waitForProgress(worker.child, readEnd, rows / 3)
+  const startSeconds = readCpuSeconds(worker.child)
   await waitForProgress(worker.child, readEnd, rows)
   await database.sql("UPDATE orders SET status = 'PAID', total = total + 1")
-  await waitForProgress(worker.child, readEnd, 2 * rows)
+  const events = await waitForProgress(worker.child, readEnd, 2 * rows)
+  return ((readCpuSeconds(worker.child) - startSeconds) * 1e6) / (events - warmEvents)
+}
+
+export const prepareSource: Prepare = async (setup) => {
+  const rows = Math.ceil(45_000 * setup.scale)
+  const database = await startDatabase(setup, rows)
+  return (party, prefix) => captureChanges(setup, database, { party, prefix, rows })
 }
 
 function createSink(database: TestDatabase, party: Party, name: string): object {
@@ -100,10 +128,9 @@ function createSink(database: TestDatabase, party: Party, name: string): object 
 export const prepareSink: Prepare = async (setup) => {
   const step = Math.ceil(450 * setup.scale)
   const rows = step * SAMPLES
-  const server = setup.stack.use(new Server(postgresPrograms(), await freePort()))
-  await server.start('shared_buffers=128MB')
-  const database = setup.stack.use(new TestDatabase(server, 'postgres'))
-  await captureChanges(setup, database, rows)
+  const database = await startDatabase(setup, rows)
+  const own = { name: 'Odradek', package: setup.builtPackage }
+  await captureChanges(setup, database, { party: own, prefix: 'shop', rows })
 
   return async (party, table) => {
     // Rows are inserted and then updated in the order of their ids.
