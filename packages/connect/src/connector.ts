@@ -277,6 +277,8 @@ export interface SinkContext {
 
 /** The destination of a task's records. */
 export interface Sink {
+  /** For a built-in sink without `typedTable`: whether it can store times in microseconds, if its connector is new. */
+  readonly takesMicroseconds?: boolean
   /**
    * Whether the generation that starts with this record replaces all rows that its topic has written. If so, the task
    * of an upsert sink can resume there after a bad or lost record.

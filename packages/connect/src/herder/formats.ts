@@ -46,7 +46,9 @@ export class ConnectorFormats {
     const { name } = settings
     if (!connector?.isBuiltIn || (await this.#read(name)) !== undefined) return
 
-    const isNew = !hasRun && !(await this.#hasOffsets(connector, settings))
+    // Expired offsets leave no trace, so only the user can know of such an earlier run.
+    const isStatedEarlier = settings[FORMATS_SETTING] === EARLIER_FORMATS
+    const isNew = !hasRun && !isStatedEarlier && !(await this.#hasOffsets(connector, settings))
     const formats = isNew ? NEW_CONNECTOR[FORMATS_SETTING] : EARLIER_FORMATS
     try {
       await this.#offsets.put(owner(name), [{ partition: PARTITION, offset: { formats } }])

@@ -1,7 +1,7 @@
 // Creates a task's converters from the connector's settings, falling back to the worker's settings.
 
 import { closest } from '@odradek/base'
-import type { Connector, SettingsOrigin } from '../connector.ts'
+import type { Connector, SettingsOrigin, Sink } from '../connector.ts'
 import type { Converter, RecordConverter } from '../converters/converter.ts'
 import type { Part } from '../parts.ts'
 import { ConfigError, required, type Settings, withPrefix } from '../settings.ts'
@@ -31,12 +31,20 @@ const SETTINGS_MAX = 200
 const SHARED_CONVERTER_SETTINGS =
   /^(?:schemas\.enable|converter\.(?:type|encoding)|plugin\.version|(?:schema\.registry|basic\.auth|apicurio)\..*)$/s
 
-export function taskConverters(host: ConverterHost, settings: Settings, connector?: Connector): ConverterSet {
+export function taskConverters(
+  host: ConverterHost,
+  settings: Settings,
+  connector?: Connector,
+  { takesMicroseconds }: Pick<Sink, 'takesMicroseconds'> = {}
+): ConverterSet {
   const keepsValues = connector?.type === 'sink' && connector.keepsValues === true
   const [key, value, header] = CONVERTERS.map((setting) => {
     const { part, own } = findConverter(host, settings, setting)
     const isKey = setting === 'key.converter'
-    const defaults = connector && setting !== 'header.converter' && converterDefaults(connector, settings, { isKey })
+    const defaults =
+      connector &&
+      setting !== 'header.converter' &&
+      converterDefaults(connector, settings, { isKey, takesMicroseconds })
     return { type: part.name, converter: part.create(own, { ...partContext(host), isKey, keepsValues, ...defaults }) }
   })
   return { key, value, header: header as Named<Converter> }

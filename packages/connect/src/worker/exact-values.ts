@@ -23,7 +23,7 @@ const TIME_TRANSFORM = /TimestampConverter|Cast/
 export function converterDefaults(
   connector: Connector,
   settings: Settings,
-  { isKey }: { isKey: boolean }
+  { isKey, takesMicroseconds = false }: { isKey: boolean; takesMicroseconds?: boolean | undefined }
 ): ConverterDefaults {
   if (!connector.isBuiltIn) return {}
   const isNew = isNewConnector(settings)
@@ -38,7 +38,7 @@ export function converterDefaults(
     isNew,
     keepsNulls: !isKey,
     checksUndeclared: !isKey,
-    readsMicroseconds: table !== undefined && allowsMicroseconds,
+    readsMicroseconds: (table !== undefined || (takesMicroseconds && isNew)) && allowsMicroseconds,
     readsExactTypes: table !== undefined && isNew
   }
 }

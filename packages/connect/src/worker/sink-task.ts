@@ -46,7 +46,7 @@ export class SinkTask implements RunningTask {
   readonly #connector: SinkConnector
   readonly #settings: Settings
   readonly #converters: ConverterSet
-  readonly #conversion: SinkConversion
+  #conversion: SinkConversion
   readonly #failures: Failures
   readonly #clientId: string
   readonly #consumer: Consumer
@@ -85,9 +85,7 @@ export class SinkTask implements RunningTask {
     this.#settings = settings
 
     this.#converters = taskConverters(host, settings, connector)
-    this.#conversion = new SinkConversion(this.#converters, transformChain(host, settings), (topic, key, value) =>
-      this.#keyed?.losses.see(topic, key, value)
-    )
+    this.#conversion = this.#createConversion(this.#converters)
     this.#deadLetters = new DeadLetters(host, id, settings)
     this.#failures = new Failures(host.world, taskName(id), settings, this.#deadLetters)
     this.#flushBackoff = this.#failures.connectorBackoff()
@@ -168,6 +166,11 @@ export class SinkTask implements RunningTask {
       await createDeadLetterQueue(this.#host, this.#settings)
       this.#subscribe()
       this.#sink = await this.#calls.track('open()', this.#openSink())
+      // A sink may have to inspect its destination to know this.
+      if (this.#sink.takesMicroseconds)
+        this.#conversion = this.#createConversion(
+          taskConverters(this.#host, this.#settings, this.#connector, this.#sink)
+        )
       this.#nextFlushMs = this.#host.world.clock.monotonicMs() + this.#flushMs
       while (!this.#abort.signal.aborted) await this.#iterate().catch((error) => this.#recover(error))
     } catch (error) {
@@ -192,6 +195,12 @@ export class SinkTask implements RunningTask {
       }
     }
     return failure
+  }
+
+  #createConversion(converters: ConverterSet): SinkConversion {
+    return new SinkConversion(converters, transformChain(this.#host, this.#settings), (topic, key, value) =>
+      this.#keyed?.losses.see(topic, key, value)
+    )
   }
 
   #openSink(): Sink | Promise<Sink> {

@@ -67,6 +67,15 @@ for (const type of ['source', 'sink'] as const) {
     })
   }
 
+  scenario(`a ${type} without offsets keeps the earlier formats if its settings say so`, async (workers) => {
+    const worker = await startWorker(workers, 'standalone')
+    assert.equal(await worker.ask('PUT /connectors/c/config', { ...config, 'odradek.formats': '0.11' }), 201)
+    assert.equal(isNew(worker), false)
+
+    await recreate(worker, config)
+    assert.equal(isNew(worker), false)
+  })
+
   scenario(`a ${type} that an earlier worker stored is not new, even without offsets`, async (workers) => {
     const worker = await startWorker(workers, 'distributed')
     await workers.append('configs', configRecords.connector('c', config))

@@ -38,7 +38,8 @@ export function httpSinks(world: World, version: string): SinkConnector[] {
         const tls = await loadHttpsOptions(world, sslSettings(http), { trustsAll })
         const target = { url: options.url, method: 'POST', headers: options.headers } as const
         const dialect = plainDialect(context, target, { isAiven: sinkClass === aivenClass })
-        return new HttpSink(world, context, { ...options, tls, dialect })
+        const sink = new HttpSink(world, context, { ...options, tls, dialect })
+        return Object.assign(sink, { takesMicroseconds: sinkClass === ownClass })
       }
     })
   )

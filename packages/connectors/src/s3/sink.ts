@@ -55,11 +55,18 @@ export function s3Sinks(world: World, version: string): SinkConnector[] {
         const { settings, createLayout, createFormat } = readPlan(sinkClass, { ...defaults, ...given })
         const format = await createFormat()
         const layout = createLayout(settings, clock, format.extension)
-        return new S3Sink({ sinkClass, settings, reject, log, bucket, clock, format, layout })
+        const sink = new S3Sink({ sinkClass, settings, reject, log, bucket, clock, format, layout })
+        return Object.assign(sink, { takesMicroseconds: TIME_TYPES in defaults && allowsMicroseconds(settings) })
       }
     })
   )
 }
+
+/** Files must record the unit, and RecordField would take a number for milliseconds. */
+const allowsMicroseconds = (settings: Settings): boolean =>
+  s3Settings.get(settings, TIME_TYPES) &&
+  s3Settings.get(settings, 'odradek.avro.schemas') === 'plain' &&
+  s3Settings.get(settings, 'timestamp.extractor') !== 'RecordField'
 
 function readPlan(sinkClass: SinkClass, given: Settings) {
   if (sinkClass === aivenClass) {
