@@ -30,6 +30,24 @@ test('the names in a document and the errors of its pipeline do not make it wait
   assert.equal(outcome({ type: 'script_exception', reason: 'compile error' }), 'fatal')
 })
 
+test('a document that exceeds the field limit is rejected, and the next one is written', async () => {
+  const cause = { reason: 'Limit of total fields [1000] has been exceeded while adding new fields [1001]' }
+  const error = { type: 'document_parsing_exception', reason: 'failed to parse', caused_by: cause }
+  const respond = (request: HttpRequest) =>
+    replyToEach(request, String(request.body).includes('wide') ? { status: 400, error } : undefined)
+  const run = await open(respond, { 'errors.tolerance': 'all', 'batch.size': '1' })
+  await run.write([
+    { key: 'a', value: { wide: 1 } },
+    { key: 'b', value: {} }
+  ])
+  assert.equal(run.rejected.length, 1)
+  assert.match(String(run.bodies().at(-1)), /"_id":"b"/)
+
+  // The document may be valid, so a setting for malformed documents does not skip it.
+  const lenient = await open(respond, { 'behavior.on.malformed.documents': 'ignore' })
+  await assert.rejects(lenient.write([{ key: 'a', value: { wide: 1 } }]), /index.mapping.total_fields.limit/)
+})
+
 test('a time-series index that refuses ids stops the task, and no record is skipped', async () => {
   const cause = { reason: '_id must be unset or set to [x] but was [a] because [t] is in time_series mode' }
   const error = { type: 'document_parsing_exception', reason: 'failed to parse', caused_by: cause }

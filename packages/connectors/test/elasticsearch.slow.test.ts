@@ -150,7 +150,6 @@ test('documents without keys have no version, so that they are replaced', async 
 })
 
 test('only a fault of the document skips its record', async () => {
-  const fieldLimit = { type: 'illegal_argument_exception', reason: 'Limit of total fields [1000] has been exceeded' }
   const errors: [object, RegExp | undefined][] = [
     [
       { type: 'document_parsing_exception', reason: "failed to parse. Preview of field's value: 'shards open'" },
@@ -158,7 +157,6 @@ test('only a fault of the document skips its record', async () => {
     ],
     [{ type: 'validation_exception', reason: 'this action would add [2] shards' }, /still wait/],
     [{ type: 'index_not_found_exception' }, /still wait/],
-    [{ type: 'document_parsing_exception', reason: 'failed to parse', caused_by: fieldLimit }, /still wait/],
     [{ type: 'illegal_argument_exception', reason: 'no write index is defined for alias [t]' }, /still wait/],
     [{ type: 'security_exception' }, /refuses documents/],
     [{ type: 'an_exception_of_tomorrow' }, /refuses documents/]

@@ -14,7 +14,7 @@ export interface BulkItem {
   readonly error?: ServerError
 }
 
-export type Outcome = 'stored' | 'conflict' | 'malformed' | 'missing index' | 'wait' | 'fatal'
+export type Outcome = 'stored' | 'conflict' | 'malformed' | 'field limit' | 'missing index' | 'wait' | 'fatal'
 
 const CONFLICT = 409
 const TOO_MANY_REQUESTS = 429
@@ -35,7 +35,9 @@ const INDEX_ERRORS = new Set(['cluster_block_exception', 'index_closed_exception
  * start of a reason counts, because the rest may quote the document's names and values.
  */
 const INDEX_REASONS =
-  /^(limit of total fields|number of documents in the (index|shard)|(validation failed: 1: this action would add [^,]*, but )?this cluster currently has|no write index|pipeline with id|only write ops with an op_type of create|(alias|index) \[[^\]]*\] (has more than one ind|is read.only))/i
+  /^(number of documents in the (index|shard)|(validation failed: 1: this action would add [^,]*, but )?this cluster currently has|no write index|pipeline with id|only write ops with an op_type of create|(alias|index) \[[^\]]*\] (has more than one ind|is read.only))/i
+/** The index refuses only the documents that add fields, and one document alone can exceed the limit. */
+const FIELD_LIMIT_REASON = /^limit of total fields/i
 /** A time-series index computes its ids, so it refuses every document that has one, and every upsert. */
 const TIME_SERIES_REASONS =
   /^(_id must be unset or set to|\[?update\]? is not supported because the destination index)/i
@@ -68,6 +70,7 @@ export function classify({ action }: Pick<Operation, 'action'>, { status, error 
   const type = error.type ?? ''
   if (type === 'index_not_found_exception') return action === 'delete' ? 'stored' : 'missing index'
   if (INDEX_ERRORS.has(type) || hasReason(error, INDEX_REASONS)) return 'wait'
+  if (hasReason(error, FIELD_LIMIT_REASON)) return 'field limit'
   if (hasReason(error, TIME_SERIES_REASONS)) return 'fatal'
   return DOCUMENT_ERRORS.has(type) ? 'malformed' : 'fatal'
 }

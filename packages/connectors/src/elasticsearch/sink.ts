@@ -17,6 +17,7 @@ import { type Options, readOptions, sinkClasses } from './settings.ts'
 
 /** Bounds the cache, because a transform may route to a new topic every day. */
 const TOPICS_MAX = 10_000
+const FIELD_LIMIT_ADVICE = "Raise the index's index.mapping.total_fields.limit, or remove fields with a transform"
 
 interface Result {
   readonly operation: Operation
@@ -209,6 +210,8 @@ class ElasticsearchSink implements Sink {
       if (outcome === 'wait' || outcome === 'missing index') obstacle = describeError(item.error)
       else if (outcome === 'malformed')
         await this.#rejectOperation(operation, describeError(item.error), this.#options.onMalformed !== 'fail')
+      else if (outcome === 'field limit')
+        await this.#rejectOperation(operation, `${describeError(item.error)}. ${FIELD_LIMIT_ADVICE}`, false)
       // The server keeps a deleted document's version for only a minute, so retry this operation along with the earlier
       // one that must wait.
       else if (obstacle !== undefined && operation.id !== undefined) continue
