@@ -6,7 +6,7 @@ export const connectMutants: readonly Mutant[] = [
     name: 'connect formats: a connector with earlier offsets counts as new',
     breaks: 'an upgrade changes no key or column type of an existing connector',
     file: 'packages/connect/src/herder/formats.ts',
-    edits: [['!hasRun && !(await this.#hasOffsets(connector, settings))', '!hasRun']],
+    edits: [['!hasRun && !isStatedEarlier && !(await this.#hasOffsets(connector, settings))', '!hasRun']],
     killedBy: {
       file: 'packages/connect/test/herder/formats.slow.test.ts',
       title: 'with earlier offsets does not become new by a reset'
