@@ -173,6 +173,23 @@ test('files end by the time of their records, and by the clock when no record ar
   assert.equal(sink.heldFrom?.(partition), undefined)
 })
 
+test('the last records of a quiet topic are uploaded after an hour, unless the time limit is disabled', async () => {
+  for (const [settings, uploaded] of [
+    [{}, [[1]]],
+    [{ 'rotate.schedule.interval.ms': '-1' }, []]
+  ] as const) {
+    const store = createStore()
+    const sink = await store.open({ 'flush.size': '100', ...settings })
+    await sink.write([{ ...blank, offset: 0, value: 1 }])
+    store.time.ms = 3_599_999
+    await sink.tick?.()
+    assert.deepEqual(store.files(), [])
+    store.time.ms = 3_600_000
+    await sink.tick?.()
+    assert.deepEqual(store.files(), uploaded)
+  }
+})
+
 test('a task holds at most s3.buffer.bytes of all its partitions', async () => {
   const store = createStore()
   const sink = await store.open({ 'flush.size': '1000000', 's3.buffer.bytes': '100000' })

@@ -61,5 +61,15 @@ export const connectorsMutants: readonly Mutant[] = [
       file: 'packages/connectors/test/converters/confluent.golden.test.ts',
       title: "with match.confluent, a source registers Confluent's schema and writes its bytes"
     }
+  },
+  {
+    name: 's3: a file waits until it is full',
+    breaks: 'the last records of a quiet topic are uploaded',
+    file: 'packages/connectors/src/s3/settings.ts',
+    edits: [["'3600000'", "'-1'"]],
+    killedBy: {
+      file: 'packages/connectors/test/s3.slow.test.ts',
+      title: 'the last records of a quiet topic are uploaded after an hour, unless the time limit is disabled'
+    }
   }
 ]

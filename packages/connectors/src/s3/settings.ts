@@ -145,7 +145,7 @@ export const s3Settings = definePluginSettings({
   },
   'rotate.schedule.interval.ms': {
     ...setting.long(-1, { min: -1 }),
-    doc: "Files are uploaded when their first record has waited this long. Under Confluent's class, they are uploaded at each multiple of this interval since midnight."
+    doc: "Files are uploaded when their first record has waited this long; -1 for no limit. Under Confluent's class, the default is -1, and they are uploaded at each multiple of this interval since midnight."
   },
   's3.buffer.bytes': {
     ...setting.int(BUFFER_BYTES, { min: 1, max: 1024 ** 3 }),
@@ -224,7 +224,13 @@ const common = {
   families: /^(s3|store|format|rotate|behavior)\./
 }
 
-export const ownClass: SinkClass = { ...common, name: 'odradek.S3Sink', aliases: ['S3Sink'], served: definitions }
+export const ownClass: SinkClass = {
+  ...common,
+  name: 'odradek.S3Sink',
+  aliases: ['S3Sink'],
+  // Without a time limit, a quiet topic's last records stay in memory until retention has deleted them from Kafka.
+  served: changeDefaults(definitions, { 'rotate.schedule.interval.ms': '3600000' })
+}
 
 export const confluentClass: SinkClass = {
   ...common,
