@@ -91,7 +91,7 @@ test('CSV changes the inside of a value only where a spreadsheet could run it, a
   assert.equal(csv.match(/apostrophe was inserted/g)?.length, 4)
 })
 
-test('a table marks aborted records', async () => {
+test('an export has aborted records only on request, and a table marks them', async () => {
   await using producer = client.producer({ transactionalId: 'paid' })
   await producer.initTransactions()
   for (const value of ['kept', 'dropped', 'kept']) {
@@ -99,6 +99,16 @@ test('a table marks aborted records', async () => {
     await producer.send('paid', { value })
     await (value === 'kept' ? producer.commitTransaction() : producer.abortTransaction())
   }
-  const csv = await shown.page('/api/topics/paid/export?format=csv')
+  for (const format of ['jsonl', 'csv']) {
+    const file = await shown.page(`/api/topics/paid/export?format=${format}`)
+    assert.deepEqual(file.match(/kept|dropped/g), ['kept', 'kept'])
+  }
+
+  const links = (await shown.page('/topics/paid/records')).match(/export\?format=csv[^"]*/g)
+  assert.deepEqual(
+    links?.map((link) => link.includes('committed=false')),
+    [false, true]
+  )
+  const csv = await shown.page('/api/topics/paid/export?format=csv&committed=false')
   assert.match(csv, /"kept","",""\r\n.*"dropped","","Aborted."\r\n.*"kept"/)
 })

@@ -367,20 +367,24 @@ export const apiRoutes: readonly ApiRoute[] = [
     method: 'GET',
     path: '/api/topics/{topic}/export',
     permission: 'broker: Read topic',
-    about: 'All records from a position on, as a file of JSON lines, CSV or an Excel workbook',
+    about: 'All committed records from a position on, as a file of JSON lines, CSV or an Excel workbook',
     response: { type: 'string' },
     fileTypes: Object.values(EXPORT_TYPES),
     query: {
       format: text('default: jsonl', { enum: Object.keys(EXPORT_TYPES) }),
       from: text('oldest (default), an offset, or @TIME'),
       undecoded: flag('true: end a table with a row about the records that the search could not check'),
-      ...reading
+      ...reading,
+      committed: flag('false: with the records of aborted and open transactions')
     },
     run: async ({ clients, params, query, request }) => {
       const format = query.get('format') ?? 'jsonl'
       if (!Object.hasOwn(EXPORT_TYPES, format))
         throw new HttpError(400, `format must be jsonl, csv or xlsx, not ${format}`)
-      const pieces = exportRecords(clients, parseRecordQuery(params.topic, query), {
+      // JSON lines cannot mark an aborted record, so an import would store it as an ordinary one.
+      const isCommittedOnly = !query.has('committed') || readFlag(query, 'committed')
+      const records = { ...parseRecordQuery(params.topic, query), isCommittedOnly }
+      const pieces = exportRecords(clients, records, {
         format,
         reportsUndecoded: readFlag(query, 'undecoded'),
         signal: request.signal

@@ -108,17 +108,17 @@ function toolbar(
   const more = html`${hasRegistry && html`<p class="hint"><a href="${rooted(address('topics', topic, 'send'))}" data-example>Start from an example of the topic's schema</a></p>`}`
   const api = `/api${address('topics', topic)}`
   const isLive = parseStartPosition(query.get('from')) === 'newest' && !query.has('after') && offline.length === 0
-  const exported = only(query, 'from', 'partition', 'search', 'committed')
+  const exported = only(query, 'from', 'partition', 'search')
   const downloads = (more = {}) => {
     const link = (format: string, label: string, own = {}) =>
       html`<a href="${rooted(`${api}/export${withQuery(exported, { format, ...more, ...own })}`)}" download>${label}</a>`
     const report = query.get('search') ? { undecoded: 'true' } : {}
     return html`${link('jsonl', 'JSON lines')}, ${link('xlsx', 'Excel', report)} or ${link('csv', 'CSV', report)}`
   }
-  const committedDownloads =
+  const uncommittedDownloads =
     !readFlag(query, 'committed') &&
     records.some(({ transaction }) => transaction !== undefined) &&
-    html`, including aborted records.<br>Committed only: ${downloads({ committed: 'true' })}`
+    html`.<br>With aborted and pending records: ${downloads({ committed: 'false' })}`
   const liveQuery = String(only(query, 'partition', 'search', 'committed'))
   const follow =
     isLive &&
@@ -131,7 +131,7 @@ function toolbar(
   return html`<div class="buttons">${follow}
 ${Array.from(groupIds, (groupId) => groupReplayButton({ topic, groupId }))}${replay}
 ${!INTERNAL_TOPICS.has(topic) && [action('Send a record', sendForm(address('topics', topic, 'records'), undefined, { more })), action('Import', importForm(topic, hasRegistry))]}
-<span class="hint export">Export as ${downloads()}${committedDownloads}${undecoded !== undefined && html`<br>An export omits the records that could not be checked.`}</span></div>`
+<span class="hint export">Export as ${downloads()}${uncommittedDownloads}${undecoded !== undefined && html`<br>An export omits the records that could not be checked.`}</span></div>`
 }
 
 function list(
