@@ -143,7 +143,7 @@ test('a failure between two tables duplicates no row, and an incompatible record
   assert.deepEqual([await lake.ids(), await lake.ids('db.u'), task.rejected], [[0, 1], ['-1', '0', '1', '2.5'], [2]])
 })
 
-test('a missing table of dynamic routing rejects its rows until it exists, and a delete needs a route', async () => {
+test('a missing table of dynamic routing rejects its rows until it exists, and a row or delete needs a route', async () => {
   const task = await open({ ...DYNAMIC, ...UPSERTS, 'iceberg.tables.auto-create-enabled': 'false' })
   const routed = (id: number) => change('c', { id, to: 'db.t' })
   await task.commit(routed(0))
@@ -156,7 +156,7 @@ test('a missing table of dynamic routing rejects its rows until it exists, and a
     [await task.lake.ids(), task.rejected],
     [
       [2, 3],
-      [0, 1, 2]
+      [0, 1, 2, 5]
     ]
   )
 })

@@ -82,7 +82,9 @@ export function createRouter(
   return (record, change) => {
     const found = find(record.value) ?? find(change.value)
     if (found === null) {
-      if (change.action !== 'write' && record.value !== null)
+      // Route patterns are a filter that the user chose. Dynamic routing has none, so every row needs a table.
+      const mayBeSkipped = record.value === null || (change.action === 'write' && routes.length > 0)
+      if (!mayBeSkipped)
         throw new DataError(`Field ${field} has no value, so the table of this ${change.action} is unknown`)
       if (record.value === null && isEnvelopeField) return []
       warnOnce(`${record.value === null ? 'tombstones' : 'records'} without the field ${field} go to no table`)

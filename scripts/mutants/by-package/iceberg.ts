@@ -223,5 +223,15 @@ export const icebergMutants: readonly Mutant[] = [
     file: 'packages/iceberg/src/takeover.ts',
     edits: [['if (!wasUsed) return []', 'return []']],
     killedBy: { file: 'test/iceberg/takeover.test.ts', title: 'a control topic that a lagging broker does not know' }
+  },
+  {
+    name: 'iceberg: dynamic routing skips a row without the route field',
+    breaks: 'dynamic routing stores or rejects every row',
+    file: 'packages/iceberg/src/changes.ts',
+    edits: [["'write' && routes.length > 0", "'write'"]],
+    killedBy: {
+      file: 'test/iceberg/task.sim.ts',
+      title: 'a missing table of dynamic routing rejects its rows until it exists, and a row or delete needs a route'
+    }
   }
 ]
