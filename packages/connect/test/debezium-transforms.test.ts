@@ -93,6 +93,17 @@ test('the outbox router sends inserts and rows of snapshots, and names a missing
   assert.throws(() => route('c', { 'table.field.event.key': 'other' }), /no column other/)
 })
 
+test('the outbox router reports skipped updates once for each table, and deletes never', () => {
+  const warnings: string[] = []
+  const router = eventRouter({}, { now: () => 0, warn: (message) => warnings.push(message) })
+  router({ ...record, topic: 'cleaned', value: { op: 'd', source, before: { id: 'e' }, after: null } })
+  for (const topic of ['a', 'a', 'b']) router({ ...record, topic, value: { op: 'u', source, after: { id: 'e' } } })
+  assert.deepEqual(
+    warnings.map((message) => /outbox in (\w+)/.exec(message)?.[1]),
+    ['a', 'b']
+  )
+})
+
 test('expanded JSON keeps all fields and digits, or stays text', () => {
   const expand = (text: string) =>
     expandJson(text, 'p', { keepsNulls: false, keepsEmptyArrays: false, adjustment: 'none' })

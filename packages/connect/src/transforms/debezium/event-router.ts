@@ -5,7 +5,7 @@ import { isChangeEvent } from '../../data/change-event.ts'
 import { DataError, findField, type Schema, type SchemaAndValue } from '../../data/schema.ts'
 import { type ConnectObject, type ConnectValue, isObject, objectFromEntries } from '../../data/value.ts'
 import { ConfigError, type Settings, withDefaults } from '../../settings.ts'
-import { ownField, type Transform } from '../transform.ts'
+import { ownField, type Transform, type TransformContext } from '../transform.ts'
 import { type Expansion, expandJson } from './expand-json.ts'
 import { renamer } from './renamer.ts'
 import { outboxSettings } from './settings.ts'
@@ -39,7 +39,7 @@ class Row {
   }
 }
 
-export function eventRouter(settings: Settings): Transform {
+export function eventRouter(settings: Settings, context?: TransformContext): Transform {
   const columns = {
     id: outboxSettings.get(settings, 'table.field.event.id'),
     key:
@@ -59,16 +59,14 @@ export function eventRouter(settings: Settings): Transform {
   const skipsMissing =
     outboxSettings.get(settings, 'table.field.additional.missing') === 'ignore' ||
     !outboxSettings.get(settings, 'table.fields.additional.error.on.missing')
-  const onUpdate =
-    'debezium.op.invalid.behavior' in settings ? 'debezium.op.invalid.behavior' : 'table.op.invalid.behavior'
-  const isUpdateFatal = outboxSettings.get(settings, onUpdate) === 'fatal'
+  const reportUpdate = createUpdateReporter(settings, context)
   const hasTombstones = outboxSettings.get(settings, 'route.tombstone.on.empty.payload')
   const hasEnvelope = placements.some(({ target }) => target === 'envelope')
   return (record) => {
     const { value: event, valueSchema } = record
     if (event === null) return null
     if (!isChangeEvent(event)) return record
-    if (event.op === 'u' && isUpdateFatal) throw new DataError(`a row of the outbox in ${record.topic} was updated`)
+    if (event.op === 'u') reportUpdate(record.topic)
     if (event.op === 'u' || !isObject(event.after)) return null
     const row = new Row((valueSchema && findField(valueSchema, 'after')?.schema) ?? null, event.after)
     const placed = (wanted: string) =>
@@ -99,6 +97,19 @@ export function eventRouter(settings: Settings): Transform {
       timestamp: (columns.timestamp ? toMs(row.get(columns.timestamp)) : undefined) ?? Number(event.ts_ms),
       headers: [...record.headers, { name: 'id', ...row.get(columns.id) }, ...placed('header')]
     }
+  }
+}
+
+/** An update is not an event. It fails its record, or is logged once for each table. */
+function createUpdateReporter(settings: Settings, context: TransformContext | undefined): (topic: string) => void {
+  const name = 'debezium.op.invalid.behavior' in settings ? 'debezium.op.invalid.behavior' : 'table.op.invalid.behavior'
+  const isFatal = outboxSettings.get(settings, name) === 'fatal'
+  const reported = new Set<string>()
+  return (topic) => {
+    const problem = `a row of the outbox in ${topic} was updated`
+    if (isFatal) throw new DataError(problem)
+    if (!reported.has(topic)) context?.warn?.(`EventRouter skips updates, but ${problem}. Insert a row for each event`)
+    reported.add(topic)
   }
 }
 
