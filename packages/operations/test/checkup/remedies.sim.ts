@@ -287,14 +287,16 @@ scenario('the remedies for a group without an offset, and with a deleted one', O
     for (let polls = 0; polls < 20; polls++) await member.poll(500)
   }
   const join = async () => {
-    const member = kafka.consumer({ groupId: 'billing', enableAutoCommit: false })
+    const member = kafka.consumer({ groupId: 'billing', enableAutoCommit: false, maxPollIntervalMs: 3_600_000 })
     member.subscribe([TOPIC])
     await work(member)
     return member
   }
   await site.fill(10)
   const first = await join()
-  await follow(group, 'groups-uncommitted', /before a consumer's first commit/, () => first.commitSync())
+  assert.deepEqual(await examineGroup(clients, 'billing'), [])
+  await site.pass(6 * 60_000)
+  await follow(group, 'groups-uncommitted', /let it commit/, () => first.commitSync())
   await first.close()
 
   await clients.admin.alterConsumerGroupOffsets('billing', [START])

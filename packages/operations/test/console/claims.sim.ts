@@ -77,6 +77,7 @@ scenario('a partition without a committed offset is not reported as read', ONE, 
     assert.match(await read(site, '/groups/billing/checkup'), /in 1 partition with records.*at offset 0 .* v0/)
   }
 
+  await site.pass(6 * 60_000)
   const consumer = kafka.consumer({ groupId: 'billing', enableAutoCommit: false })
   consumer.subscribe(['orders'])
   while ((await consumer.poll(500)).isEmpty);
