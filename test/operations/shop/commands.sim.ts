@@ -431,7 +431,6 @@ const UNCHANGED: [line: string, output: RegExp, ...setups: Setup[]][] = [
   ...['a=0', 'a=-1', 'a=65537', 'a', '=1', 'a=1 --feature a=2', 'a=1 --release-version 4.0'].map(
     (rest): [string, RegExp] => [`kafka-features upgrade --feature ${rest}`, /^1/]
   ),
-  [`${ABORT} --start-offset 10`, /^1.*not hanging.* till.*forceTerminateTransaction.*--producer-id/s, TILL, HANGING],
   ...[
     '--start-offset 6',
     '--start-offset 10 --if-hanging',

@@ -302,7 +302,6 @@ async function abort(admin: Admin, args: Arguments): Promise<string> {
   }
 
   const spec = await abortSpec(admin, args)
-  if (args.has('--start-offset')) await refuseLiveTransaction(admin, spec)
   const { producerId, producerEpoch, coordinatorEpoch } = spec
   const text = `AbortTransactionSpec(topicPartition=${keyOf(spec)}, producerId=${producerId}, producerEpoch=${producerEpoch}, coordinatorEpoch=${coordinatorEpoch})`
   const why: Readonly<Record<string, string>> = {
@@ -319,21 +318,6 @@ async function abort(admin: Admin, args: Arguments): Promise<string> {
     }
   )
   return ''
-}
-
-/** The producer of a live transaction would still commit successfully, without the records of this partition. */
-async function refuseLiveTransaction(admin: Admin, spec: AbortTransactionSpec): Promise<void> {
-  const { listOpenTransactions } = await import('@odradek/operations/transactions')
-  const { described } = await listOpenTransactions(admin, { producerIds: [spec.producerId] })
-  const live = described.find(({ topicPartitions }) => topicPartitions.some((one) => keyOf(one) === keyOf(spec)))
-  if (live === undefined) return
-
-  throw new ToolError(
-    `This transaction is not hanging: its coordinator knows it as ${live.transactionalId}. ` +
-      'Abort the whole transaction with kafka-transactions forceTerminateTransaction. ' +
-      `To discard its records in ${keyOf(spec)} even if its producer commits, replace --start-offset with ` +
-      `--producer-id ${spec.producerId} --producer-epoch ${spec.producerEpoch} --coordinator-epoch ${spec.coordinatorEpoch}`
-  )
 }
 
 /** Finds the transaction by its first offset, or, with brokers before 3.0, by its producer. */
