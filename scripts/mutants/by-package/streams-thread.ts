@@ -13,6 +13,16 @@ export const streamsThreadMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'a transaction is repeated although its commit may have succeeded',
+    breaks: 'G2',
+    file: 'packages/streams/src/thread/record-collector.ts',
+    edits: [['this.#opened.isCommitRequested = true', '']],
+    killedBy: {
+      file: 'packages/streams/test/thread/interruptions.sim.ts',
+      title: 'a transaction is not repeated if its id expires'
+    }
+  },
+  {
     name: 'a suspension counts towards task.timeout.ms',
     breaks: 'X2',
     file: 'packages/streams/src/thread/retry-timeout.ts',

@@ -88,6 +88,7 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
       }
     }
   }
+  let assignmentCount = 0
   const assignor = new StreamsAssignor({
     processId: host.processId,
     sources: host.sources,
@@ -100,6 +101,9 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
     prepare: (counts) => host.prepare(counts),
     onAssignment(info) {
       host.onAssignment(info)
+      // Startup has found the topics. A restarted static member gets its previous assignment, which may be outdated.
+      if (++assignmentCount === 1 && info.errorCode === AssignmentError.INCOMPLETE_SOURCE_TOPIC_METADATA)
+        return events.onAssignmentDetails({ standbys: new Set(), isReady: false, nextRebalanceMs: 0 })
       requireTasks(info)
       // A leader with another topology may number its tasks differently.
       const standbys = [...info.standbyTasks].filter(([id, inputs]) =>

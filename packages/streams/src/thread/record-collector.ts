@@ -2,6 +2,7 @@
 // exactly-once, both are in one transaction. A transaction's timeout starts with its first record, and any user
 // function may become slow, so records are buffered until the commit. Read-committed consumers could not see them
 // earlier anyway. A rejected record aborts its transaction, which is repeated without it if the application may skip it.
+// A transaction is also repeated if its id has expired while the application was idle.
 
 import { assert, OdradekError, type Uuid } from '@odradek/base'
 import {
@@ -70,6 +71,11 @@ function isCausedByRecord(error: unknown): boolean {
   return error instanceof KafkaError && recordErrors.has(error.code) && error.cause === undefined
 }
 
+/** Brokers forget a transactional id that has been idle for transactional.id.expiration.ms. */
+function isIdExpired(error: unknown): boolean {
+  return error instanceof KafkaError && error.code === 'INVALID_PRODUCER_ID_MAPPING'
+}
+
 export function memberLost(message: string): KafkaError {
   return new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, { message })
 }
@@ -102,7 +108,7 @@ export class RecordCollector {
   #heldBytes = 0
   #pace: Pace
   /** The start of the open transaction, and the size of the records that the producer has received in it. */
-  #opened = { atMs: 0, bytes: 0 }
+  #opened = { atMs: 0, bytes: 0, isCommitRequested: false }
   #isDraining = false
   #isAbandoned = false
   readonly #waiting: OutgoingRecord[] = []
@@ -261,15 +267,15 @@ export class RecordCollector {
     if (rejection === undefined) {
       this.#hasRecords = true
       this.#optional = records
-    } else if (this.#isOpen) await this.#abortOptional()
+    } else if (this.#isOpen) await this.#abort()
     return rejection
   }
 
   /**
-   * A producer that cannot abort, as after the expiry of its transactional id, is replaced. The tasks must not restart,
-   * because their stores may be the only copy of the records.
+   * A producer that cannot abort, as after the expiry of its transactional id, is replaced. The tasks need not restart,
+   * and must not if their stores are the only copy of optional records.
    */
-  async #abortOptional(): Promise<void> {
+  async #abort(): Promise<void> {
     try {
       await this.#producer.abortTransaction({ timeoutMs: 5000 })
     } catch (error) {
@@ -289,14 +295,16 @@ export class RecordCollector {
   async commit(offsets: readonly OffsetToCommit[], consumer: Consumer, signal: AbortSignal): Promise<boolean> {
     // Refresh the partition counts, because topics can gain partitions.
     this.#partitionCounts.clear()
-    // Each repetition has fewer of the original records, and a rejected dead letter throws.
-    while (this.#isTransactional) {
+    // After the first attempt, each repetition has fewer of the original records, and a rejected dead letter throws.
+    for (let attempt = 1; this.#isTransactional; attempt++) {
       const sent = this.#isOpen ? this.#optional : []
-      const records = this.#decide && sent?.concat(this.#waiting)
+      const records = sent?.concat(this.#waiting)
       try {
         await this.#commitTransaction(offsets, consumer, signal)
       } catch (error) {
-        if (records !== undefined && (await this.#withdrawRejected(records))) continue
+        // After a commit request, the id may have expired because that commit succeeded long ago.
+        const isExpired = attempt === 1 && isIdExpired(error) && !this.#opened.isCommitRequested
+        if (records !== undefined && (await this.#withdraw(records, { isExpired }))) continue
         throw error
       }
       this.#throwFailure()
@@ -331,6 +339,7 @@ export class RecordCollector {
 
     this.#begin()
     await this.#producer.sendOffsetsToTransaction(offsets, consumer.groupMetadata(), { signal })
+    this.#opened.isCommitRequested = true
     await this.#producer.commitTransaction()
     this.#pace = paceAfterCommit(this.#pace, this.#transaction)
     this.#isOpen = false
@@ -338,14 +347,15 @@ export class RecordCollector {
 
   /**
    * Aborts a failed transaction, and buffers its records again, with the rejected ones skipped or replaced by dead
-   * letters. Returns false if no record is at fault.
+   * letters. Returns false if neither a record nor an expired id is at fault.
    */
-  async #withdrawRejected(records: readonly OutgoingRecord[]): Promise<boolean> {
+  async #withdraw(records: readonly OutgoingRecord[], { isExpired }: { isExpired: boolean }): Promise<boolean> {
+    if (this.#decide === undefined && !isExpired) return false
     // The transaction can fail before the callback of its rejected record has run.
     await this.#producer.flush().catch(() => {})
-    if (this.#rejected.size === 0) return false
+    if (this.#rejected.size === 0 && !isExpired) return false
 
-    await this.#producer.abortTransaction()
+    await (isExpired ? this.#abort() : this.#producer.abortTransaction())
     const rejected = new Map(this.#rejected)
     this.#discard()
     for (const record of records) {
@@ -398,7 +408,7 @@ export class RecordCollector {
   #begin(): void {
     if (!this.#isTransactional || this.#isOpen) return
     this.#producer.beginTransaction()
-    this.#opened = { atMs: this.#host.world.clock.monotonicMs(), bytes: 0 }
+    this.#opened = { atMs: this.#host.world.clock.monotonicMs(), bytes: 0, isCommitRequested: false }
     this.#optional = undefined
     this.#isOpen = true
   }

@@ -17,6 +17,8 @@ import { describeTopologyState } from './describe-state.ts'
 export const RECENT_MS = 86_400_000
 
 const CAUSE = 'Apache Kafka deletes the offsets of a stopped application after offsets.retention.minutes'
+const RECREATED =
+  'Deleting a topic also deletes its offsets: if an input was recreated and has only new records, use --to start for it'
 const REBUILD = 'To rebuild the state from the retained input, run kafka-streams-application-reset'
 
 /**
@@ -85,7 +87,7 @@ function refusal(applicationId: string, subject: string, topics: readonly string
   return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
     code: 'ILLEGAL_STATE',
     retriable: false,
-    message: `${subject}, but no committed offsets, so its input would be applied twice. ${CAUSE}. To keep the state, set the offsets of each input topic${including} to the time of the stop, or earlier if the application had lag: ${command}. ${REBUILD}`,
+    message: `${subject}, but no committed offsets, so its input would be applied twice. ${CAUSE}. To keep the state, set the offsets of each input topic${including} to the time of the stop, or earlier if the application had lag: ${command}. ${RECREATED}. ${REBUILD}`,
     reason: 'STATE_WITHOUT_OFFSETS',
     details: { applicationId }
   })
