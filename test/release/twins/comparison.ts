@@ -57,7 +57,7 @@ export class Comparison implements Disposable {
         this.#old.play(scenario, round),
         this.#playNew(scenario, round)
       ])
-      const entries = candidates.filter((entry) => entry.applies(scenario, plays.new[0]))
+      const entries = candidates.filter((entry) => entry.applies(scenario, plays.new[0], plays.old[0]))
       const findEntries = ({ name }: Finding) => entries.filter(({ names }) => names.test(name))
       let findings = findWorse(plays)
         .filter(({ name }) => name === (only ?? name))

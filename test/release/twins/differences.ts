@@ -1,6 +1,7 @@
 // Where an outcome is deliberately worse than that of the latest release, or differs from it. An entry for a changed
 // default has the old value as its remedy, which is also the upgrade step in the changelog.
 import type { Entry } from './entry.ts'
+import { generateScenario } from './generate.ts'
 import { isStateful } from './programs/streams.ts'
 import { DAY, hasStep, hasTransactions, type Outcome, type Scenario, SECOND } from './scenario.ts'
 
@@ -12,6 +13,23 @@ const startsAtOldest = (scenario: Scenario): boolean =>
   scenario.program.kind === 'consumer' && usesDefault(scenario, 'autoOffsetReset')
 
 const hasAmount = (outcome: Outcome, names: RegExp): boolean => Object.keys(outcome).some((name) => names.test(name))
+
+/** Whether the result counts each record that the application has copied to its output exactly once. */
+const isExact = (outcome: Outcome, name: string): boolean => outcome[name] === outcome['observed outputs']
+
+const becomesExactlyOnce = (scenario: Scenario): boolean =>
+  scenario.program.kind === 'streams' &&
+  (isStateful(scenario.program) || hasStep(scenario, 'changeTopology', 'changeInputs')) &&
+  usesDefault(scenario, 'processingGuarantee')
+
+const hasWatermark = ({ program, steps }: Scenario): boolean =>
+  program.kind === 'streams' &&
+  program.repartitions === true &&
+  (program.windows === true || steps.some(({ to }) => to === 'windows'))
+
+const MISSING_INPUT = 'error of program: UNKNOWN_TOPIC_OR_PARTITION'
+const LATE_RECORD = /^warning of program: ID skips .* its window/
+const DEFERRED_REBUILD = /^warning of program: The brokers removed records of ref before they were read/
 
 export const DIFFERENCES: readonly Entry[] = [
   {
@@ -92,16 +110,101 @@ export const DIFFERENCES: readonly Entry[] = [
     reason:
       'A Streams application with a store commits in transactions every second, and its output waits for the commit.',
     names: /^(ms |bytes|requests)/,
-    applies: (scenario) =>
-      scenario.program.kind === 'streams' &&
-      (isStateful(scenario.program) || hasStep(scenario, 'changeTopology', 'changeInputs')) &&
-      usesDefault(scenario, 'processingGuarantee'),
+    applies: becomesExactlyOnce,
     remedy: { processingGuarantee: 'at_least_once' },
     example: {
       program: { kind: 'streams', counts: true },
       topics: { a: { recordsPerStep: 10 } },
       steps: Array.from({ length: 12 }, () => ({ do: 'wait' as const, ms: 2 * SECOND }))
     }
+  },
+  {
+    reason: 'A Streams application commits its state every second, so it has more to restore after an early crash.',
+    names: /^(rebuilds of|restored records)/,
+    applies: (scenario) => becomesExactlyOnce(scenario) && hasStep(scenario, 'crash', 'crashAndRestart'),
+    remedy: { processingGuarantee: 'at_least_once' },
+    example: {
+      program: { kind: 'streams', counts: true, repartitions: true },
+      topics: { a: { backlog: 10 } },
+      steps: [{ do: 'crashAndRestart' }]
+    }
+  },
+  {
+    reason: 'A Streams transaction that times out under a quota is repeated, from restored stores.',
+    names: /^(repeated records|rebuilds|restored records|warning of program: ID Uncommitted records)/,
+    applies: (scenario) =>
+      becomesExactlyOnce(scenario) && scenario.steps.some((step) => step.do === 'setQuota' && step.to === 'producer'),
+    remedy: { processingGuarantee: 'at_least_once' },
+    example: {
+      program: { kind: 'streams', counts: true },
+      topics: { a: { recordsPerStep: 10, valueBytes: 500 } },
+      steps: [{ do: 'setQuota', to: 'producer', bytesPerSecond: 300 }, { do: 'burst' }, { do: 'wait' }]
+    }
+  },
+  {
+    reason: 'A Streams application commits more often, so it notices an input that is deleted for a moment, and stops.',
+    names: /^(error of program: UNKNOWN_TOPIC_OR_PARTITION|warning of program: The application app stops)/,
+    applies: (scenario) => becomesExactlyOnce(scenario) && hasStep(scenario, 'recreateTopic'),
+    remedy: { processingGuarantee: 'at_least_once' },
+    example: generateScenario(122, 'same')
+  },
+  {
+    reason: 'Streams refuses to start with state but without offsets, until the operator has set them.',
+    names: /^(error of program: ILLEGAL_STATE|warning of program: The application app stops|ms |missing committed)/,
+    applies: (scenario, outcome) =>
+      hasAmount(outcome, /^observed refusals/) && hasStep(scenario, 'deleteGroup', 'deleteOffsets', 'recreateTopic'),
+    example: {
+      program: { kind: 'streams', counts: true },
+      topics: { a: { backlog: 10 } },
+      steps: [{ do: 'stop' }, { do: 'deleteGroup' }, { do: 'start' }]
+    }
+  },
+  {
+    reason: 'Streams counts each record once, where the old release counted too many or too few.',
+    names: /^result: counts/,
+    applies: (_, outcome, old) => isExact(outcome, 'result: counts') && !isExact(old, 'result: counts'),
+    example: {
+      program: { kind: 'streams', counts: true, repartitions: true },
+      topics: { a: { backlog: 10 } },
+      steps: [{ do: 'crashAndRestart' }]
+    }
+  },
+  {
+    reason: 'Windows count each record once, where the old release repeated records or dropped them as late.',
+    names: /^result: windows/,
+    // Open windows have no final result, so the total of a suppressed count is unknown.
+    applies: ({ program }, outcome, old) =>
+      program.kind === 'streams' && program.suppresses
+        ? hasAmount(old, LATE_RECORD) && !hasAmount(outcome, LATE_RECORD)
+        : isExact(outcome, 'result: windows') && !isExact(old, 'result: windows'),
+    example: {
+      program: { kind: 'streams', windows: true, repartitions: true },
+      topics: { a: { backlog: 10 } },
+      steps: [{ do: 'crashAndRestart' }]
+    }
+  },
+  {
+    reason: 'Windows behind a repartition follow a watermark, for which Streams reads offsets while records flow.',
+    names: /^(requests of|bytes received by) program/,
+    applies: (scenario, outcome, old) =>
+      hasWatermark(scenario) && (outcome['requests of program'] ?? 0) <= 5 * (old['requests of program'] ?? 0),
+    example: generateScenario(137, 'recommended')
+  },
+  {
+    reason: 'A global table that has missed tombstones is rebuilt, where the old release joined with its deleted keys.',
+    names: /^result: joins/,
+    applies: (_, outcome, old) =>
+      hasAmount(old, DEFERRED_REBUILD) && (outcome['result: joins'] ?? 0) < (old['result: joins'] ?? 0),
+    example: generateScenario(150, 'recommended')
+  },
+  {
+    reason: 'A static Streams member recovers from a missing input, so it runs where the old release kept failing.',
+    names: /^(offsets absent in b|lag in b|rebuilds of (?!ref))/,
+    applies: ({ program }, outcome, old) =>
+      program.kind === 'streams' &&
+      program.isStatic === true &&
+      (outcome[MISSING_INPUT] ?? 0) < (old[MISSING_INPUT] ?? 0),
+    example: generateScenario(97, 'same')
   },
   {
     reason: 'A consumer does not create a deleted topic, so the topic returns with its own settings and records.',

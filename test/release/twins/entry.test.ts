@@ -13,7 +13,7 @@ test('an entry without a remedy excuses no loss, and nothing in a scenario witho
   for (const { reason, names, applies } of [...DIFFERENCES, ...KNOWN_FAILURES].filter(({ remedy }) => !remedy)) {
     assert.ok(!LOSSES.some((name) => names.test(name)), reason)
     for (const kind of Object.keys(PROGRAMS))
-      assert.ok(!applies({ program: { kind } as Program, topics: { a: {} }, steps: [] }, {}), reason)
+      assert.ok(!applies({ program: { kind } as Program, topics: { a: {} }, steps: [] }, {}, {}), reason)
   }
 })
 

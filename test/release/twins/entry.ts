@@ -5,8 +5,8 @@ export interface Entry {
   readonly reason: string
   /** The amounts that may be worse. Only an entry with a remedy may allow all. */
   readonly names: RegExp
-  /** Limits the entry to the scenarios that have its cause. `outcome` is that of the new side's first play. */
-  applies(scenario: Scenario, outcome: Outcome): boolean
+  /** Limits the entry to the scenarios that have its cause. The outcomes are those of each side's first play. */
+  applies(scenario: Scenario, outcome: Outcome, oldOutcome: Outcome): boolean
   /**
    * The program's settings that remove the cause. The new side plays again with them, and an amount that is still worse
    * has another cause, so the entry does not excuse it.

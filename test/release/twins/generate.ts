@@ -59,7 +59,7 @@ export function generateScenario(seed: number, mode: Mode): Scenario {
     hasOneBootstrapAddress: dice.maybe(0.4, true),
     fetchBytesPerSecond: dice.maybe(hasBacklog ? (names.includes('ref') ? 0.5 : 0.1) : 0, 1000, 1000, 3000)
   }
-  return JSON.parse(JSON.stringify(avoidFailureRace(avoidRetentionRace(scenario))))
+  return JSON.parse(JSON.stringify(avoidBacklogRace(avoidFailureRace(avoidRetentionRace(scenario)))))
 }
 
 /** A jump of days would hide what happens around the end of a short retention, so most jumps get its scale. */
@@ -88,6 +88,17 @@ function avoidFailureRace(scenario: Scenario): Scenario {
   const { lacksTimestamps } = scenario.topics.a
   const topics = Object.entries(scenario.topics).map(([name, topic]) => [name, { ...topic, lacksTimestamps }])
   return { ...scenario, topics: Object.fromEntries(topics) }
+}
+
+/** The results of Streams must be equal, so a busy application finishes its backlog before a step takes it away. */
+function avoidBacklogRace(scenario: Scenario): Scenario {
+  const { program, topics, steps } = scenario
+  const isBusy = program.kind === 'streams' && ((program.blockingMs ?? 0) > 1 || program.otherWork !== undefined)
+  if (!isBusy || !hasStep(scenario, 'deleteRecords', 'recreateTopic', 'changeInputs', 'changeTopology')) return scenario
+
+  const loadEnd = steps.findIndex(({ count = 0 }) => count > 1000) + 1
+  const hasBacklog = loadEnd > 0 || [topics.a, topics.b].some(({ backlog = 0 }) => backlog > 1000)
+  return hasBacklog ? { ...scenario, steps: steps.toSpliced(loadEnd, 0, { do: 'wait', ms: 3 * MINUTE }) } : scenario
 }
 
 function chooseProgram(dice: Dice, kind: ProgramKind): Program {

@@ -43,6 +43,13 @@ test('a longer delivery is not worse if fewer records are missing', () => {
   assert.equal(find(2).length, 1)
 })
 
+test('a release that misses fewer records may have a higher result, but not a lower one', () => {
+  const old = [{ 'missing records of a': 2, 'result: joins': 5 }]
+  const find = (missingCount: number, joins: number) =>
+    findWorse({ old, new: [{ 'missing records of a': missingCount, 'result: joins': joins }] }).length
+  assert.deepEqual([find(1, 6), find(1, 4), find(2, 6)], [0, 1, 1])
+})
+
 test('an amount without a measure is an error', () => {
   assert.throws(() => findWorse({ old: [{ lost: 1 }], new: [{}] }), /No measure/)
 })

@@ -28,8 +28,14 @@ const MEASURES: readonly Measure[] = [
   { word: 'ms', exceeds: margin(1.5, 3000) },
   { word: 'bytes', exceeds: margin(1.5, 50_000) },
   { word: 'requests', exceeds: margin(1.5, 200) },
-  { word: 'warning', exceeds: isNewOrFrequent }
+  { word: 'warning', exceeds: isNewOrFrequent },
+  // Evidence for the entries of differences.ts.
+  { word: 'observed', exceeds: () => false }
 ]
+
+/** A release that delivers more records may show more of these. A record that is never delivered has no delay. */
+const GROWS_WITH_DELIVERIES =
+  /^(ms until the last records|ms of the longest delivery|result: (counts|windows|joins|pairs|rows)|restored records)/
 
 /** The outcomes of the same scenario under several schedules. */
 export interface Plays {
@@ -49,12 +55,10 @@ function findMeasure(name: string): Measure {
   return measure
 }
 
-function isComparable(name: string, plays: Plays): boolean {
-  // A record that is never delivered has no delay, so a release that delivers more may show a longer one.
-  if (name !== 'ms until the last records' && name !== 'ms of the longest delivery') return true
+function deliversMore(plays: Plays): boolean {
   const countMissing = (outcome: Outcome) =>
     (outcome['missing records of a'] ?? 0) + (outcome['missing records of b'] ?? 0)
-  return Math.max(...plays.new.map(countMissing)) >= Math.min(...plays.old.map(countMissing))
+  return Math.max(...plays.new.map(countMissing)) < Math.min(...plays.old.map(countMissing))
 }
 
 /** Returns the amounts in which every new play is worse than every old one, the most serious first. */
@@ -63,12 +67,12 @@ export function findWorse(plays: Plays): Finding[] {
   const rank = (name: string) => MEASURES.indexOf(findMeasure(name))
 
   return names
-    .filter((name) => isComparable(name, plays))
     .sort((left, right) => rank(left) - rank(right))
     .flatMap((name) => {
       const { exceeds, mustBeEqual } = findMeasure(name)
       const [old, current] = [plays.old, plays.new].map((outcomes) => outcomes.map((outcome) => outcome[name] ?? 0))
-      const isHigher = exceeds(Math.min(...current), Math.max(...old))
+      const mayGrow = GROWS_WITH_DELIVERIES.test(name) && deliversMore(plays)
+      const isHigher = !mayGrow && exceeds(Math.min(...current), Math.max(...old))
       const isLower = exceeds(Math.min(...old), Math.max(...current))
       return isHigher || (mustBeEqual && isLower) ? { name, old, new: current } : []
     })

@@ -218,6 +218,7 @@ export const ACTIONS = table({
     async run({ scenario, admin, cluster, ledger, traffic }, { topic = 'a' }, stepNumber) {
       await admin.deleteTopics([topic])
       for (const record of ledger.sent.values()) if (record.topic === topic) record.position = undefined
+      ledger.lastOffsets.delete(topic)
       if (topic === 'ref') ledger.table.clear()
       await cluster.sleep(2 * SECOND)
       await traffic.createTopic(topic)

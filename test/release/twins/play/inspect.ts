@@ -5,8 +5,14 @@ import type { Stage } from './stage.ts'
 
 const CALL = { timeoutMs: 5000 }
 
-async function listCommitted({ admin, groupId }: Stage) {
+async function listCommitted({ admin, groupId, ledger }: Stage) {
   const [{ offsets }] = (await admin.listConsumerGroupOffsets([groupId], CALL)).values()
+  for (const each of offsets.values()) {
+    if (each === null) continue
+    const known = ledger.lastOffsets.get(each.topic) ?? []
+    known[each.partition] = each.offset
+    ledger.lastOffsets.set(each.topic, known)
+  }
   return (key: string) => offsets.get(key)?.offset ?? -1
 }
 
@@ -22,7 +28,9 @@ async function listLogStarts({ scenario, admin, traffic }: Stage) {
 /** Counts the stored records that a restart would skip at this moment, even if the running program still gets them. */
 export async function inspectCommits(stage: Stage): Promise<void> {
   const findCommitted = await listCommitted(stage)
-  const skipped = stage.ledger.listUnhandled().flatMap(([, { topic, position }]) => {
+  const skipsHistory = stage.scenario.program.settings?.autoOffsetReset === 'latest'
+  const skipped = stage.ledger.listUnhandled().flatMap(([id, { topic, position }]) => {
+    if (skipsHistory && id.includes('/backlog/')) return []
     const key = `${topic}-${position?.partition}`
     return position !== undefined && position.offset < findCommitted(key) ? { key, offset: position.offset } : []
   })
@@ -128,6 +136,7 @@ export async function inspectOutputs(stage: Stage): Promise<void> {
     else copies.add(parseId(value))
   }
 
+  recorder.add('observed outputs', copies.size)
   recorder.add('result: dead letters', deadLetters.size)
   for (const [key, value] of results) recorder.add(`result: ${key.split(' ')[1]}`, value)
   if (copies.size === 0) return

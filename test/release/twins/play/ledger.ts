@@ -19,6 +19,8 @@ export class Ledger {
   readonly aborted = new Set<string>()
   /** The partitions in which the group has had an offset. */
   readonly committedPartitions = new Set<string>()
+  /** The last offsets that the group was seen to have, by topic and partition, unless the topic was deleted since. */
+  readonly lastOffsets = new Map<string, number[]>()
   readonly handledCounts = new Map<string, number>()
   readonly attemptCounts = new Map<string, number>()
   /** The expected contents of the table `ref`. */

@@ -22,6 +22,8 @@ interface Context {
   readonly ledger: Ledger
   /** A real folder, for stores on disk. */
   readonly folder: string
+  /** Called when the program has failed, before it is restarted. Never rejects. */
+  onFailure(error: unknown): Promise<void>
 }
 
 interface Process {
@@ -95,7 +97,7 @@ export class Members {
 
   #start(slot: number): void {
     if (!this.#isWanted || slot >= this.#count || this.#processes[slot]?.member.node.isAlive) return
-    const { cluster, recorder, ledger, folder } = this.#context
+    const { cluster, recorder, ledger, folder, onFailure } = this.#context
     const { release } = this
     const program = this.#mode === 'recommended' ? applyRecommendations(this.program, release) : this.program
     const machine = cluster.createMachine('program')
@@ -115,7 +117,10 @@ export class Members {
     runOtherWork(program, member).catch(recorder.countError('other work'))
     const run = PROGRAMS[program.kind].run as (program: Program, member: Member) => Promise<unknown>
     const exited = run(program, member)
-      .catch(recorder.countError('program'))
+      .catch((error) => {
+        recorder.countError('program')(error)
+        return onFailure(error)
+      })
       .then(() => kafka.close())
       .catch(recorder.countError('close'))
       .then(() => {

@@ -2,6 +2,7 @@
 import { GROUP_ID } from '../programs/member.ts'
 import { LAST_RECORDS, type Outcome, range, type Scenario, SECOND, type Step } from '../scenario.ts'
 import { ACTIONS, setQuota } from './actions.ts'
+import { followAdvice } from './advice.ts'
 import { Cluster } from './cluster.ts'
 import {
   inspectAdvice,
@@ -31,6 +32,7 @@ const SHARE_DEFAULTS = {
   ]
 }
 
+const RETENTION_CHECK_MS = 5 * SECOND
 const LIMITS = { maxVirtualMs: 4 * 3_600_000, maxEvents: 500_000 }
 
 export interface PlayOptions {
@@ -84,7 +86,9 @@ async function setUp(options: PlayOptions, { sim, recorder }: Pick<Stage, 'sim' 
   const admin = kafka.admin()
   const ledger = new Ledger()
   const traffic = new Traffic({ scenario, cluster, recorder, ledger, admin })
-  const members = new Members({ cluster, recorder, ledger, folder }, scenario)
+  // While another member is in the group, the advice has to wait for the next failure.
+  const onFailure = (error: unknown) => followAdvice(stage, error).catch(() => {})
+  const members = new Members({ cluster, recorder, ledger, folder, onFailure }, scenario)
 
   await admin.createTopics(['out', 'dead'].map((name) => ({ name, configs: { 'retention.ms': -1 } })))
   if (fetchBytesPerSecond !== undefined) await setQuota({ admin, schedule }, 'consumer_byte_rate', fetchBytesPerSecond)
@@ -96,7 +100,9 @@ async function setUp(options: PlayOptions, { sim, recorder }: Pick<Stage, 'sim' 
   }
 
   const groupId = program.kind === 'sink' ? `connect-${GROUP_ID}` : GROUP_ID
-  return { scenario, schedule, sim, cluster, members, traffic, ledger, recorder, kafka, admin, groupId, release }
+  const parts = { scenario, schedule, sim, cluster, members, traffic, ledger, recorder }
+  const stage: Stage = { ...parts, kafka, admin, groupId, release }
+  return stage
 }
 
 async function act(stage: Stage, step: Step, number: number): Promise<void> {
@@ -133,8 +139,19 @@ async function finish(stage: Stage): Promise<void> {
   for (const topic of Object.keys(scenario.topics)) await traffic.write(topic, 'last', range(LAST_RECORDS))
   await waitFor('/last/', 70)
 
+  // The results of an unfinished backlog depend on the order of the fetches. A slower release still shows its delays.
+  const { program } = members
+  const mayBeBehind = program.kind === 'streams' && (program.repartitions || isWaitingFor('/last/'))
+  if (mayBeBehind && scenario.fetchBytesPerSecond !== undefined) {
+    await setQuota(stage, 'consumer_byte_rate', 1e9)
+    await cluster.sleep(10 * SECOND)
+    await waitFor('/last/', 30)
+  }
+
   await members.control(({ inspect }) => inspect?.()).catch(recorder.countError('inspection'))
   await members.stop()
+  // Whether retention has deleted the last records must not depend on how long the application has taken.
+  if (program.kind === 'streams') await cluster.sleep(RETENTION_CHECK_MS)
   inspectDeliveries(stage)
   inspectAdvice(stage)
   for (const inspect of [inspectOffsets, inspectInputs, inspectOutputs])
