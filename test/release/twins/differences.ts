@@ -109,7 +109,8 @@ export const DIFFERENCES: readonly Entry[] = [
   {
     reason:
       'A Streams application with a store commits in transactions every second, and its output waits for the commit.',
-    names: /^(ms |bytes|requests)/,
+    // More requests also meet more of the resets that a scenario injects.
+    names: /^(ms |bytes|requests|warning of program: The connection to \S+ is closed: ECONNRESET)/,
     applies: becomesExactlyOnce,
     remedy: { processingGuarantee: 'at_least_once' },
     example: {
@@ -122,7 +123,7 @@ export const DIFFERENCES: readonly Entry[] = [
     reason: 'A Streams application commits its state every second, so it has more to restore after an early crash.',
     names: /^(rebuilds of|restored records)/,
     applies: (scenario) => becomesExactlyOnce(scenario) && hasStep(scenario, 'crash', 'crashAndRestart'),
-    remedy: { processingGuarantee: 'at_least_once' },
+    remedy: { processingGuarantee: 'at_least_once', commitIntervalMs: 30 * SECOND },
     example: {
       program: { kind: 'streams', counts: true, repartitions: true },
       topics: { a: { backlog: 10 } },
