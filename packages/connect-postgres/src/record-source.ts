@@ -91,8 +91,6 @@ export function sourceValue(
     lsn: integer(lsn)
   }
   if (settings.format === 'odradek') return source
-  // Debezium leaves the field to its default in the stream.
-  if (!isSnapshot) source.snapshot = null
   source.sequence = `[${lastCommitLsn === undefined ? null : `"${lastCommitLsn}"`},"${lsn}"]`
   source.ts_ns = BigInt(timeUs) * 1000n
   source.xmin = null

@@ -441,13 +441,13 @@ test('a signal copies its tables once, with their own filters, and across a rest
     signal('execute', ['a', 'b'], { 'additional-conditions': conditions, 'additional-condition': 'id < 3' })
     const task = await start()
     await task.stop()
-    assert.deepEqual(marks(task.records()), [null, 'incremental', 'incremental'])
+    assert.deepEqual(marks(task.records()), ['false', 'incremental', 'incremental'])
     task.store(task.records()[0])
     assert.deepEqual(await run(), read('a1 a2'))
     task.store(task.records()[1])
     assert.deepEqual([await run(), await run()], [read('a2'), []])
     signal('execute', ['a'], { type: 'BLOCKING' })
-    assert.deepEqual(marks((await start()).records()), [null, 'first', 'true', 'last'])
+    assert.deepEqual(marks((await start()).records()), ['false', 'first', 'true', 'last'])
   }
 })
 

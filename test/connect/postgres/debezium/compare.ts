@@ -34,10 +34,15 @@ function lines(topic: string, records: readonly Written[] = []): string[] {
   return topic.includes('heartbeat') ? [...new Set(all)] : all
 }
 
+/** Debezium leaves `source.snapshot` to its default in the stream, so it is lost wherever nulls are kept. */
+function withSnapshotDefault(record: Written): Written {
+  return { ...record, value: record.value?.replace(/("(?:__)?snapshot":)null/g, '$1"false"') ?? null }
+}
+
 /** The first difference of each topic. */
 export function differences(expected: Topics, actual: Topics): string[] {
   return [...new Set([...Object.keys(expected), ...Object.keys(actual)])].flatMap((topic) => {
-    const [theirs, ours] = [expected, actual].map((topics) => lines(topic, topics[topic]))
+    const [theirs, ours] = [lines(topic, expected[topic]?.map(withSnapshotDefault)), lines(topic, actual[topic])]
     const index = (theirs.length > ours.length ? theirs : ours).findIndex((_, i) => theirs[i] !== ours[i])
     if (index < 0) return []
     const [left = '', right = ''] = [theirs[index], ours[index]]

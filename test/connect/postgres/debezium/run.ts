@@ -37,6 +37,8 @@ export async function startJavaWorker(
   const file = join(folder, 'java.properties')
   const settings = {
     ...JSON_CONVERTERS,
+    // Our connectors keep a user's NULL by default, and Java's need this setting for it.
+    'value.converter.replace.null.with.default': false,
     'bootstrap.servers': bootstrapServers,
     listeners: url,
     'plugin.path': plugins,
@@ -99,7 +101,9 @@ export async function startSources(
   brokers: string
 ): Promise<void> {
   const { 'schema.exclude.list': _, ...shared } = database.debezium
-  const common = { ...shared, 'signal.kafka.bootstrap.servers': brokers }
+  // The CloudEventsConverter has its own JsonConverter, which does not get the worker's settings.
+  const nulls = side === 'theirs' && { 'value.converter.json.replace.null.with.default': 'false' }
+  const common = { ...shared, ...nulls, 'signal.kafka.bootstrap.servers': brokers }
   for (const [i, [prefix, own]] of Object.entries(SOURCES).entries())
     await create(worker, prefix, { ...common, 'topic.prefix': prefix, 'slot.name': `${side}_${i}`, ...own })
   const streams = `SELECT count(*) FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid

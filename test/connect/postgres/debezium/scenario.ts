@@ -313,7 +313,7 @@ export const SOURCES: Readonly<Record<string, Settings>> = {
     'time.precision.mode': 'adaptive_time_microseconds',
     'binary.handling.mode': 'base64-url-safe',
     'value.converter': 'org.apache.kafka.connect.json.JsonConverter',
-    'value.converter.replace.null.with.default': 'false'
+    'value.converter.replace.null.with.default': 'true'
   },
   iso: { ...tables('common'), 'time.precision.mode': 'isostring', 'binary.handling.mode': 'base64' },
   micros: {
