@@ -226,7 +226,10 @@ const resultsWriter: Program = {
 const resultsReader: Program = {
   name: 'resultsReader',
   grants: [{ role: 'queue-results-reader', names: { queue: ['invoices'] } }],
-  unreported: { 'DESCRIBE_CONFIGS TOPIC invoices.jobs': 'only Apache Kafka needs it' },
+  unreported: {
+    'DESCRIBE_CONFIGS TOPIC invoices.jobs': 'only Apache Kafka needs it',
+    'READ TOPIC invoices.jobs.set-aside': 'only leaders that cannot search by ticket need it'
+  },
   prepare: ({ root }) => root.admin().createTopics([{ name: 'invoices.jobs.set-aside', configs: COMPACTED.config }]),
   async run({ kafka, root, until }) {
     // A worker without results leaves the reader to find the failure in the queue itself.
@@ -299,13 +302,14 @@ const outboxRelay: Program = {
   ownTopics: { 'odradek-outbox': ONE },
   async run({ kafka }) {
     const host = { kafka, admin: kafka.admin(), producer: {} }
-    const publisher = new Publisher(host, 'shop', { isPatient: false })
+    const publisher = new Publisher(host, 'shop', undefined)
     const unset = { queue: null, partition: null, key: null, timeMs: null, delayMs: null, bytes: 0 }
     const row = { ...unset, positionText: '1', id: 'm', topic: 'orders', value: Buffer.from('tea'), headers: '[]' }
     await publisher.takeOver()
-    await publisher.publish({ id: 'batch', rows: [row] })
+    const rejection = await publisher.publish({ id: 'batch', rows: [row] })
+    if (rejection !== undefined) throw rejection.error
     // As in the relay, only a new producer takes over. Its registration waits until the commit is complete.
-    const successor = new Publisher(host, 'shop', { isPatient: false })
+    const successor = new Publisher(host, 'shop', undefined)
     assert.equal(await successor.takeOver(), 'batch')
   }
 }

@@ -49,6 +49,12 @@ function planCopies(acls: readonly Acl[], topics: Iterable<string>, pair: Cluste
   return plan
 }
 
+/** Adds the missing permission to a denial, and returns any other error unchanged. */
+function nameDenial(error: KafkaError, permission: string): KafkaError {
+  if (error.code !== 'CLUSTER_AUTHORIZATION_FAILED') return error
+  return new KafkaError(error.errorCode, { message: `Copying ACLs needs the permission ${permission}`, cause: error })
+}
+
 export class AclCopies {
   readonly #pair: ClusterPair
   readonly #notes: Notes
@@ -117,9 +123,7 @@ export class AclCopies {
   #readOriginals(): Promise<readonly Acl[] | undefined> {
     return this.#source.describeAcls({ resourceType: 'TOPIC' }).catch((error: KafkaError) => {
       if (error.code === 'SECURITY_DISABLED') return undefined
-      if (error.code !== 'CLUSTER_AUTHORIZATION_FAILED') throw error
-      const message = `Copying ACLs needs the permission Describe on the cluster ${this.#pair.source}`
-      throw new KafkaError(error.errorCode, { message, cause: error })
+      throw nameDenial(error, `Describe on the cluster ${this.#pair.source}`)
     })
   }
 
@@ -127,8 +131,8 @@ export class AclCopies {
     const acls: readonly Acl[] = await this.#target
       .describeAcls({ resourceType: 'TOPIC', patternType: 'LITERAL' })
       .catch((error: KafkaError) => {
-        if (isNeeded || !['SECURITY_DISABLED', 'CLUSTER_AUTHORIZATION_FAILED'].includes(error.code)) throw error
-        return []
+        if (!isNeeded && ['SECURITY_DISABLED', 'CLUSTER_AUTHORIZATION_FAILED'].includes(error.code)) return []
+        throw nameDenial(error, `Alter on the cluster ${this.#pair.target}: grant the role mirror-acls`)
       })
     return Map.groupBy(acls, ({ resourceName }) => resourceName)
   }
