@@ -39,7 +39,7 @@ test('a worker is killed in the middle of its work: nothing is lost, and nothing
   const [victim, other] = place === first.url ? [first, second] : [second, first]
   victim.child.kill('SIGKILL')
   await eventually(async () => assert.equal(new Set(await readLines(copy)).size, 2 * until), 90_000)
-  // The sink also reads open transactions, and on a slow machine it may have all records before the tasks have moved.
+  // On a slow machine, the sink may have all records before the tasks have moved.
   await eventually(async () => assert.ok((await processes.values('numbers')).length >= 2 * until))
   await eventually(async () => assert.deepEqual(await placesOf(other.url, 'numbers'), [other.url, other.url]))
   assert.deepEqual((await processes.values('numbers')).sort(), all(until))

@@ -96,11 +96,13 @@ test('the examples for a folder, a bucket, a catalog and Connect give their rows
   await sh(`${COMMANDS.catalog.replace(/https:\S+/, catalog.uri).replace('shop.', 'command.')} -e`)
   assert.deepEqual(await cups('command.orders'), [0.5, 2, 3])
 
-  await kafka.producer().send('orders', { value: '{"item":"tea","cups":"many"}' })
   const worker = stack.use(await startWorker(WORKER, { dir: cwd, brokers }))
   const own = { 'iceberg.catalog.uri': catalog.uri, 'iceberg.control.commit.interval-ms': '200' }
   await worker.create('lake', { ...settings(guide, 'name=lake'), ...own })
   await soon(async () => assert.deepEqual(await cups('shop.orders'), [0.5, 2, 3]))
+
+  // Among the first records of a new table, this one would have made the column a string.
+  await kafka.producer().send('orders', { value: '{"item":"tea","cups":"many"}' })
   await soon(async () => assert.match((await sh('odradek consume orders-bad --from-beginning -e')).stdout, /many/))
 })
 

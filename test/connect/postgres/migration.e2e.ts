@@ -216,6 +216,8 @@ postgresTest(
     await server.stop()
     server.write('data/recovery.signal', '')
     await server.start('restore_command=false')
+    // The server accepts read-only connections before its promotion has ended.
+    await database.shows('SELECT pg_is_in_recovery()', ['f'])
     const [lsn] = await database.sql('INSERT INTO items VALUES (2); SELECT pg_current_wal_insert_lsn()')
     await using ahead = new Reader(database.debezium, { ...offset, lsn })
     await assert.rejects(ahead.take(1), /promoted or restored server/)
