@@ -55,8 +55,8 @@ export const streamsThreadMutants: readonly Mutant[] = [
   {
     name: 'an expired transactional id is reported as a fault',
     breaks: 'Streams state survives a pause',
-    file: 'packages/streams/src/thread/stream-thread.ts',
-    edits: [["wasIdle ? 'INFO' : 'WARN'", "'WARN'"]],
+    file: 'packages/streams/src/thread/record-collector.ts',
+    edits: [['attempt === 1 && isIdExpired(error)', 'false']],
     killedBy: {
       file: 'packages/streams/test/retention/changelogs.sim.ts',
       title: 'an exactly-once application continues quietly after an idle month'
