@@ -1,4 +1,4 @@
-// Priorities, groups and retries with the workers and brokers of release 0.11.
+// Priorities, groups, retries and rates with the workers and brokers of release 0.11.
 import assert from 'node:assert/strict'
 import { mkdtempDisposable } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -82,4 +82,68 @@ test('after a rollback to 0.11, stored jobs run once, and new ones are refused',
   const empty = { waiting: 0, active: 0, delayed: 0, failed: 0 }
   await eventually(async () => assert.partialDeepStrictEqual(await queue.counts(), empty), WAIT_MS)
   assert.deepEqual(runs.sort(), VALUES.toSorted())
+})
+
+test('a rollback to 0.11 loses no kept retry, and the rate still holds after the next upgrade', options, async () => {
+  const old = await importOldRelease()
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'odradek-rollback-'))
+  const config = {
+    'offsets.topic.num.partitions': 1,
+    'transaction.state.log.num.partitions': 1,
+    'share.coordinator.state.topic.num.partitions': 1
+  }
+  async function withRelease(release: typeof current, use: (kafka: current.Kafka) => Promise<void>): Promise<void> {
+    await using broker = await release.startKafka({ dataDir: folder.path, config, logLevel: 'ERROR' })
+    await using kafka = new release.Kafka({ brokers: broker.bootstrapServers, logger: {} })
+    await use(kafka)
+  }
+  /** Adds jobs, and waits until the rate has allowed `count` of them. */
+  async function useRate(kafka: current.Kafka, { added, count }: { added: number; count: number }): Promise<void> {
+    const queue = kafka.queue<number>('sms', { limits: { rate: { jobs: 4, perMs: 86_400_000 } } })
+    await queue.addMany(Array(added).fill({ value: 0 }))
+    let runs = 0
+    void queue.work(() => void runs++)
+    const heldBy = count < added ? 'rate' : null
+    await eventually(async () => assert.deepEqual([(await queue.limits()).heldBy, runs], [heldBy, count]), WAIT_MS)
+  }
+
+  await withRelease(old, (kafka) => useRate(kafka, { added: 3, count: 3 }))
+  await withRelease(current, async (kafka) => {
+    await useRate(kafka, { added: 2, count: 1 })
+    const failing = kafka.queue<string>('billing')
+    const working = failing.work(() => Promise.reject(new current.PermanentError('no account')))
+    for (const [failed, value] of ['January', 'February'].entries()) {
+      await failing.add(value, { id: 'ann' })
+      await eventually(async () => assert.equal((await failing.counts()).failed, failed + 1), WAIT_MS)
+    }
+    await Promise.all([failing.close(), working])
+
+    const queue = kafka.queue<string>('billing')
+    await queue.add('March', { id: 'ann' })
+    await queue.retryFailed('all')
+  })
+
+  await withRelease(old, async (kafka) => {
+    await useRate(kafka, { added: 1, count: 0 })
+    const queue = kafka.queue<string>('billing')
+    const runs: string[] = []
+    void queue.work(
+      async ({ value, customId }, { attempt }) => {
+        runs.push(`${customId} ${value} ${attempt}`)
+        if (value !== 'January' || attempt > 1) return
+
+        // In 0.11, a pending job would supersede the retry.
+        await eventually(() => assert.ok(runs.includes('ann March 1')), WAIT_MS)
+        throw new Error('again')
+      },
+      { concurrency: 3, backoff: { initialMs: 50 } }
+    )
+    const empty = { waiting: 0, active: 0, delayed: 0, failed: 0 }
+    await eventually(
+      async () => assert.partialDeepStrictEqual([runs.length, await queue.counts()], [4, empty]),
+      WAIT_MS
+    )
+    assert.deepEqual(runs.sort(), ['ann February 1', 'ann January 1', 'ann January 2', 'ann March 1'])
+  })
+  await withRelease(current, (kafka) => useRate(kafka, { added: 1, count: 0 }))
 })

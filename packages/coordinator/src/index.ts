@@ -36,7 +36,13 @@ export type { StateBatch } from './share-state/batches.ts'
 export type { ShareCoordinatorConfig } from './share-state/config.ts'
 export type { SharePartitionKey } from './share-state/records.ts'
 export * from './share-state/share-coordinator.ts'
-export type { ShareState, ShareStateOutcome, ShareStateRead, ShareStateWrite } from './share-state/share-state-shard.ts'
+export type {
+  RateOutcome,
+  ShareState,
+  ShareStateOutcome,
+  ShareStateRead,
+  ShareStateWrite
+} from './share-state/share-state-shard.ts'
 export type { DescribedStreamsGroup } from './streams/describe.ts'
 export type { StreamsHeartbeat } from './streams/heartbeat.ts'
 export type { NewTopic } from './streams/topology.ts'

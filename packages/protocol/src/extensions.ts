@@ -207,7 +207,14 @@ export const ExtensionTag = {
    * Writer: the transaction coordinator. Reader: the next transaction coordinator.
    * Without it: a producer that repeats InitProducerId after the coordinator has moved gets PRODUCER_FENCED.
    */
-  LAST_PRODUCER_EPOCH: 20_360
+  LAST_PRODUCER_EPOCH: 20_360,
+  /**
+   * A partition of a WriteShareGroupState request: it reads or writes the queue's rate window instead of the group's
+   * state. In the response: the stored window.
+   * Writer: the leader asks, and the share coordinator responds. Reader: the leader.
+   * Without it: the leader stores the window in the format of release 0.11.
+   */
+  QUEUE_RATE: 20_365
 } as const
 
 export type ExtensionTag = (typeof ExtensionTag)[keyof typeof ExtensionTag]
@@ -270,6 +277,13 @@ export const ExtensionValue = {
    * Apache Kafka: stores and copies it, and delivers it to no consumer.
    */
   WAITING_LIST: 0x4f46,
+  /**
+   * The type of a record of `__share_group_state` that stores a queue's rate window.
+   * Writer: the share coordinator. Reader: later share coordinators.
+   * Without it: a new leader does not know how much of the rate is used.
+   * Apache Kafka: stores and copies it. Its brokers cannot enforce a rate.
+   */
+  RATE_RECORD: 0x4f47,
   /**
    * Each recovery of a quorum moves the metadata log to a higher multiple of this offset. So the epoch of the features
    * in a response to ApiVersions, which is that offset, indicates a broker's generation.

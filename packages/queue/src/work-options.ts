@@ -23,7 +23,7 @@ export interface JobFailure {
   readonly isFinal: boolean
 }
 
-interface Backoff {
+interface BackoffOptions {
   readonly initialMs?: number
   readonly maxMs?: number
 }
@@ -40,7 +40,7 @@ export interface WorkOptions<V = unknown> {
    * `{ initialMs, maxMs }`: the exponential backoff after a failed attempt. Default: from 1 s to 60 s. It can be a
    * function of the job, which returns undefined for the default.
    */
-  readonly backoff?: Backoff | ((job: Job<V>) => Backoff | undefined)
+  readonly backoff?: BackoffOptions | ((job: Job<V>) => BackoffOptions | undefined)
   /**
    * Returns true if a handler's error means that a dependency is down. The job then stays active and is tried again,
    * with a backoff of up to 5 s, for as long as the outage lasts. That uses no attempt, and `onFailure` is not called.
@@ -106,7 +106,7 @@ export function checkAttempts(attempts: number | undefined): number | undefined 
   return attempts
 }
 
-export function checkBackoff(given: Backoff): Backoff {
+export function checkBackoff(given: BackoffOptions): BackoffOptions {
   requireOptions('The backoff of work()', given, { initialMs: true, maxMs: true }, { delay: 'initialMs' })
   const backoff = withTimeouts('The backoff of work()', given, ['initialMs', 'maxMs'])
   for (const [name, ms = 0] of Object.entries(backoff)) {

@@ -29,6 +29,9 @@ import { movedFailedJobs } from './queue/moved-failed-jobs.ts'
 import { queueLimits } from './queue/queue-limits.ts'
 import { queueRates } from './queue/queue-rates.ts'
 import { queues } from './queue/queues.ts'
+import { rateRecords } from './queue/rate-records.ts'
+import { removedLimits } from './queue/removed-limits.ts'
+import { retryFields } from './queue/retry-fields.ts'
 import { removals } from './removals.ts'
 import { retries } from './retries.ts'
 import { schemas } from './schemas.ts'
@@ -69,6 +72,9 @@ export const dataFormats = [
   queueLimits,
   jobResults,
   queueRates,
+  rateRecords,
+  removedLimits,
+  retryFields,
   movedFailedJobs,
   journal,
   savedRetention,

@@ -12,10 +12,12 @@ export function findDelivery({ clientLog }: Partition): PartitionDelivery | unde
 
 export class Deliveries {
   readonly #world: World
+  readonly #hasRetryFields: () => boolean
   readonly #running = new Map<Partition, PartitionDelivery>()
 
-  constructor(world: World) {
+  constructor(world: World, hasRetryFields: () => boolean) {
     this.#world = world
+    this.#hasRetryFields = hasRetryFields
   }
 
   /** Called whenever the role or the settings of a partition may have changed. */
@@ -25,7 +27,7 @@ export class Deliveries {
     const running = this.#running.get(partition)
     if (isWanted === (running !== undefined)) return
     if (running === undefined) {
-      const delivery = new PartitionDelivery(this.#world, partition)
+      const delivery = new PartitionDelivery(this.#world, partition, { hasRetryFields: this.#hasRetryFields })
       this.#running.set(partition, delivery)
       partition.clientLog = delivery
       return

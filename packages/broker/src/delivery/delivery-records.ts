@@ -10,9 +10,12 @@ import {
   encodeBatch,
   JobLabel,
   openRecords,
+  parseKeptRetryName,
   type RecordBatch,
   type RecordHeader,
-  type RecordInput
+  type RecordInput,
+  readEntryNames,
+  toRetryLabels
 } from '@odradek/protocol'
 import { readHeaders } from './deliver-at.ts'
 import type { HeldGroup } from './held-group.ts'
@@ -48,6 +51,8 @@ export interface ControlPosition {
   readonly baseOffset: number
   readonly leaderEpoch: number
   readonly now: number
+  /** Without it, a kept retry is stored under its name, which release 0.11 understands. */
+  readonly hasRetryFields?: boolean | undefined
 }
 
 export interface GroupToHold extends Pick<HeldGroup, 'dueMs' | 'producerId' | 'id' | 'rule' | 'priority'> {
@@ -71,7 +76,8 @@ export function encodeHeld(
     fields.write(dueMs)
     fields.write(producerId)
 
-    const headers = id === undefined ? [] : [{ key: JobLabel.ID as string, value: id }]
+    // Release 0.11 keeps only one entry of each id. Without an id, it delivers a retry like any delayed record.
+    const headers = id === undefined ? [] : (findRetryLabels(id, position) ?? [{ key: JobLabel.ID, value: id }])
     if (rule !== undefined) headers.push({ key: JobLabel.RULE, value: rule })
     if (priority !== undefined) headers.push({ key: JobLabel.PRIORITY, value: String(priority) })
     if (raises !== undefined) headers.push({ key: JobLabel.RAISES, value: String(raises) })
@@ -88,8 +94,17 @@ export function encodeDelivered(
   offsets: readonly number[],
   releasedIds: readonly string[] = []
 ): Buffer {
-  const headers = releasedIds.map((value) => ({ key: JobLabel.ID, value }))
+  // Release 0.11 matches the id headers to the records by position, so a retry has an empty one.
+  const headers = releasedIds.flatMap((value) => {
+    const labels = findRetryLabels(value, position)
+    return labels === undefined ? { key: JobLabel.ID, value } : [{ key: JobLabel.ID, value: '' }, ...labels]
+  })
   return encodeControl(position, [{ ...deliveredRecord(nextCrc, offsets), headers }])
+}
+
+function findRetryLabels(name: string, { hasRetryFields }: ControlPosition) {
+  const retry = hasRetryFields ? parseKeptRetryName(name) : undefined
+  return retry && toRetryLabels(retry)
 }
 
 function deliveredRecord(nextCrc: number, offsets: readonly number[]): RecordInput {
@@ -115,7 +130,7 @@ export function encodeOpen(
   draft?: IdListDraft
 ): Buffer {
   if (running !== undefined) {
-    const value = encodeIdList(VERSION_BYTES, { groups, running }, draft)
+    const value = encodeIdList(VERSION_BYTES, { groups, running, hasRetryFields: position.hasRetryFields }, draft)
     value.writeInt16BE(ID_LIST_VERSION, 0)
     return encodeControl(position, [{ key: controlKey(OPEN), value }])
   }
@@ -185,7 +200,7 @@ export function isOpenList(batch: RecordBatch): boolean {
 
 function withLabels(record: DeliveryRecord, headers: readonly RecordHeader[]): DeliveryRecord {
   const read = (name: string) => headers.filter(({ key }) => key === name).map(({ value }) => String(value))
-  if (record.type === 'delivered') return { ...record, releasedIds: read(JobLabel.ID) }
+  if (record.type === 'delivered') return { ...record, releasedIds: readEntryNames(headers) }
   if (record.type === 'open') return record
 
   const { offset, dueMs, originOffset, producerId } = record.group
@@ -194,7 +209,7 @@ function withLabels(record: DeliveryRecord, headers: readonly RecordHeader[]): D
     dueMs,
     originOffset,
     producerId,
-    id: read(JobLabel.ID).at(0),
+    id: readEntryNames(headers).at(0),
     rule: read(JobLabel.RULE).at(0),
     priority: Number(read(JobLabel.PRIORITY).at(0)) || undefined
   }

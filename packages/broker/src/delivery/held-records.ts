@@ -51,8 +51,10 @@ export class HeldRecords {
   #idListOffset = -1
   /** The log starts here, or soon will. */
   #deletedBelow = 0
+  readonly #hasRetryFields: () => boolean
 
-  constructor(world: World, partition: Partition) {
+  constructor(world: World, partition: Partition, hasRetryFields: () => boolean) {
+    this.#hasRetryFields = hasRetryFields
     this.world = world
     this.partition = partition
   }
@@ -261,8 +263,11 @@ export class HeldRecords {
 
     const needsList = state.segments.length > 1
     const pause = this.world.scheduler.slices('delivery')
-    const draft = needsList && !this.jobs.isEmpty ? await draftIdList([...this.open.values()], pause) : undefined
-    if (!this.isServing) return
+    const format = { hasRetryFields: this.#hasRetryFields() }
+    const draft =
+      needsList && !this.jobs.isEmpty ? await draftIdList([...this.open.values()], pause, format) : undefined
+    // After a change of the format, the next call writes the list.
+    if (!this.isServing || format.hasRetryFields !== this.#hasRetryFields()) return
 
     this.#listedSegment = baseOffset
     if (needsList) this.#list({ hasIds: !this.jobs.isEmpty, draft })
@@ -304,7 +309,12 @@ export class HeldRecords {
 
   #position(): ControlPosition {
     const { leaderEpoch, log } = this.partition
-    return { baseOffset: log.logEndOffset, leaderEpoch, now: this.world.clock.now() }
+    return {
+      baseOffset: log.logEndOffset,
+      leaderEpoch,
+      now: this.world.clock.now(),
+      hasRetryFields: this.#hasRetryFields()
+    }
   }
 
   /** The records already have their offsets, like those of a follower. */

@@ -1,13 +1,20 @@
 // The value of an OPEN record of version 1, which lists the pending and running ids too (docs/internals/queue.md).
 // Its numbers are float64, which is exact for offsets and times, and several times faster to convert than int64.
 // If a job has a priority, one byte for each group follows the running ids, where release 0.11 has stopped reading.
+// The fields of kept retries follow those bytes, and the groups of such retries have no id.
 import { DecodeError } from '@odradek/base'
+import { nameKeptRetry, parseKeptRetryName } from '@odradek/protocol'
 import type { Pause } from '@odradek/world'
 import type { HeldGroup } from './held-group.ts'
 
 interface IdList<Groups extends Iterable<HeldGroup>> {
   readonly groups: Groups
   readonly running: ReadonlyMap<string, number>
+}
+
+interface ListFormat {
+  /** Without it, a kept retry has its name as the id. A draft and its list must agree. */
+  readonly hasRetryFields?: boolean | undefined
 }
 
 interface EncodedGroups {
@@ -22,13 +29,18 @@ export type IdListDraft = readonly EncodedGroups[]
 const ENCODED_AT_ONCE = 4096
 const NUMBER_BYTES = 8
 const LENGTH_BYTES = 2
+const ABSENT = -1
 
 /** Encodes groups in slices, because a long list takes too long for one turn of the event loop. */
-export async function draftIdList(groups: readonly HeldGroup[], pause: Pause): Promise<IdListDraft> {
+export async function draftIdList(
+  groups: readonly HeldGroup[],
+  pause: Pause,
+  format: ListFormat = {}
+): Promise<IdListDraft> {
   const draft: EncodedGroups[] = []
   for (let from = 0; from < groups.length; from += ENCODED_AT_ONCE) {
     if (from > 0) await pause()
-    draft.push(encodeGroups(groups.slice(from, from + ENCODED_AT_ONCE)))
+    draft.push(encodeGroups(groups.slice(from, from + ENCODED_AT_ONCE), format))
   }
   return draft
 }
@@ -36,7 +48,7 @@ export async function draftIdList(groups: readonly HeldGroup[], pause: Pause): P
 /** The result starts with `start` bytes for the caller. Groups may have been removed or appended since the draft. */
 export function encodeIdList(
   start: number,
-  { groups, running }: IdList<readonly HeldGroup[]>,
+  { groups, running, ...format }: IdList<readonly HeldGroup[]> & ListFormat,
   draft: IdListDraft = []
 ): Buffer {
   const head = new ListWriter(start + NUMBER_BYTES)
@@ -56,26 +68,31 @@ export function encodeIdList(
     }
     parts.push(bytes.subarray(from))
   }
-  parts.push(encodeGroups(groups.slice(reused)).bytes, encodeRunning(running))
-  if (groups.some(({ priority }) => priority)) parts.push(Buffer.from(groups.map(({ priority = 0 }) => priority)))
-  return Buffer.concat(parts)
+  parts.push(encodeGroups(groups.slice(reused), format).bytes, encodeRunning(running))
+
+  const retries = format.hasRetryFields ? encodeRetries(groups) : []
+  if (retries.length > 0 || groups.some(({ priority }) => priority)) {
+    parts.push(Buffer.from(groups.map(({ priority = 0 }) => priority)))
+  }
+  return Buffer.concat(parts.concat(retries))
 }
 
-function encodeGroups(groups: readonly HeldGroup[]): EncodedGroups {
+function encodeGroups(groups: readonly HeldGroup[], { hasRetryFields }: ListFormat): EncodedGroups {
+  const ids = groups.map(({ id }) => (hasRetryFields && parseKeptRetryName(id) ? undefined : id))
   const positions = new Uint32Array(groups.length + 1)
-  groups.forEach(({ id, rule }, at) => {
-    positions[at + 1] = positions[at] + 4 * NUMBER_BYTES + measure(id) + measure(rule)
+  groups.forEach(({ rule }, at) => {
+    positions[at + 1] = positions[at] + 4 * NUMBER_BYTES + measure(ids[at]) + measure(rule)
   })
 
   const writer = new ListWriter(positions[groups.length])
-  for (const { offset, dueMs, originOffset, producerId, id, rule } of groups) {
+  groups.forEach(({ offset, dueMs, originOffset, producerId, rule }, at) => {
     writer.number(offset)
     writer.number(dueMs)
     writer.number(originOffset)
     writer.number(producerId)
-    writer.string(id)
+    writer.string(ids[at])
     writer.string(rule)
-  }
+  })
   return { groups, bytes: writer.bytes, positions }
 }
 
@@ -87,6 +104,22 @@ function encodeRunning(running: ReadonlyMap<string, number>): Buffer {
     writer.string(id)
   }
   return writer.bytes
+}
+
+function encodeRetries(groups: readonly HeldGroup[]): Buffer[] {
+  const retries: Buffer[] = []
+  for (const { offset, id: name } of groups) {
+    const retry = parseKeptRetryName(name)
+    if (retry === undefined) continue
+
+    const writer = new ListWriter(3 * NUMBER_BYTES + measure(retry.id))
+    writer.number(offset)
+    writer.number('failedOffset' in retry ? retry.failedOffset : ABSENT)
+    writer.number('position' in retry ? retry.position : ABSENT)
+    writer.string(retry.id)
+    retries.push(writer.bytes)
+  }
+  return retries
 }
 
 const measure = (text = ''): number => LENGTH_BYTES + (text === '' ? 0 : Buffer.byteLength(text))
@@ -130,8 +163,12 @@ export function decodeIdList(bytes: Buffer): IdList<Iterable<HeldGroup>> {
   return { groups: decodeGroups(new ListReader(bytes), bytes.subarray(reader.skip(0))), running }
 }
 
-function* decodeGroups(reader: ListReader, priorities: Buffer): Generator<HeldGroup> {
+/** `rest` has the bytes after the running ids. */
+function* decodeGroups(reader: ListReader, rest: Buffer): Generator<HeldGroup> {
   const count = reader.number()
+  const priorities = rest.subarray(0, count)
+  const retries = decodeRetries(rest.subarray(count))
+  let retry = retries.next().value
   for (let at = 0; at < count; at++) {
     const group = {
       offset: reader.number(),
@@ -141,7 +178,21 @@ function* decodeGroups(reader: ListReader, priorities: Buffer): Generator<HeldGr
       id: reader.string(),
       rule: reader.string()
     }
+    if (retry?.offset === group.offset) {
+      group.id = retry.name
+      retry = retries.next().value
+    }
     yield priorities.at(at) ? { ...group, priority: priorities[at] } : group
+  }
+}
+
+/** They are in the order of their groups. */
+function* decodeRetries(bytes: Buffer): Generator<{ offset: number; name: string }, undefined> {
+  const reader = new ListReader(bytes)
+  while (reader.skip(0) < bytes.length) {
+    const [offset, failedOffset, position] = [reader.number(), reader.number(), reader.number()]
+    const id = reader.string() ?? ''
+    yield { offset, name: nameKeptRetry(failedOffset === ABSENT ? { id, position } : { id, failedOffset }) }
   }
 }
 

@@ -43,6 +43,7 @@ export class PartitionDelivery {
   readonly #world: World
   readonly #partition: Partition
   readonly #groupsMax: number
+  readonly #hasRetryFields: () => boolean
   readonly #held: HeldRecords
   readonly #moves: RetentionMoves
   readonly #ignoreProgress: () => void
@@ -53,12 +54,18 @@ export class PartitionDelivery {
   #timer: TimerHandle | undefined
   #timerAtMs = Number.POSITIVE_INFINITY
 
-  constructor(world: World, partition: Partition, groupsMax = HELD_GROUPS_MAX) {
+  /** `hasRetryFields` returns false while a broker could not read those fields. */
+  constructor(
+    world: World,
+    partition: Partition,
+    { groupsMax = HELD_GROUPS_MAX, hasRetryFields = (): boolean => true } = {}
+  ) {
     const { topic } = partition
     this.#world = world
     this.#groupsMax = groupsMax
+    this.#hasRetryFields = hasRetryFields
     this.#partition = partition
-    this.#held = new HeldRecords(world, partition)
+    this.#held = new HeldRecords(world, partition, hasRetryFields)
     this.#moves = new RetentionMoves(this.#held)
     const mayHaveIds = partition.partition === JOB_ID_PARTITION && findQueueCandidate(topic)?.topic === topic
     this.releases = mayHaveIds ? new JobReleases(this.#held, () => this.#wakeIn(this.#nextDelay())) : undefined
@@ -98,6 +105,7 @@ export class PartitionDelivery {
         outcome = holdEarly(checked, {
           now: options.now,
           leaderEpoch,
+          hasRetryFields: this.#hasRetryFields(),
           decompressedBytesMax: decompressedBytesMax(log.config),
           groupsMax: this.#groupsMax - this.#countOpen(),
           capacity: this.#groupsMax,

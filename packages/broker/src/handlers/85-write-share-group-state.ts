@@ -1,4 +1,11 @@
-import { WriteShareGroupStateRequest, WriteShareGroupStateResponse } from '@odradek/protocol'
+import {
+  ExtensionTag,
+  RateState,
+  rateField,
+  readExtension,
+  WriteShareGroupStateRequest,
+  WriteShareGroupStateResponse
+} from '@odradek/protocol'
 import { CLUSTER_ACTION, needsCluster } from '../access/access.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
@@ -12,10 +19,16 @@ export const writeShareGroupStateHandler = defineHandler<
   WriteShareGroupStateRequest,
   WriteShareGroupStateResponse,
   (broker, request) =>
-    handleEachPartition(
-      request,
-      async (key, { stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount, stateBatches: batches }) =>
-        broker.sharing.coordinator.write(key, { stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount, batches })
-    ),
+    handleEachPartition(request, async (key, partition) => {
+      const { coordinator } = broker.sharing
+      const change = readExtension(partition, ExtensionTag.QUEUE_RATE)
+      if (change !== undefined) {
+        const { rate, ...outcome } = await coordinator.exchangeRate(key, RateState.decode(change, 0))
+        return { ...outcome, unknownTaggedFields: rate && [rateField(rate)] }
+      }
+
+      const { stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount, stateBatches: batches } = partition
+      return coordinator.write(key, { stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount, batches })
+    }),
   { access: needsCluster(CLUSTER_ACTION), failure: refuseEach }
 )

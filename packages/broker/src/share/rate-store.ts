@@ -1,116 +1,70 @@
-// Stores the rate window of one queue at the share coordinator, as the state of a group that does not exist
-// (docs/internals/queue.md). Any coordinator replicates such a state, fences former leaders, and deletes it with
-// the topic. It has no start offset, so lag, backups and restores ignore it. Calls must not overlap.
-import type { SharePartitionKey, ShareStateStore, StateBatch } from '@odradek/coordinator'
-import { ErrorCode } from '@odradek/protocol'
+// Stores the rate window of one queue during one leader epoch, at the share coordinator of the queue's group
+// (docs/internals/queue.md). The coordinator replicates it, fences former leaders, and deletes it with the topic.
+//
+// It writes a rate record if all brokers can read that, and otherwise the format of release 0.11. Within an epoch it only
+// ever changes to the old format, so an old window of the current epoch is never stale. Calls must not overlap.
+import type { SharePartitionKey, ShareStateStore } from '@odradek/coordinator'
+import { decodeVersioned, encodeVersioned, RateWindow } from '@odradek/protocol'
 import type { Partition } from '../replica/partition.ts'
-import type { Starts } from './allowance.ts'
-import { RecordState } from './shared-records.ts'
+import { RangeRateStore } from './range-rate-store.ts'
 
-/** The times are in ms since 1970. */
-export interface StoredWindow {
-  /** The writer's epoch. */
-  readonly leaderEpoch: number
-  /** The leader epoch in the state of the queue's group when the writer took over. */
-  readonly priorEpoch: number
-  /** Jobs may have started until this time without being stored. */
-  readonly unknownUntilMs: number
-  /** In ascending order. */
-  readonly starts: readonly Starts[]
-}
-
-/**
- * Precedes the name of the queue's group. Its Java hash code is 0, so the window and that group's state have the same
- * coordinator, and a rate makes the queue depend on no further broker.
- */
-const GROUP_PREFIX = '__odradek_queue_rate_ainkqcsc_'
 const VERSION = 0
-const UNSET = -1
-/** A delivery count has 16 bits. */
-const REVISION_MAX = 32_767
-const LAST_OFFSET = 2 ** 52
-
-/**
- * Each number is the length of a range, and a last range fills the remaining offsets. The coordinator keeps the higher
- * delivery count of each offset, so a higher revision replaces all ranges at once.
- */
-function encodeWindow(window: StoredWindow, revision: number): StateBatch[] {
-  const { leaderEpoch, priorEpoch, unknownUntilMs, starts } = window
-  const pairs = starts.flatMap(({ timeMs, count }) => [timeMs, count])
-  let lastOffset = -1
-  return [VERSION, leaderEpoch, priorEpoch, unknownUntilMs, ...pairs, Infinity].map((value, index) => {
-    const firstOffset = lastOffset + 1
-    lastOffset = Math.min(firstOffset + Math.max(0, Math.ceil(value)), LAST_OFFSET)
-    const deliveryState = index % 2 === 0 ? RecordState.AVAILABLE : RecordState.ACKNOWLEDGED
-    return { firstOffset, lastOffset, deliveryState, deliveryCount: revision }
-  })
-}
-
-/** Undefined for an empty state, and for a later version. */
-function decodeWindow(batches: readonly StateBatch[]): StoredWindow | undefined {
-  const numbers = batches.slice(0, -1).map(({ firstOffset, lastOffset }) => lastOffset - firstOffset)
-  const [version, leaderEpoch, priorEpoch, unknownUntilMs, ...pairs] = numbers
-  if (version !== VERSION) return undefined
-
-  const starts: Starts[] = []
-  for (let at = 0; at + 1 < pairs.length; at += 2) starts.push({ timeMs: pairs[at], count: pairs[at + 1] })
-  return { leaderEpoch, priorEpoch, unknownUntilMs, starts }
-}
 
 export class RateStore {
   readonly #store: ShareStateStore
+  readonly #ranges: RangeRateStore
   readonly #key: SharePartitionKey
   readonly #leaderEpoch: number
-  /** Undefined until a read, and after a failed write. */
-  #stateEpoch: number | undefined
+  readonly #isSupported: () => boolean
+  #usesRecord = true
   #revision = 0
 
-  constructor(store: ShareStateStore, owner: Pick<Partition, 'topic' | 'topicId' | 'partition' | 'leaderEpoch'>) {
+  /** `isSupported` returns whether all brokers read rate records. */
+  constructor(
+    store: ShareStateStore,
+    owner: Pick<Partition, 'topic' | 'topicId' | 'partition' | 'leaderEpoch'>,
+    isSupported: () => boolean
+  ) {
     this.#store = store
-    this.#key = { groupId: GROUP_PREFIX + owner.topic, topicId: owner.topicId, partition: owner.partition }
+    this.#ranges = new RangeRateStore(store, owner)
+    this.#key = { groupId: owner.topic, topicId: owner.topicId, partition: owner.partition }
     this.#leaderEpoch = owner.leaderEpoch
+    this.#isSupported = isSupported
   }
 
-  /** Also fences the earlier leaders. Resolves to undefined if it has failed. */
-  async read(): Promise<{ readonly window: StoredWindow | undefined } | undefined> {
-    let read = await this.#store.read(this.#key, this.#leaderEpoch)
-    if (read.errorCode === ErrorCode.INVALID_REQUEST && (await this.#initialize(0))) {
-      read = await this.#store.read(this.#key, this.#leaderEpoch)
-    }
-    if (read.state === undefined) return undefined
+  /** Call it before the first write. It also fences the earlier leaders. Resolves to undefined if it has failed. */
+  async read(): Promise<{ readonly window: RateWindow | undefined } | undefined> {
+    this.#usesRecord &&= this.#isSupported()
+    if (!this.#usesRecord) return this.#ranges.read({ creates: true })
 
-    const { stateEpoch, batches } = read.state
-    this.#stateEpoch = stateEpoch
-    // A write that has timed out may still arrive, so its revision is not used again.
-    this.#revision = Math.max(this.#revision, batches.at(0)?.deliveryCount ?? 0)
-    return { window: decodeWindow(batches) }
+    const [old, { rate }] = await Promise.all([this.#ranges.read({ creates: false }), this.#exchange(0, null)])
+    if (old === undefined || rate === undefined) return undefined
+
+    this.#revision = rate.revision
+    // A broker can load a partition twice in one epoch.
+    if (old.window?.leaderEpoch === this.#leaderEpoch) this.#usesRecord = false
+
+    // The window of a later version counts as missing.
+    const window = rate.window?.readInt16BE(0) === VERSION ? decodeVersioned(RateWindow, rate.window).value : undefined
+    return window !== undefined && window.leaderEpoch > (old.window?.leaderEpoch ?? -1) ? { window } : old
   }
 
   /** Resolves to true when the window is replicated. */
-  async write(window: StoredWindow): Promise<boolean> {
-    if (this.#stateEpoch === undefined) await this.read()
-    let stateEpoch = this.#stateEpoch
-    if (stateEpoch === undefined) return false
+  async write(window: RateWindow): Promise<boolean> {
+    this.#usesRecord &&= this.#isSupported()
+    if (!this.#usesRecord) return this.#ranges.write(window)
 
-    this.#stateEpoch = undefined
-    if (this.#revision >= REVISION_MAX) {
-      if (!(await this.#initialize(++stateEpoch))) return false
-      this.#revision = 0
-    }
-
-    const { errorCode } = await this.#store.write(this.#key, {
-      stateEpoch,
-      leaderEpoch: this.#leaderEpoch,
-      startOffset: UNSET,
-      deliveryCompleteCount: UNSET,
-      batches: encodeWindow(window, ++this.#revision)
-    })
-    if (errorCode === ErrorCode.NONE) this.#stateEpoch = stateEpoch
-    return errorCode === ErrorCode.NONE
+    const { rate } = await this.#exchange(++this.#revision, encodeWindow(window))
+    return rate !== undefined
   }
 
-  /** A higher epoch empties the state. */
-  async #initialize(stateEpoch: number): Promise<boolean> {
-    return (await this.#store.initialize(this.#key, { stateEpoch, startOffset: UNSET })).errorCode === ErrorCode.NONE
+  #exchange(revision: number, window: Buffer | null) {
+    return this.#store.exchangeRate(this.#key, { leaderEpoch: this.#leaderEpoch, revision, window })
   }
+}
+
+function encodeWindow(window: RateWindow): Buffer {
+  const round = (timeMs: number) => Math.max(0, Math.ceil(timeMs))
+  const starts = window.starts.map(({ timeMs, count }) => ({ timeMs: round(timeMs), count }))
+  return encodeVersioned(RateWindow, { ...window, unknownUntilMs: round(window.unknownUntilMs), starts }, VERSION)
 }

@@ -2,6 +2,7 @@
 // broker, and repeats them while that coordinator moves or loads.
 
 import type {
+  RateOutcome,
   ShareCoordinator,
   SharePartitionKey,
   ShareStateOutcome,
@@ -13,14 +14,18 @@ import {
   DeleteShareGroupStateRequest,
   DeleteShareGroupStateResponse,
   ErrorCode,
+  ExtensionTag,
   InitializeShareGroupStateRequest,
   InitializeShareGroupStateResponse,
   type Input,
   type MessageCodec,
+  RateState,
   ReadShareGroupStateRequest,
   ReadShareGroupStateResponse,
   ReadShareGroupStateSummaryRequest,
   ReadShareGroupStateSummaryResponse,
+  rateField,
+  readExtension,
   WriteShareGroupStateRequest,
   WriteShareGroupStateResponse
 } from '@odradek/protocol'
@@ -132,6 +137,25 @@ export class ShareStateClient implements ShareStateStore {
       key,
       () => this.#coordinator.delete(key),
       (leader) => this.#send(leader, key, DeleteShareGroupStateRequest, DeleteShareGroupStateResponse, {})
+    )
+  }
+
+  exchangeRate(key: SharePartitionKey, change: RateState): Promise<RateOutcome> {
+    // With these fields, a coordinator that ignores the tag leaves the group's state as it is.
+    const unset = { stateEpoch: -1, leaderEpoch: -1, startOffset: -1, deliveryCompleteCount: -1, stateBatches: [] }
+    const fields = { ...unset, unknownTaggedFields: [rateField(change)] }
+    return this.#ask<RateOutcome>(
+      key,
+      () => this.#coordinator.exchangeRate(key, change),
+      async (leader) => {
+        const result = await this.#send(leader, key, WriteShareGroupStateRequest, WriteShareGroupStateResponse, fields)
+        const stored = 'partition' in result ? readExtension(result, ExtensionTag.QUEUE_RATE) : undefined
+        return {
+          errorCode: result.errorCode,
+          errorMessage: result.errorMessage,
+          rate: stored && RateState.decode(stored, 0)
+        }
+      }
     )
   }
 

@@ -27,7 +27,9 @@ async function openQueue({ topic = 'sync.jobs', groupsMax = 100 } = {}) {
   const { world } = node
   const partition = Object.assign(await node.addReplica({ replicas: [1] }), { topic })
   const { log } = partition
-  let delivery = new PartitionDelivery(world, partition, groupsMax)
+  const format = { hasRetryFields: true }
+  const options = { groupsMax, hasRetryFields: () => format.hasRetryFields }
+  let delivery = new PartitionDelivery(world, partition, options)
   await world.advance(0)
 
   const readBatches = async () => {
@@ -39,6 +41,7 @@ async function openQueue({ topic = 'sync.jobs', groupsMax = 100 } = {}) {
     world,
     partition,
     log,
+    format,
     readBatches,
     delivery: () => delivery,
     send(command: string, value: string, { id = 'a', ...producer }: Record<string, unknown> = {}) {
@@ -69,7 +72,7 @@ async function openQueue({ topic = 'sync.jobs', groupsMax = 100 } = {}) {
     },
     elect() {
       delivery.close()
-      delivery = new PartitionDelivery(world, partition, groupsMax)
+      delivery = new PartitionDelivery(world, partition, options)
     },
     /** Asks for jobs, and returns the values of all that have been released so far. */
     async fetch(progress: WorkerProgress) {
@@ -431,4 +434,31 @@ test('a due job stays pending while it could not overtake the backlog', async ()
   bench.send('keep', 'second', { id: 'b' })
   assert.deepEqual(await isPending({ ...FINISHED, isFragmented: true }), [true, true])
   assert.deepEqual(await isPending(FINISHED), [false, false])
+})
+
+test('kept retries are stored under their names until all brokers read their fields, and both forms keep their order', async () => {
+  const bench = await openQueue()
+  const readLabels = async () => {
+    const records = (await bench.readBatches()).flatMap((batch) => (batch.isControl ? decodeRecords(batch) : []))
+    return records.flatMap(({ headers }) => headers.map(({ key, value }) => `${key}=${value}`))
+  }
+  bench.delivery().workers = { isLoaded: true, isFinished: () => false }
+  bench.format.hasRetryFields = false
+  bench.keepRetry('named', 7)
+  bench.format.hasRetryFields = true
+  bench.send('keep', 'pending')
+  bench.keepRetry('same record', 7)
+  bench.keepRetry('with fields', 8)
+  assert.deepEqual(await readLabels(), [
+    `id=${'ahead 7'.padEnd(128)}a`,
+    ...['id=a', 'retryOf=a', 'failedOffset=7', 'retryOf=a', 'failedOffset=8']
+  ])
+
+  const runs = ['named', 'with fields', 'pending']
+  for (const count of [1, 2, 3]) {
+    await bench.fetch(count === 1 ? UNFINISHED : FINISHED)
+    bench.elect()
+    assert.deepEqual(await bench.fetch(UNFINISHED), runs.slice(0, count))
+  }
+  assert.deepEqual((await readLabels()).slice(6, 9), ['id=', 'retryOf=a', 'failedOffset=7'])
 })

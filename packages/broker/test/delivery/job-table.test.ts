@@ -191,3 +191,19 @@ test('the next run skips missed ones, and a fixed time runs once at a clock chan
     )
   }
 })
+
+test('a list of ids has the fields of kept retries instead of their names, unless they were stored apart', async () => {
+  const names = [
+    nameKeptRetry({ id: 'a', failedOffset: 0 }),
+    'a',
+    nameKeptRetry({ id: 'ä', position: 9 }),
+    `${'apart 3'.padEnd(128)}b`
+  ]
+  for (const priority of [undefined, 4]) {
+    const groups = names.map((id, at) => ({ ...entry(id, at), rule: undefined, ...(priority && { priority }) }))
+    const list = { groups, running: new Map([['c', 1]]), hasRetryFields: true }
+    const bytes = encodeIdList(0, list, await draftIdList(groups.slice(0, 2), async () => {}, list))
+    assert.ok(!bytes.includes('ahead'))
+    assert.deepEqual([...decodeIdList(bytes).groups], groups)
+  }
+})

@@ -3,15 +3,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { coordinatorPartition, ZERO_UUID } from '@odradek/base'
 import type { SharePartitionKey, ShareStateStore, ShareStateWrite, StateBatch } from '@odradek/coordinator'
-import { ErrorCode, QueueSetting } from '@odradek/protocol'
+import { ErrorCode, QUEUE_LIMITS_FEATURE, QueueSetting, type RateState } from '@odradek/protocol'
 import { QueueLimiter } from '../../src/share/queue-limiter.ts'
 import { RateStore } from '../../src/share/rate-store.ts'
 import { createWorld } from '../support/virtual-node.ts'
 
 const HOUR_MS = 3_600_000
 
-function createQueue(rate: string) {
+function createQueue(rate: string, { hasOldBroker = false } = {}) {
   const world = createWorld()
+  const cluster = { hasOldBroker, record: { leaderEpoch: 0, revision: 0, window: null } as RateState }
   const coordinator = { groupEpoch: 0, stateEpoch: 0, batches: [] as readonly StateBatch[], writes: 0, errorCode: 0 }
   const store = {
     readSummary: async () => ({ errorCode: 0, state: { leaderEpoch: coordinator.groupEpoch } }),
@@ -25,9 +26,22 @@ function createQueue(rate: string) {
       coordinator.writes++
       if (isNewer && coordinator.errorCode === ErrorCode.NONE) coordinator.batches = batches
       return coordinator
+    },
+    async exchangeRate(_: object, change: RateState) {
+      assert.ok(!cluster.hasOldBroker, 'a broker cannot read rate records')
+      if (change.window === null) return { errorCode: 0, rate: cluster.record }
+
+      coordinator.writes++
+      if (coordinator.errorCode !== ErrorCode.NONE) return coordinator
+      cluster.record = change
+      return { errorCode: 0, rate: change }
     }
   }
-  const image = { configs: () => new Map([[QueueSetting.RATE, rate]]) }
+  const broker = (maxVersion: number) => ({ supportedFeatures: new Map([[QUEUE_LIMITS_FEATURE, { maxVersion }]]) })
+  const image = {
+    configs: () => new Map([[QueueSetting.RATE, rate]]),
+    brokers: { values: () => [broker(2), broker(cluster.hasOldBroker ? 1 : 2)] }
+  }
 
   async function elect(leaderEpoch: number): Promise<QueueLimiter> {
     const isCurrent = () => coordinator.groupEpoch === leaderEpoch
@@ -46,7 +60,7 @@ function createQueue(rate: string) {
     limiter.onStarted(starts)
     return starts
   }
-  return { world, coordinator, elect, start }
+  return { world, cluster, coordinator, elect, start }
 }
 
 test('the time of a leader that stored nothing is unknown, and later leaders continue to earn the window', async () => {
@@ -99,15 +113,50 @@ test('a high rate writes once for each second of its jobs, and a window of a sec
   }
 })
 
-test('the window is still stored after its last revision', async () => {
-  const { coordinator, elect, start } = createQueue(`10/${HOUR_MS}`)
+test('the next leader after an upgrade takes over the old window, and stores a rate record', async () => {
+  const { cluster, coordinator, elect, start } = createQueue(`10/${HOUR_MS}`, { hasOldBroker: true })
+  const first = await elect(0)
+  await start(first, 3)
+  cluster.hasOldBroker = false
+  await start(first, 1)
+  assert.equal(cluster.record.window, null)
+
+  const { batches } = coordinator
+  await start(await elect(1), 2)
+  assert.equal(coordinator.batches, batches)
+  assert.equal((await elect(2)).decide(0).count, 4)
+})
+
+test('a leader returns to the old window when an old broker registers, and that window counts afterwards', async () => {
+  const { cluster, elect, start } = createQueue(`10/${HOUR_MS}`)
+  const first = await elect(0)
+  await start(first, 3)
+  cluster.hasOldBroker = true
+  await start(first, 2)
+
+  cluster.hasOldBroker = false
+  assert.equal((await elect(1)).decide(0).count, 5)
+})
+
+test('after a rollback, a stale old window does not count as complete', async () => {
+  const { cluster, elect, start } = createQueue(`10/${HOUR_MS}`, { hasOldBroker: true })
+  await elect(0)
+  cluster.hasOldBroker = false
+  await start(await elect(1), 10)
+
+  cluster.hasOldBroker = true
+  assert.equal((await elect(2)).decide(0).count, 0)
+})
+
+test('the old window is still stored after its last revision', async () => {
+  const { coordinator, elect, start } = createQueue(`10/${HOUR_MS}`, { hasOldBroker: true })
   await elect(0)
   coordinator.batches = coordinator.batches.map((batch) => ({ ...batch, deliveryCount: 32_766 }))
   await start(await elect(1), 4)
   assert.equal((await elect(2)).decide(0).count, 6)
 })
 
-test("the window has the coordinator of the queue's group", async () => {
+test("the old window has the coordinator of the queue's group", async () => {
   const keys: SharePartitionKey[] = []
   const store = {
     async read(key: SharePartitionKey) {
@@ -118,7 +167,7 @@ test("the window has the coordinator of the queue's group", async () => {
   const findPartition = (groupId: string) => coordinatorPartition(`${groupId}:${ZERO_UUID}:0`, 50)
 
   for (const topic of ['a.jobs', 'sms.jobs', 'billing.invoices.jobs']) {
-    await new RateStore(store, { topic, topicId: ZERO_UUID, partition: 0, leaderEpoch: 0 }).read()
+    await new RateStore(store, { topic, topicId: ZERO_UUID, partition: 0, leaderEpoch: 0 }, () => false).read()
     const { groupId } = keys.pop() ?? assert.fail()
     assert.notEqual(groupId, topic)
     assert.equal(findPartition(groupId), findPartition(topic))

@@ -1,10 +1,13 @@
 // The records of `__share_group_state`: snapshots of share partition states, and updates since the last snapshot.
+// Odradek adds the rate windows of queues.
 import type { Uuid } from '@odradek/base'
 import {
   decodeRecordType,
   decodeVersioned,
+  ExtensionValue,
   encodeRecordKey,
   encodeVersioned,
+  RateState,
   ShareSnapshotKey,
   ShareSnapshotValue,
   ShareUpdateKey,
@@ -21,6 +24,7 @@ export interface SharePartitionKey {
 export type ShareStateRecord =
   | { readonly kind: 'snapshot'; readonly key: SharePartitionKey; readonly value: ShareSnapshotValue | null }
   | { readonly kind: 'update'; readonly key: SharePartitionKey; readonly value: ShareUpdateValue | null }
+  | { readonly kind: 'rate'; readonly key: SharePartitionKey; readonly value: RateState | null }
 
 const VALUE_VERSION = 0
 
@@ -31,6 +35,12 @@ export function coordinatorKey({ groupId, topicId, partition }: SharePartitionKe
 
 export const shareStateSerde: RecordSerde<ShareStateRecord> = {
   encode(record) {
+    if (record.kind === 'rate') {
+      // The key has the layout of a snapshot's key.
+      const key = encodeRecordKey(ShareSnapshotKey, record.key)
+      key.writeInt16BE(ExtensionValue.RATE_RECORD)
+      return { key, value: record.value === null ? null : encodeVersioned(RateState, record.value, VALUE_VERSION) }
+    }
     if (record.kind === 'snapshot') {
       const value = record.value === null ? null : encodeVersioned(ShareSnapshotValue, record.value, VALUE_VERSION)
       return { key: encodeRecordKey(ShareSnapshotKey, record.key), value }
@@ -53,6 +63,12 @@ export const shareStateSerde: RecordSerde<ShareStateRecord> = {
           kind: 'update',
           key: ShareUpdateKey.decode(body, 0),
           value: value === null ? null : decodeVersioned(ShareUpdateValue, value).value
+        }
+      case ExtensionValue.RATE_RECORD:
+        return {
+          kind: 'rate',
+          key: ShareSnapshotKey.decode(body, 0),
+          value: value === null ? null : decodeVersioned(RateState, value).value
         }
       default:
         return undefined

@@ -2,7 +2,7 @@
 // Partition leaders read and write this state, and the group coordinator creates and deletes it.
 import { coordinatorPartition, SHARE_STATE_TOPIC } from '@odradek/base'
 import type { MetadataDelta, MetadataImage } from '@odradek/metadata'
-import { ErrorCode } from '@odradek/protocol'
+import { ErrorCode, type RateState } from '@odradek/protocol'
 import { clientError } from '../group/result.ts'
 import type { LoadError } from '../runtime/loader.ts'
 import type { CoordinatorLog } from '../runtime/log.ts'
@@ -12,6 +12,7 @@ import type { CoordinatorResult, CoordinatorWorld } from '../runtime/shard.ts'
 import type { ShareCoordinatorConfig } from './config.ts'
 import { coordinatorKey, type SharePartitionKey, type ShareStateRecord, shareStateSerde } from './records.ts'
 import {
+  type RateOutcome,
   type ShareState,
   type ShareStateOutcome,
   type ShareStateRead,
@@ -29,6 +30,8 @@ export interface ShareStateStore {
   readSummary(key: SharePartitionKey): Promise<ShareStateRead>
   write(key: SharePartitionKey, change: ShareStateWrite): Promise<ShareStateOutcome>
   delete(key: SharePartitionKey): Promise<ShareStateOutcome>
+  /** Reads or writes the rate window of the queue whose group has this key. */
+  exchangeRate(key: SharePartitionKey, change: RateState): Promise<RateOutcome>
 }
 
 /** Used when no share coordinator is available. */
@@ -37,7 +40,8 @@ export const NO_SHARE_STATE: ShareStateStore = {
   read: async () => unread(ErrorCode.COORDINATOR_NOT_AVAILABLE),
   readSummary: async () => unread(ErrorCode.COORDINATOR_NOT_AVAILABLE),
   write: async () => failed(ErrorCode.COORDINATOR_NOT_AVAILABLE),
-  delete: async () => failed(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  delete: async () => failed(ErrorCode.COORDINATOR_NOT_AVAILABLE),
+  exchangeRate: async () => failed(ErrorCode.COORDINATOR_NOT_AVAILABLE)
 }
 
 export interface ShareCoordinatorOptions {
@@ -139,6 +143,11 @@ export class ShareCoordinator implements ShareStateStore {
 
   delete(key: SharePartitionKey): Promise<ShareStateOutcome> {
     return this.#write('DeleteShareGroupState', key, (shard) => shard.delete(key), failed)
+  }
+
+  exchangeRate(key: SharePartitionKey, change: RateState): Promise<RateOutcome> {
+    this.writeCount++
+    return this.#write<RateOutcome>('WriteShareGroupState', key, (shard) => shard.exchangeRate(key, change), failed)
   }
 
   async #write<Response>(

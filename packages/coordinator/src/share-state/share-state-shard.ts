@@ -3,7 +3,7 @@
 // oldest snapshot can be deleted.
 import { TimelineCell, TimelineMap, type Uuid } from '@odradek/base'
 import type { MetadataDelta, MetadataImage } from '@odradek/metadata'
-import { ErrorCode, ShareSnapshotValue, ShareUpdateValue } from '@odradek/protocol'
+import { ErrorCode, type RateState, ShareSnapshotValue, ShareUpdateValue } from '@odradek/protocol'
 import type { CoordinatorResult, CoordinatorShard, ShardEnvironment } from '../runtime/shard.ts'
 import { combineBatches, type StateBatch } from './batches.ts'
 import type { ShareCoordinatorConfig } from './config.ts'
@@ -45,6 +45,17 @@ export interface ShareStateRead extends ShareStateOutcome {
   readonly state: ShareState | undefined
 }
 
+export interface RateOutcome extends ShareStateOutcome {
+  /** Undefined after an error. */
+  readonly rate?: RateState | undefined
+}
+
+interface StoredRate {
+  readonly key: SharePartitionKey
+  readonly value: RateState
+  readonly offset: number
+}
+
 type Result<Response> = CoordinatorResult<Response, ShareStateRecord>
 
 const NO_RECORDS: readonly ShareStateRecord[] = []
@@ -53,6 +64,8 @@ const UNSET = -1
 
 export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
   readonly states: TimelineMap<string, ShareState>
+  /** The rate windows of queues. They outlive a reset or a deletion of the group's state. */
+  readonly #rates: TimelineMap<string, StoredRate>
   /** The offset of the last tombstone, or 0. */
   readonly #lastDeletion: TimelineCell<number>
   /** The topics that may have a state here. It needs no rollback, because an extra id only causes a needless scan. */
@@ -74,6 +87,7 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
   ) {
     this.#environment = environment
     this.states = new TimelineMap(environment.registry)
+    this.#rates = new TimelineMap(environment.registry)
     this.#lastDeletion = new TimelineCell(environment.registry, 0)
     this.#config = options.config
     this.#image = options.image
@@ -83,8 +97,13 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
   replay(offset: number, _producerId: number, _producerEpoch: number, { kind, key, value }: ShareStateRecord): void {
     const id = coordinatorKey(key)
     if (value === null) {
-      this.states.delete(id)
+      const entries = kind === 'rate' ? this.#rates : this.states
+      entries.delete(id)
       this.#lastDeletion.set(offset)
+    } else if (kind === 'rate') {
+      // The window is copied, because it is a part of the buffer of a whole read.
+      this.#rates.set(id, { key, value: { ...value, window: value.window && Buffer.from(value.window) }, offset })
+      this.#topicIds.add(key.topicId)
     } else if (kind === 'snapshot') {
       this.states.set(id, toShareState(key, value, offset))
       this.#topicIds.add(key.topicId)
@@ -181,6 +200,19 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
     return { records: [{ kind: 'snapshot', key, value: null }], response: SUCCESS }
   }
 
+  /** Fences earlier leaders, stores the window of `change` if it has one, and returns the stored state. */
+  exchangeRate(key: SharePartitionKey, change: RateState): Result<RateOutcome> {
+    const stored = this.#rates.get(coordinatorKey(key))?.value
+    const problem = leaderEpochProblem(stored, change.leaderEpoch) ?? this.#topicProblem(key)
+    if (problem !== undefined) return unchanged(problem)
+
+    const isNewer = stored === undefined || change.leaderEpoch > stored.leaderEpoch || change.revision > stored.revision
+    if (!isNewer) return unchanged({ ...SUCCESS, rate: stored })
+
+    const value = { ...change, window: change.window ?? stored?.window ?? null }
+    return { records: [{ kind: 'rate', key, value }], response: { ...SUCCESS, rate: value } }
+  }
+
   #change(state: ShareState, change: ShareStateWrite): ShareStateRecord {
     const { key, snapshotEpoch } = state
     const leaderEpoch = change.leaderEpoch === UNSET ? state.leaderEpoch : change.leaderEpoch
@@ -241,6 +273,9 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
       for (const { key } of this.states.values()) {
         if (image.topicById(key.topicId) === undefined) records.push({ kind: 'snapshot', key, value: null })
       }
+      for (const { key } of this.#rates.values()) {
+        if (image.topicById(key.topicId) === undefined) records.push({ kind: 'rate', key, value: null })
+      }
       this.#needsCleanup = records.length > 0
       return { records, response: undefined, isSplittable: true }
     })
@@ -275,7 +310,10 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
     const onAppended = (errorCode: number): void => {
       if (errorCode === ErrorCode.NONE) this.#deleteBefore(this.#environment.partition, oldest)
     }
-    return { ...DONE, onAppended }
+    const records = [...this.#rates.values()]
+      .filter(({ offset }) => offset < oldest)
+      .map(({ key, value }): ShareStateRecord => ({ kind: 'rate', key, value }))
+    return { records, response: undefined, isSplittable: true, onAppended }
   }
 }
 
@@ -318,7 +356,10 @@ function unreadProblem(state: ShareState | undefined): ShareStateOutcome | undef
   return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'The group has not initialized the share partition.' }
 }
 
-function leaderEpochProblem(state: ShareState | undefined, leaderEpoch: number): ShareStateOutcome | undefined {
+function leaderEpochProblem(
+  state: { readonly leaderEpoch: number } | undefined,
+  leaderEpoch: number
+): ShareStateOutcome | undefined {
   if (state === undefined || leaderEpoch === UNSET || leaderEpoch >= state.leaderEpoch) return undefined
   const errorMessage = `The leader epoch ${leaderEpoch} is older than ${state.leaderEpoch}.`
   return { errorCode: ErrorCode.FENCED_LEADER_EPOCH, errorMessage }

@@ -308,3 +308,35 @@ test('the deletion of a topic visits the states only if it has one, or if an ear
   await remove('d')
   assert.deepEqual(await remove('e'), { visited: 0, left: 4 })
 })
+
+test('a rate window ignores late writes and former leaders, outlives old records, and ends with its topic', async () => {
+  const { bench, shareState, reload, finish } = await prepare()
+  const [key, , otherKey] = KEYS
+  const exchange = async (leaderEpoch: number, revision = 0, text?: string, of = key) => {
+    const change = { leaderEpoch, revision, window: text === undefined ? null : Buffer.from(text) }
+    const { errorCode, rate } = await finish(shareState.exchangeRate(of, change))
+    return errorCode || rate?.window?.toString()
+  }
+  assert.equal(await exchange(1), undefined)
+  await exchange(1, 2, 'second')
+  await exchange(1, 1, 'other', otherKey)
+  assert.equal(await exchange(1, 1, 'late'), 'second')
+  assert.equal(await exchange(2), 'second')
+  assert.equal(await exchange(1, 3, 'former leader'), ErrorCode.FENCED_LEADER_EPOCH)
+
+  const log = bench.shareLog.partition(0)
+  const end = log.nextOffset
+  await finish(shareState.initialize(key, { stateEpoch: 0, startOffset: 0 }))
+  await finish(shareState.delete(key))
+  await bench.advance(300_000)
+  assert.ok(bench.prunedTo >= end)
+  log.batches = log.batches.filter(({ nextOffset }) => nextOffset > bench.prunedTo)
+  await reload()
+  assert.deepEqual([await exchange(2), await exchange(1, 0, undefined, otherKey)], ['second', 'other'])
+
+  bench.setTopics({ x: null })
+  await reload()
+  await bench.advance(1000)
+  bench.setTopics({ x: 2 }, IDS)
+  assert.deepEqual([await exchange(2), await exchange(1, 0, undefined, otherKey)], [undefined, 'other'])
+})

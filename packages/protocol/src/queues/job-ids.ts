@@ -16,7 +16,16 @@ export const JOB_COMMAND_BYTES_MAX = 512
 export const JOB_ID_PARTITION = 0
 
 /** The headers of the control records HELD and DELIVERED. */
-export const JobLabel = { ID: 'id', RULE: 'rule', PRIORITY: 'priority', RAISES: 'raises' } as const
+export const JobLabel = {
+  ID: 'id',
+  RULE: 'rule',
+  PRIORITY: 'priority',
+  RAISES: 'raises',
+  /** The id of a kept retry. One of the next two follows it. */
+  RETRY_OF: 'retryOf',
+  FAILED_OFFSET: 'failedOffset',
+  POSITION: 'position'
+} as const
 
 const RETRY_HEADER = 'queue.retry'
 const OPENING_BRACE = 0x7b
@@ -153,12 +162,12 @@ export function parseJobRefusal(text: string): { readonly kind: JobRefusal; read
   return match === null ? undefined : { kind: match[1] as JobRefusal, message: match[2] }
 }
 
-// A kept retry is stored like the pending job of an id, under a name that is too long to be an id. The control records
-// therefore need no new field: a leader or a restore of release 0.9 keeps the entry, and takes it for another id's job.
+// In memory, a kept retry is an entry like the pending job of an id, under a name that is too long to be an id. Release
+// 0.11 stored that name as the id. Since 0.12, the control records have the retry's fields instead.
 const AHEAD = 'ahead '
 
 /** `position` is an offset of the append that holds the retry, which no other entry has. */
-type KeptRetry = { readonly id: string } & ({ readonly failedOffset: number } | { readonly position: number })
+export type KeptRetry = { readonly id: string } & ({ readonly failedOffset: number } | { readonly position: number })
 
 /**
  * A record that fails twice, because its acknowledgement was lost, gets the same name. The names of an id sort in the
@@ -167,6 +176,38 @@ type KeptRetry = { readonly id: string } & ({ readonly failedOffset: number } | 
 export function nameKeptRetry(retry: KeptRetry): string {
   const label = 'failedOffset' in retry ? retry.failedOffset : `new ${String(retry.position).padStart(16, '0')}`
   return `${AHEAD}${label}`.padEnd(JOB_ID_BYTES_MAX) + retry.id
+}
+
+/** Undefined for any other name. */
+export function parseKeptRetryName(name: string | undefined): KeptRetry | undefined {
+  if (name === undefined || !isKeptRetryName(name)) return undefined
+
+  const match = /^ahead (new )?(\d+) +$/.exec(name.slice(0, JOB_ID_BYTES_MAX))
+  if (match === null) return undefined
+
+  const [id, offset] = [name.slice(JOB_ID_BYTES_MAX), Number(match[2])]
+  return match[1] === undefined ? { id, failedOffset: offset } : { id, position: offset }
+}
+
+export function toRetryLabels(retry: KeptRetry): { key: string; value: string }[] {
+  return [
+    { key: JobLabel.RETRY_OF, value: retry.id },
+    'failedOffset' in retry
+      ? { key: JobLabel.FAILED_OFFSET, value: String(retry.failedOffset) }
+      : { key: JobLabel.POSITION, value: String(retry.position) }
+  ]
+}
+
+/** The name of the entry in a HELD record, or those of the entries that a DELIVERED record releases. */
+export function readEntryNames(labels: readonly Header[]): string[] {
+  return labels.flatMap(({ key, value }, at) => {
+    if (key === JobLabel.ID && value?.length) return value.toString()
+    if (key !== JobLabel.RETRY_OF) return []
+
+    const next = labels[at + 1]
+    const [id, offset] = [String(value), Number(String(next.value))]
+    return nameKeptRetry(next.key === JobLabel.POSITION ? { id, position: offset } : { id, failedOffset: offset })
+  })
 }
 
 export function isKeptRetryName(name: string | undefined): boolean {

@@ -19,6 +19,8 @@ export const REMOVED_LIMIT = 'none'
 export const QUEUE_LIMITS_FEATURE = 'odradek.queue.limits'
 /** The version of that feature from which a broker enforces GROUP_CONCURRENCY. */
 export const GROUP_LIMIT_VERSION = 2
+/** The version from which a broker reads rate records, and the fields of kept retries. */
+export const QUEUE_FORMATS_VERSION = 2
 export const QUEUE_LIMITS_VERSIONS = { minVersion: 0, maxVersion: GROUP_LIMIT_VERSION } as const
 
 const DAY_MS = 86_400_000

@@ -1,8 +1,8 @@
 // Replays the control records of delayed delivery (broker/src/delivery/delivery-records.ts).
-import { decodeRecords, ExtensionValue, JobLabel, type RecordBatch } from '@odradek/protocol'
+import { decodeRecords, ExtensionValue, type RecordBatch, readEntryNames } from '@odradek/protocol'
 import type { Selection } from '../plan/selection.ts'
 import { type HeldId, HeldIds } from './held-ids.ts'
-import { hashHeld, readDelivered, readHeldBatch, readLabels, readNextCrc, WITHOUT_NEXT } from './held-layout.ts'
+import { hashHeld, readDelivered, readHeldBatch, readNextCrc, WITHOUT_NEXT } from './held-layout.ts'
 
 /**
  * The hashes of the HELD records that were pending at a time, by offset, and more about those with an id. Before a
@@ -30,7 +30,7 @@ export async function readPendingDelays(
       const { offset, key, value } = record
       for (const delivered of isKept ? readDelivered(record) : []) pending.delete(delivered)
       if (value === null || key?.readInt16BE(2) !== ExtensionValue.HELD_RECORDS) continue
-      if (readLabels(record, JobLabel.ID).length > 0) continue
+      if (readEntryNames(record.headers).length > 0) continue
 
       const isMoved = readNextCrc(record) === WITHOUT_NEXT
       const existed = isKept || (isMoved && readHeldBatch(value).maxTimestamp <= asOfMs)

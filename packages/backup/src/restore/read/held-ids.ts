@@ -10,7 +10,8 @@ import {
   JobLabel,
   type KafkaRecord,
   parseJobCommand,
-  type RecordBatch
+  type RecordBatch,
+  readEntryNames
 } from '@odradek/protocol'
 import { ANY_SIZE } from '../plan/selection.ts'
 import { HELD, hashHeld, readDelivered, readHeldBatch, readLabels, readNextCrc, WITHOUT_NEXT } from './held-layout.ts'
@@ -95,7 +96,7 @@ export class HeldIds {
 
   #apply(records: readonly KafkaRecord[], { isKept }: { isKept: boolean }): void {
     const removed = new Set(records.flatMap(readDelivered))
-    const released = records.flatMap((record) => (isHeld(record) ? [] : readLabels(record, JobLabel.ID))).map(jobSlot)
+    const released = records.flatMap((record) => (isHeld(record) ? [] : readEntryNames(record.headers))).map(jobSlot)
     const changes = records.flatMap((record) => this.#readChange(record, removed) ?? [])
 
     if (isKept) {
@@ -114,7 +115,7 @@ export class HeldIds {
   /** Undefined for a record without an id, and for a command that changed nothing. */
   #readChange(record: KafkaRecord, removed: ReadonlySet<number>): Change | undefined {
     const { offset, value } = record
-    const id = isHeld(record) ? readLabels(record, JobLabel.ID).at(0) : undefined
+    const id = isHeld(record) ? readEntryNames(record.headers).at(0) : undefined
     if (id === undefined || value === null) return undefined
 
     const held = readHeldBatch(value)

@@ -6,11 +6,11 @@ import {
   ExtensionValue,
   FailedJobIndex,
   isKeptRetryName,
-  JobLabel,
   type KafkaRecord,
   parseFailedJob,
   parseJobCommand,
   type RecordBatch,
+  readEntryNames,
   readJobId,
   withoutJobCommand
 } from '@odradek/protocol'
@@ -30,7 +30,7 @@ import type { CustomId, JobForm } from '../plan/jobs.ts'
 import { ANY_SIZE, Selection } from '../plan/selection.ts'
 import { Commits } from '../plan/transactions.ts'
 import { readPendingDelays } from './delayed-records.ts'
-import { hashHeld, readDelivered, readHeldBatch, readLabels } from './held-layout.ts'
+import { hashHeld, readDelivered, readHeldBatch } from './held-layout.ts'
 import { readParkedJobs } from './parked-jobs.ts'
 import { readPieces } from './pieces.ts'
 
@@ -137,7 +137,7 @@ async function visitJobs(queue: SavedQueue, selection: Selection, add: Add): Pro
       else add({ ...form, kind: 'first', mayBeOlder: wasRetried === true }, record)
     } else if (value !== null && key?.readInt16BE(2) === ExtensionValue.HELD_RECORDS) {
       const groupHash = hashHeld(value)
-      const isKeptRetry = isKeptRetryName(readLabels(record, JobLabel.ID).at(0))
+      const isKeptRetry = isKeptRetryName(readEntryNames(record.headers).at(0))
       const form = {
         atTime: pending.has(offset) ? 'pending' : stateAtTime({ isKept, isPending: false }),
         isOpen: offset >= later.startOffset && open.has(offset),
@@ -155,7 +155,7 @@ async function visitJobs(queue: SavedQueue, selection: Selection, add: Add): Pro
 /** Omits schedules, cancellations, and new jobs that were discarded at once. */
 function readHeldJobs(record: KafkaRecord, value: Buffer, { isDiscarded }: { isDiscarded: boolean }): KafkaRecord[] {
   const records = decodeRecords(readHeldBatch(value), ANY_SIZE)
-  if (readLabels(record, JobLabel.ID).length === 0) return records
+  if (readEntryNames(record.headers).length === 0) return records
 
   const command = parseJobCommand(records[0].headers)
   if (command === 'invalid' || command?.action === 'schedule' || command?.action === 'cancel') return []
