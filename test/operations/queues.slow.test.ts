@@ -379,3 +379,39 @@ test('priorities and groups are listed, counted and limited, and a job is cancel
   await succeeds('POST /queues/tenants/limits concurrency=&concurrencyPerGroup=&rate=')
   assert.equal((await queue.limits()).concurrencyPerGroup, null)
 })
+
+test('a job that waits for its retry is cancelled, and a running one is not', async () => {
+  await using queue = kafka.queue<string>('backoff')
+  await queue.addMany(['command', 'page'].map((id) => ({ value: id, id })))
+  const stop = new AbortController()
+  const failures: unknown[] = []
+  await queue.work(() => Promise.reject(new Error('The service is down')), {
+    backoff: { initialMs: 3_600_000 },
+    onFailure: (error) => failures.push(error) === 2 && stop.abort(),
+    signal: stop.signal
+  })
+
+  const { promise: gate, resolve: finish } = Promise.withResolvers<void>()
+  await queue.add('running', { id: 'running' })
+  await new Promise((started) => {
+    void queue.work((job) => {
+      started(job)
+      return gate
+    })
+  })
+  try {
+    assert.equal(await succeeds('odradek queue cancel backoff command'), 'cancelled the pending job of command\n')
+    assert.match(await succeeds('GET /queues/backoff'), /name="id" value="page"/)
+    await succeeds('POST /queues/backoff/cancel id=page&state=waiting')
+    assert.match(
+      await succeeds('POST /api/queues/backoff/cancel {"id":"running"}'),
+      /"hadJob": ?false.*"isRunning": ?true/s
+    )
+    assert.deepEqual(
+      (await queue.listWaiting()).map(({ value }) => value),
+      ['running']
+    )
+  } finally {
+    finish()
+  }
+})

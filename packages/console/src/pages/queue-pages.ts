@@ -211,7 +211,7 @@ async function listTab(clients: Call['clients'], wanted: JobPageQuery, counts: Q
 
   return {
     hasIds: rows.some((row) => 'nextRunAt' in row || 'customId' in row),
-    content: html`${(rows.length > 0 || search !== '') && searchForm(search, 'Id, key or value', kept(query, 'state'))}
+    content: html`${(rows.length > 0 || search !== '') && searchForm(search, 'Id, group, key or value', kept(query, 'state'))}
 <div id="results">${rows.length === 0 && search !== '' ? empty(`No ${noun} matches.`) : list}
 ${rows.length > 0 && pager(found, state === 'failed' ? 'failed job' : noun, query)}
 ${cutAt !== undefined && html`<p class="hint">${gap}${state !== 'failed' && ' A search for a complete id covers all of them.'}</p>`}</div>`
@@ -261,7 +261,7 @@ function scheduleTable(queue: string, schedules: readonly ScheduleRow[], query: 
 }
 
 function cancelButton(queue: string, fields: { id: string; state: string; group?: string }): Html {
-  const what = fields.state === 'schedules' ? 'the schedule and any pending job' : 'the pending job'
+  const what = fields.state === 'schedules' ? 'the schedule and any pending job' : 'the pending job or retry'
   const inGroup = fields.group === undefined ? '' : ` in the group ${fields.group}`
   const question = `Cancel ${what} of ${fields.id}${inGroup}? A running job continues.`
   return confirmButton('Cancel', { path: address('queues', queue, 'cancel'), fields, question })
@@ -287,9 +287,9 @@ function jobTable({ name, failed }: QueueRow, state: string, jobs: readonly JobR
   ]
   const withCancel = (job: JobRow): Part[] => {
     const { group } = job
+    // An active job may be waiting for its retry, which can be cancelled.
     const button =
       job.customId !== undefined &&
-      job.state !== 'active' &&
       cancelButton(name, { id: job.customId, state, ...(group !== undefined && { group }) })
     return [...cells(job), ...ifIds(button)]
   }

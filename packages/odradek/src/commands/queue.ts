@@ -252,7 +252,7 @@ const cancel: Verb = {
   spec: {
     usage: 'queue cancel NAME ID...',
     about:
-      'Cancels the pending job and the schedule of each id that add() or schedule() gave. A running job continues.',
+      'Cancels the pending job, the waiting retries and the schedule of each id that add() or schedule() gave. A running job continues.',
     options: {
       group: { value: 'GROUP', help: 'the group with which the jobs were added' },
       'dry-run': { help: 'shows what would be cancelled, and changes nothing' }
@@ -277,7 +277,10 @@ const cancel: Verb = {
       if (what !== '') io.out(`${isDryRun ? 'would cancel' : 'cancelled'} ${what} of ${id}\n`)
       else
         io.err(`${id} has neither a pending job nor a schedule: see customId and group in odradek queue jobs ${name}\n`)
-      if (result.isRunning) io.err(`a job of ${id} is running: it continues, and is retried if it fails\n`)
+      if (result.isRunning) {
+        const unless = isDryRun ? '. If it is only waiting for its retry, it would be cancelled' : ''
+        io.err(`a job of ${id} is running: it continues, and is retried if it fails${unless}\n`)
+      }
     }
     return results.every((result) => describeCancelled(result) !== '') ? 0 : 1
   })

@@ -15,9 +15,10 @@ export interface ScheduleRow {
 
 export interface Cancellation {
   readonly id: string
+  /** A job that waits for its retry counts as pending, except in a dry run, which sees it as running. */
   readonly hadJob: boolean
   readonly hadSchedule: boolean
-  /** A running job is not cancelled, and neither is its retry. */
+  /** A running job is not cancelled, and is retried if it fails. */
   readonly isRunning: boolean
 }
 
@@ -39,7 +40,7 @@ export async function listSchedules(
   }))
 }
 
-/** Writes nothing for an id that has neither a pending job nor a schedule. */
+/** Writes nothing for an id that has neither a job nor a schedule. */
 export async function cancelJobs(
   clients: QueueClients,
   wanted: { queue: string; ids: readonly string[]; group?: string | undefined; isDryRun?: boolean }
@@ -57,8 +58,15 @@ export async function cancelJobs(
     found.push({ id, hadJob: pending !== undefined, hadSchedule: schedule !== undefined, isRunning })
   }
 
-  for (const { id, hadJob, hadSchedule } of wanted.isDryRun ? [] : found) {
-    if (hadJob || hadSchedule) await queue.cancel(id, options)
+  if (wanted.isDryRun) return found
+
+  for (const [at, { id, hadJob, hadSchedule, isRunning }] of found.entries()) {
+    if (!hadJob && !hadSchedule && !isRunning) continue
+
+    // Only the cancellation shows whether a retry was waiting, or whether a worker has taken the job since the lookup.
+    const hasRemoved = await queue.cancel(id, options)
+    const after = await queue.get(id, options)
+    found[at] = { id, hadJob: hadSchedule ? hadJob : (hasRemoved ?? hadJob), hadSchedule, isRunning: after.isRunning }
   }
   return found
 }
