@@ -62,6 +62,13 @@ test('a delayed job beyond the longest list is found by its id, and cancelled', 
   assert.match(await shown.submit('/queues/many/cancel', { id: 'last' }), /hadJob=true/)
 })
 
+test('a search finds the jobs of a group', async () => {
+  await using queue = kafka.queue<string>('tenants')
+  await queue.addMany(users(4).map((value, at) => ({ value, group: at % 2 === 0 ? 'acme' : 'globex' })))
+
+  assert.deepEqual(listValues(await shown.page('/queues/tenants?search=globex')), ['user-1', 'user-3'])
+})
+
 test("a finished job's result is opened by its ticket, and is complete", async () => {
   await using queue = kafka.queue<string, string>('exports', { results: {} })
   const result = `${'row,'.repeat(2000)}<url>`

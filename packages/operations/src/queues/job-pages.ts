@@ -87,7 +87,7 @@ async function findRows(clients: Clients, query: JobPageQuery) {
 }
 
 function searchedTexts(row: Row): (string | null | undefined)[] {
-  const ofJob = 'state' in row ? [row.customId, row.ticket, row.key, row.error] : []
+  const ofJob = 'state' in row ? [row.customId, row.group, row.ticket, row.key, row.error] : []
   return [row.id ?? '', row.value?.text, ...ofJob]
 }
 
