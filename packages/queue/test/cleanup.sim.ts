@@ -58,6 +58,13 @@ scenario('removing a job also erases the dead letter of its earlier failure', as
   assert.ok(!(await readFailedTopic(kafka)).includes('erased'))
 })
 
+scenario('one call erases several jobs between those that stay failed', async ({ kafka, queue }) => {
+  await failAll(queue, ['a', 'b', 'c', 'd', 'e'])
+  const [, second, , fourth] = await queue.listFailed()
+  await queue.removeFailed([second.id, fourth.id])
+  assert.deepEqual(await readFailedTopic(kafka), ['a', 'c', 'e'])
+})
+
 scenario('with a retention, a removal copies no job, which would then be kept longer', async ({ kafka }) => {
   const queue = kafka.queue<string>('mail', { failedRetentionMs: 3_600_000 })
   await failAll(queue, ['older', 'removed'])

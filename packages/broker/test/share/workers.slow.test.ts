@@ -1,7 +1,8 @@
 // What the broker does for members of a share group that call themselves workers.
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { encodeBatch } from '@odradek/protocol'
+import { CONFIG_RESOURCE_GROUP } from '@odradek/metadata'
+import { encodeBatch, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse } from '@odradek/protocol'
 import { eventually } from '@odradek/testkit'
 import { AcknowledgeType } from '../../src/share/shared-records.ts'
 import type { RawClient } from '../support/raw-client.ts'
@@ -39,7 +40,11 @@ test('every worker gets all partitions, without waiting for an interval', async 
   assert.deepEqual(second.partitions, [0, 1, 2, 3])
 })
 
-test('a new group gets the records that were sent after its worker began, and no earlier ones', async () => {
+test('with latest, a new group gets the records that were sent after its worker began, and no earlier ones', async () => {
+  const configs = [{ name: 'share.auto.offset.reset', value: 'latest', configOperation: 0 }]
+  await client.call(IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, 1, {
+    resources: [{ resourceType: CONFIG_RESOURCE_GROUP, resourceName: 'start', configs }]
+  })
   await createTopic(client, 'start')
   const startMs = Date.now()
   await produce(client, 'start', encodeBatch({ records: [{ value: 'before' }], timestamp: startMs - 1 }))

@@ -111,6 +111,23 @@ scenario('a ticket follows retryFailed, and reports the last failure until then'
   }
 })
 
+scenario('a ticket follows retryFailed to a lower offset of another partition', async (cluster) => {
+  const queue = open(cluster)
+  const stop = new AbortController()
+  const ticket = await queue.submit(1, { key: 'a' })
+  await queue.work(() => Promise.reject(new PermanentError('no disk')), {
+    onFailure: () => stop.abort(),
+    signal: stop.signal
+  })
+  await cluster.kafka().admin().createPartitions({ 'exports.jobs': 8 })
+  await cluster.sleep(1000)
+
+  const operator = open(cluster)
+  await operator.retryFailed('all')
+  assert.match((await operator.listWaiting())[0].id, /^[1-7]-0-/)
+  assert.deepEqual(await operator.status(ticket), { state: 'waiting' })
+})
+
 scenario('a job is failed, not waiting, before its worker has acknowledged it', async (cluster) => {
   const queue = open(cluster)
   const ticket = await queue.submit(1)
