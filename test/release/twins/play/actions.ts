@@ -384,6 +384,16 @@ export const ACTIONS = table({
     kinds: ['queue'],
     run: ({ kafka }) => kafka.queue('jobs').retryFailed('all')
   },
+  /** Removes the newest failed job, which is behind the others. */
+  removeFailedJob: {
+    family: 'administration',
+    weight: 1,
+    kinds: ['queue'],
+    async run({ kafka }) {
+      const queue = kafka.queue('jobs')
+      await queue.removeFailed((await queue.listFailed({ order: 'newest', limit: 1 })).map(({ id }) => id))
+    }
+  },
 
   upgradeBrokers: {
     family: 'upgrade',

@@ -23,6 +23,8 @@ export class Ledger {
   readonly lastOffsets = new Map<string, number[]>()
   readonly handledCounts = new Map<string, number>()
   readonly attemptCounts = new Map<string, number>()
+  /** The tickets of jobs, by the id of their record. */
+  readonly tickets = new Map<string, string>()
   /** The expected contents of the table `ref`. */
   readonly table = new Map<string, string>()
   /** The file that a source connector reads. */

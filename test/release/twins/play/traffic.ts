@@ -2,6 +2,7 @@
 import type { Admin, Producer } from '@odradek/client'
 import type { Kafka } from '@odradek/queue'
 import { toJsonValue } from '../programs/connect.ts'
+import { openResultQueue } from '../programs/queue.ts'
 import { isCompacted, range, type Scenario } from '../scenario.ts'
 import type { Cluster } from './cluster.ts'
 import { type Ledger, parseId, type SentRecord } from './ledger.ts'
@@ -176,6 +177,11 @@ export class Traffic {
             ifPending: program.ifPending
           })
       }))
+      for (const { value, ...options } of jobs.splice(0, program.hasResults ? 3 : 0)) {
+        const ticket = await openResultQueue(kafka).submit(value, options)
+        // A deduplicated job shares the ticket of the one that runs.
+        if (!ledger.tickets.values().some((each) => each === ticket)) ledger.tickets.set(value, ticket)
+      }
       if (jobs.length > 0) await kafka.queue('jobs').addMany(jobs)
       return []
     }

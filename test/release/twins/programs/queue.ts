@@ -1,6 +1,6 @@
 // A queue's worker, and a plain share consumer.
 import type { Dice } from '../dice.ts'
-import { HOUR, SECOND } from '../scenario.ts'
+import { DAY, HOUR, SECOND } from '../scenario.ts'
 import { type CommonPlan, GROUP_ID, type Member } from './member.ts'
 
 export interface QueuePlan extends CommonPlan {
@@ -12,6 +12,8 @@ export interface QueuePlan extends CommonPlan {
   readonly ifPending?: 'keep' | 'replace'
   /** The delay of half of the jobs. */
   readonly delayMs?: number
+  /** The first three jobs of each write get tickets. */
+  readonly hasResults?: boolean
 }
 
 export interface SharePlan extends CommonPlan {
@@ -27,7 +29,8 @@ export function chooseQueue(dice: Dice): Partial<QueuePlan> {
       concurrency: [10],
       settings: [{ keepRetries: true }],
       hasSchedule: [true],
-      delayMs: [5 * SECOND, HOUR]
+      delayMs: [5 * SECOND, HOUR],
+      hasResults: [true]
     })
   }
 }
@@ -35,13 +38,23 @@ export function chooseQueue(dice: Dice): Partial<QueuePlan> {
 export const chooseShare = (dice: Dice): Partial<SharePlan> =>
   dice.some(0.4, { concurrency: [10], failure: ['once', 'always'] })
 
-export async function runQueue(plan: QueuePlan, { kafka, signal, handle, recorder, controls }: Member): Promise<void> {
+export const openResultQueue = (kafka: Member['kafka']) =>
+  kafka.queue<string>('jobs', { results: { retentionMs: 365 * DAY } })
+
+export async function runQueue(plan: QueuePlan, member: Member): Promise<void> {
+  const { kafka, signal, handle, recorder, ledger, controls } = member
   const { concurrency, timeoutMs } = plan
-  const queue = kafka.queue<string>('jobs')
+  const queue = plan.hasResults ? openResultQueue(kafka) : kafka.queue<string>('jobs')
   controls.inspect = async () => {
-    const { waiting, delayed, failed } = await queue.counts()
-    for (const [name, count] of Object.entries({ waiting, delayed, failed }))
-      recorder.raise(`result: ${name} jobs`, count ?? 0)
+    const { waiting, active, delayed, failed } = await queue.counts()
+    for (const [name, count] of Object.entries({ delayed, failed })) recorder.raise(`result: ${name} jobs`, count)
+    // A faster worker leaves fewer waiting jobs, which is worse only if the others have not run.
+    recorder.raise('lag in jobs', waiting)
+    recorder.raise('missing from the counts', ledger.listUnhandled().length - waiting - active - delayed - failed)
+    for (const [id, ticket] of ledger.tickets) {
+      const { state } = await openResultQueue(kafka).status(ticket)
+      if ((state === 'completed') !== ledger.handledCounts.has(id)) recorder.add('wrong states of tickets')
+    }
   }
 
   if (plan.hasSchedule) await queue.schedule('hourly', 'tick', { everyMs: HOUR })
