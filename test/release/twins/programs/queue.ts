@@ -53,7 +53,9 @@ export async function runQueue(plan: QueuePlan, member: Member): Promise<void> {
     recorder.raise('missing from the counts', ledger.listUnhandled().length - waiting - active - delayed - failed)
     for (const [id, ticket] of ledger.tickets) {
       const { state } = await openResultQueue(kafka).status(ticket)
-      if ((state === 'completed') !== ledger.handledCounts.has(id)) recorder.add('wrong states of tickets')
+      // The workers are still running, so a handled job may not have stored its result yet.
+      const wrongStates = ledger.handledCounts.has(id) ? ['removed', 'expired', 'unknown'] : ['completed']
+      if (wrongStates.includes(state)) recorder.add('wrong states of tickets')
     }
   }
 
