@@ -285,6 +285,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'test/operations/shop/special-clusters.sim.ts',
   'test/operations/slow-clients.sim.ts',
   'test/operations/storage-remedies.sim.ts',
+  'test/queue/many-tickets.sim.ts',
   'test/quorum/lost-quorum.sim.ts',
   'test/rest/confluent.slow.test.ts',
   'test/restricted/other-removals.sim.ts',

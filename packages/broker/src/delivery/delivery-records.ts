@@ -168,7 +168,14 @@ export function decodeDeliveryAt(batch: RecordBatch, isWanted: (offset: number) 
   const { baseOffset, count } = batch
   // These batches are never compressed.
   const reader = openRecords(batch, batch.sizeInBytes)
+  const hasGaps = count !== batch.lastOffsetDelta + 1
   for (let i = 0; i < count; i++) {
+    if (!hasGaps && !isWanted(baseOffset + i)) {
+      const length = reader.readLength()
+      reader.position += length
+      continue
+    }
+
     reader.next()
     const offset = baseOffset + reader.offsetDelta
     if (reader.keyLength !== KEY_BYTES || reader.valueLength < 0 || !isWanted(offset)) continue

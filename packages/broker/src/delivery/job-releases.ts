@@ -73,6 +73,12 @@ export class JobReleases {
     this.#onDemand(progress)
   }
 
+  /** True if a fetch that asks gets a job after one round of replication. A limit could give it to another fetch. */
+  get isReleasing(): boolean {
+    const hasJob = this.#countUnreadable() > 0 || this.#isDue
+    return hasJob && this.#held.isServing && !this.#isLimited && !this.#isReleaseSlow
+  }
+
   #endBacklog(): void {
     this.#hasBacklog = false
     this.#credit = 0
@@ -111,8 +117,8 @@ export class JobReleases {
     this.#credit ??= isDue && this.#isLimited && partition.leaderEpoch > 0 ? world.random.below(2) : 0
     const hasTurn = isDue && this.#turns > 0 && this.#canOvertake
     // In a limited queue, any fetch could take the place that a job was released for.
-    const isReleasing = (hasWaited || this.#isLimited) && this.#countUnreadable() > 0
-    if (!hasTurn && !isReleasing) return undefined
+    const awaitsRelease = (hasWaited || this.#isLimited) && this.#countUnreadable() > 0
+    if (!hasTurn && !awaitsRelease) return undefined
 
     if (!isWorker || this.#isReleaseSlow) {
       if (!hasTurn || (isWorker && this.#isLimited)) return undefined

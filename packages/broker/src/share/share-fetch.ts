@@ -92,6 +92,8 @@ export class ShareFetch {
   readonly #end: ReadableEnd
   #deadlineMs: number
   readonly #rateDeadlineMs: number
+  /** Until then, the fetch waits for a release beyond its own deadline. */
+  #releaseDeadlineMs = 0
   /** Set once the fetch has waited for the turn of the jobs with ids. */
   #turnEndMs: number | undefined
   #readBytesMin: number
@@ -111,6 +113,9 @@ export class ShareFetch {
     this.#end = (this.#isWorker ? settings.ofWorkers : settings).isCommitted ? 'lastStableOffset' : 'highWatermark'
     this.#deadlineMs = broker.world.clock.monotonicMs() + Math.max(0, options.maxWaitMs)
     this.#rateDeadlineMs = broker.world.clock.monotonicMs() + RATE_WAIT_MS
+    if (this.#isWorker && options.maxWaitMs > 0) {
+      this.#releaseDeadlineMs = broker.world.clock.monotonicMs() + TURN_WAIT_MS_MAX
+    }
     this.#readBytesMin = this.#isWorker ? READ_BYTES_MIN.worker : READ_BYTES_MIN.other
   }
 
@@ -151,6 +156,7 @@ export class ShareFetch {
   async #acquireAsWorker(): Promise<SharedRead[]> {
     const endWait = (): void => {
       this.#deadlineMs = 0
+      this.#releaseDeadlineMs = 0
       this.#parked?.finish()
     }
     this.#session.endWait = endWait
@@ -174,7 +180,7 @@ export class ShareFetch {
 
       const nowMs = this.#broker.world.clock.monotonicMs()
       if (this.#isWorker && errors.length > 0) this.#deadlineMs = Math.min(this.#deadlineMs, nowMs + ERROR_WAIT_MS_MAX)
-      const isOver = this.#deadlineMs <= nowMs || readable.size + waiting.length === 0
+      const isOver = this.#findEndMs(nowMs) <= nowMs || readable.size + waiting.length === 0
       const maxRecords = this.#isWorker ? this.#fairShare(readable) : this.#options.maxRecords
 
       const fromMemory = this.#isWorker ? this.#takeFromOpenBatch(readable, maxRecords) : undefined
@@ -203,10 +209,19 @@ export class ShareFetch {
       if (hasMoved) this.#readBytesMin = Math.min(2 * this.#readBytesMin, READ_BYTES_MAX)
       else {
         const endDemand = this.#queue?.releases.ask(this.#queue.progress, this.#options.maxRecords)
-        await this.#wait([...readable.keys(), ...waiting], { missingBytes, atMs: this.#deadlineMs, endDemand })
+        await this.#wait([...readable.keys(), ...waiting], { missingBytes, atMs: this.#findEndMs(nowMs), endDemand })
       }
     }
     return []
+  }
+
+  /**
+   * A release can take longer than a busy worker's fetch waits. An empty response would make the worker stop
+   * prefetching, and leave the jobs released, where they can no longer be cancelled or overtaken.
+   */
+  #findEndMs(nowMs: number): number {
+    const isExtended = this.#deadlineMs <= nowMs && this.#queue?.releases.isReleasing === true
+    return isExtended ? this.#releaseDeadlineMs : this.#deadlineMs
   }
 
   /**
