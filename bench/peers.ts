@@ -1,8 +1,9 @@
 // node bench/peers.ts [ROW]... [--package FOLDER] [--old FOLDER] [--alone] [--rounds 3] [--scale 1]
 //
 // The client, Streams, queues and Connect beside their peers, in CPU seconds per million records. Each measurement has
-// a new process, and the parties of a row alternate. `--package` is a built `odradek` package (default: dist/odradek),
-// `--old` adds another one as a party, and `--alone` leaves out the peers. `--scale` multiplies the size of each load.
+// a new process, and the parties of a row alternate. `--package` is a checkout or a built `odradek` package (default:
+// dist/odradek), `--old` adds another one as a party, and `--alone` leaves out the peers. `--scale` multiplies the size
+// of each load.
 // No server waits for the disk; durable.ts measures that.
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -10,7 +11,7 @@ import { parseArgs } from 'node:util'
 import { Kafka } from 'odradek'
 import { startBroker } from '../test/interop/support/brokers.ts'
 import { repositoryRoot } from '../test/interop/support/toolchains.ts'
-import { prepareConsumer, prepareProducer, prepareQueue } from './peers/node-rows.ts'
+import { prepareConsumer, prepareProducer, prepareQueue, prepareQueueWithServer } from './peers/node-rows.ts'
 import type { Party, Prepare } from './peers/row.ts'
 import { prepareSink, prepareSource } from './peers/sink-row.ts'
 import { prepareStreams } from './peers/streams-rows.ts'
@@ -46,7 +47,8 @@ const ROWS: Record<string, Row> = {
   'add-delayed': { peers: ['BullMQ'], prepare: prepareQueue, target: PLAIN_ADD },
   'add-concurrent': { peers: ['BullMQ'], prepare: prepareQueue },
   process: { peers: ['BullMQ'], prepare: prepareQueue },
-  priority: { peers: ['BullMQ'], prepare: prepareQueue, target: { ratio: 1, party: 'BullMQ' } },
+  plain: { peers: ['BullMQ'], prepare: prepareQueueWithServer, target: { ratio: 1.05, party: 'old' } },
+  priority: { peers: ['BullMQ'], prepare: prepareQueueWithServer, target: { ratio: 1, party: 'BullMQ' } },
   source: { peers: [], prepare: prepareSource, target: { ratio: 1.05, party: 'old' } },
   sink: { peers: ['Debezium'], prepare: prepareSink, target: { ratio: 1, party: 'Debezium' } }
 }
@@ -64,7 +66,9 @@ const { values, positionals } = parseArgs({
 const names = positionals.length > 0 ? positionals : Object.keys(ROWS)
 if (names.some((name) => !(name in ROWS))) throw new Error(`The rows are ${Object.keys(ROWS).join(', ')}`)
 const builtPackage = resolve(values.package)
-if (!existsSync(join(builtPackage, 'lib'))) throw new Error(`${builtPackage} is not a built package: npm run build`)
+if (!['lib', 'packages'].some((folder) => existsSync(join(builtPackage, folder)))) {
+  throw new Error(`${builtPackage} is neither a checkout nor a built package: npm run build`)
+}
 
 const builds: Party[] = [{ name: 'Odradek', package: builtPackage }]
 if (values.old !== undefined) builds.push({ name: 'old', package: resolve(values.old) })

@@ -14,7 +14,8 @@ export interface Load {
   /** The CPU time of the warm-up and of the measurement, if the row has no backlog. */
   readonly phaseSeconds?: number
   readonly redis?: Redis
-  readonly brokerPid?: number
+  /** The broker or Redis, if its CPU time counts too. */
+  readonly serverPid?: number
   readonly stateDir?: string
 }
 
@@ -62,29 +63,29 @@ export async function measureCalls(
   report(...(await runPhase()))
 }
 
-/** Runs `round` three times, and measures the last two, including the CPU time of the server. */
-export async function measureWithServer(serverPid: number, round: (records: number) => Promise<void>): Promise<never> {
+/** Adds a backlog, and returns `measureBacklog` for it. The result covers both phases, and includes the server. */
+export async function measureWithServer(serverPid: number, add: (records: number) => Promise<void>) {
   const { cpuSeconds } = await import('../support.ts')
-  const readBoth = () => readCpuSeconds() + cpuSeconds(serverPid)
-  const records = Math.ceil(load.records / 3)
+  const readSeconds = () => readCpuSeconds() + cpuSeconds(serverPid)
+  const warmUpRecords = Math.ceil(load.records / 3)
+  const records = load.records - warmUpRecords
 
-  await round(records)
-  const startSeconds = readBoth()
-  await round(records)
-  await round(records)
-  report(readBoth() - startSeconds, 2 * records)
+  await add(warmUpRecords)
+  const startSeconds = readSeconds()
+  await add(records)
+  return measureBacklog(readSeconds, (readSeconds() - startSeconds) / records)
 }
 
 /**
  * Returns the function to call for each record of the backlog. The first third is a warm-up. The last sixth is left
  * out, because a client that reads ahead has already done most of its work for those records.
  */
-export function measureBacklog(): () => void {
+export function measureBacklog(readSeconds = readCpuSeconds, addSecondsPerRecord = 0): () => void {
   const [first, last] = [Math.ceil(load.records / 3), Math.floor((load.records * 5) / 6)]
   let count = 0
   let startSeconds = 0
   return () => {
-    if (++count === first) startSeconds = readCpuSeconds()
-    if (count === last) report(readCpuSeconds() - startSeconds, last - first)
+    if (++count === first) startSeconds = readSeconds()
+    if (count === last) report(readSeconds() - startSeconds + addSecondsPerRecord * (last - first), last - first)
   }
 }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { startBroker } from '../../test/interop/support/brokers.ts'
 import { createReadyTopic } from '../support.ts'
 import type { Load } from './meter.ts'
 import { pickOrder } from './orders.ts'
@@ -30,8 +31,23 @@ export const prepareConsumer: Prepare = async ({ row, scale, brokers, kafka }) =
   return (party, id) => runProgram('client.ts', { row, party, id, brokers, records })
 }
 
-export const prepareQueue: Prepare = async ({ row, scale, brokers, brokerPid, stack }) => {
+export const prepareQueue: Prepare = async ({ row, scale, brokers, stack }) => {
   const redis = await startRedis(stack, 'everysec')
   const size = { records: Math.round(24_000 * scale), phaseSeconds: 0.6 * scale }
-  return (party, id) => runProgram('queue.ts', { row, party, id, brokers, brokerPid, redis, ...size })
+  return (party, id) => runProgram('queue.ts', { row, party, id, brokers, redis, ...size })
+}
+
+/** Counts the server too, so each build gets a broker of its own. */
+export const prepareQueueWithServer: Prepare = async ({ row, scale, builtPackage, brokers, brokerPid, stack }) => {
+  const redis = await startRedis(stack, 'everysec')
+  const records = Math.round(36_000 * scale)
+  const brokersByPackage = new Map([[builtPackage, { bootstrapServers: brokers, pid: brokerPid }]])
+  return async (party, id) => {
+    const load = { row, party, id, records }
+    if (party.package === undefined) return runProgram('queue.ts', { ...load, brokers, redis, serverPid: redis.pid })
+
+    const broker = brokersByPackage.get(party.package) ?? stack.use(await startBroker({ builtPackage: party.package }))
+    brokersByPackage.set(party.package, broker)
+    return runProgram('queue.ts', { ...load, brokers: broker.bootstrapServers, serverPid: broker.pid })
+  }
 }

@@ -11,36 +11,27 @@ const queue =
     ? openBullMq(id, redis)
     : openOdradek(id, new (loadModule<typeof import('odradek')>('odradek').Kafka)({ brokers }))
 
-async function addBacklog(records: number, pickPriority?: (index: number) => number): Promise<void> {
+async function addBacklog(records: number): Promise<void> {
+  const pickPriority = load.row === 'priority' ? (index: number) => 1 + (index % 9) : undefined
   for (let added = 0; added < records; added += 500) {
     const orders = Array.from({ length: Math.min(500, records - added) }, (_, at) => pickOrder(added + at))
     await queue.addMany(orders, pickPriority)
   }
 }
 
-if (load.row === 'priority') {
-  let round = { left: 0, added: Promise.withResolvers<void>(), finished: Promise.withResolvers<void>() }
-  void queue.work(async (order) => {
-    assert.ok(order.items.length > 0)
-    // The handlers wait until the backlog is complete, so that the server has to order all of it.
-    await round.added.promise
-    await setImmediate()
-    if (--round.left === 0) round.finished.resolve()
-  })
-  await measureWithServer(Number(party.name === 'BullMQ' ? redis?.pid : load.brokerPid), async (records) => {
-    round = { left: records, added: Promise.withResolvers(), finished: Promise.withResolvers() }
-    await addBacklog(records, (index) => 1 + (index % 9))
-    round.added.resolve()
-    await round.finished.promise
-  })
-} else if (load.row === 'process') {
-  await addBacklog(load.records)
-  const count = measureBacklog()
+async function processBacklog(count: () => void): Promise<void> {
   await queue.work(async (order) => {
     assert.ok(order.items.length > 0)
     await setImmediate()
     count()
   })
+}
+
+if (load.serverPid !== undefined) {
+  await processBacklog(await measureWithServer(load.serverPid, addBacklog))
+} else if (load.row === 'process') {
+  await addBacklog(load.records)
+  await processBacklog(measureBacklog())
 } else {
   const callers = load.row === 'add-concurrent' ? 50 : 1
   const isDelayed = load.row === 'add-delayed'
