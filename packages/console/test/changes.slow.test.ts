@@ -165,7 +165,7 @@ test(
   'the overview marks a killed broker and its controller, and shows no total without its part',
   patient,
   async () => {
-    const [admin, { world }] = [client.admin({ clientId: 'killed' }), clientsOf(client, {})]
+    const [admin, { world, openAdmin }] = [client.admin({ clientId: 'killed' }), clientsOf(client, {})]
     const [cluster, quorum] = [await admin.describeCluster(), await admin.describeMetadataQuorum()]
     const [leader] = quorum.voters
     const seenMs = Number(leader.lastCaughtUpTimestamp) - 60_000
@@ -179,7 +179,12 @@ test(
     })
     const connect: typeof world.network.connect = (to) =>
       to.host === 'killed' ? Promise.reject(new Error('ECONNREFUSED')) : world.network.connect(to)
-    await using own = await startConsole(client, { admin, world: { ...world, network: { ...world.network, connect } } })
+    const { describeMetadataQuorum } = admin
+    await using own = await startConsole(client, {
+      admin,
+      openAdmin: (address) => Object.assign(openAdmin(address), { describeMetadataQuorum }),
+      world: { ...world, network: { ...world.network, connect } }
+    })
     const page = await own.page('/')
     for (const expected of [
       /1 broker does not respond.*?<small>broker 2</,

@@ -539,7 +539,7 @@ const UNCHANGED: [line: string, output: RegExp, ...setups: Setup[]][] = [
   ['odradek queue ls -o table', /^0 QUEUE +WAITING +ACTIVE +DELAYED +FAILED\n/, FAILED_JOBS],
   ['odradek queue ls', /^0 \{"queue":"mail",.*"failed":3,"isExact":true\}\n$/, FAILED_JOBS],
   ['odradek queue ls -o table', /HELD-BY\nmail .* until resumed +3 +100\/min +pause\n$/, PAUSED],
-  ['odradek queue limit mail', /"pause":null,"concurrency":3,"rate":\{"jobs":100,"perMs":60000\}/, LIMITED],
+  ['odradek queue limit mail', /"pause":null,"concurrency":3,.*"rate":\{"jobs":100,"perMs":60000\}/, LIMITED],
   ['odradek queue limit mail --concurrency 0 --rate 1/s', /^1.*from 1 to 1000000, not 0/, LIMITED],
   ['odradek queue limit mail --concurrency 1 --rate 100', /^1.*JOBS\/DURATION/, LIMITED],
   ['odradek queue limit mail --rate 100/60', /^1.*with its unit/, LIMITED],

@@ -20,7 +20,7 @@ const withRegistry =
       setCompatibilityLevel: async (subject, { level }) => void asked.push(`level ${subject} ${level}`),
       versions: async () => [1, 2],
       lookup: async () => partial({ version: 3 }),
-      getVersion: failing(404),
+      getVersion: async () => partial({ version: 2, schemaType: 'AVRO', schema: '"int"', references: [] }),
       compatibilityLevel: async () => 'FULL',
       checkCompatibility: async () => ({ isCompatible: false, messages: [] }),
       ...own
@@ -59,6 +59,7 @@ const FORMS: [line: string, services: Services, response: RegExp, ...asked: stri
   ['/schemas/s/delete version=2&confirmed', REGISTRY, /^303/, 'delete s 2'],
   ['/schemas/s/level level=NONE', REGISTRY, /^303/, 'level s NONE'],
   ['/new-schema subject=s', REGISTRY, /^200.*not compatible/s],
+  ['/new-schema subject=s', withRegistry({ getVersion: failing(404) }), /^200.*not valid/s],
   ['/new-schema subject=s', withRegistry({ getVersion: failing(403) }), /^403/],
   ['/new-schema subject=s&confirmed', withRegistry({ register: failing(409) }), /^200.*not compatible/s],
   ['/new-schema subject=s&confirmed', withRegistry({ register: failing(401) }), /^403/],
@@ -70,7 +71,7 @@ const FORMS: [line: string, services: Services, response: RegExp, ...asked: stri
   ['/schemas/s/delete confirmed', withRegistry({ deleteSubject: failing(403) }), /^403/],
   ['/schemas/s/delete version=2&confirmed', withRegistry({ deleteVersion: failing(403) }), /^403/],
   ['/schemas/s/level level=NONE', withRegistry({ setCompatibilityLevel: failing(403) }), /^403/],
-  ['GET /schemas', withRegistry({ subjects: async () => ['gone'] }, true), /^200/],
+  ['GET /schemas', withRegistry({ subjects: async () => ['gone'], getVersion: failing(404) }, true), /^200/],
   [
     '/connectors name=c&unset=&further+settings=a=1',
     WORKER,
