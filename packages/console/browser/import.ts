@@ -150,6 +150,7 @@ async function sendAll(form: HTMLFormElement, { file, wanted, send, counts }: Pl
     throw new Error(report.filter(Boolean).join(' '))
   }
   form.reset()
+  document.querySelector('#empty')?.remove()
   const link = h('a', { href: location.pathname }, 'Show the newest records')
   output.replaceChildren(h('p', { className: 'note good' }, `${countRecords(records)} imported. `, link))
 }

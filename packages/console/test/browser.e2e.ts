@@ -113,6 +113,7 @@ describe('the console in a browser', { skip: program === undefined && 'no Chromi
     await shows('read as Windows-1252')
     await confirm()
     await shows('2 records imported.')
+    assert.doesNotMatch(String(await browser.evaluate('document.body.innerText')), /no records here/)
 
     await preview('more.jsonl', '{"value":"a"}\n{"value":"b"}\n')
     await shows('Import 2 records')

@@ -52,7 +52,7 @@ test('each format stores the records of its preview', async () => {
 
 test('records that retention would delete at once are imported only by choice', async () => {
   const timestamp = Date.now() - 30 * 86_400_000
-  const lines = `{"value":"new"}\n${JSON.stringify({ value: 'old', timestamp })}`
+  const lines = `{"key":"a","value":"new"}\n${JSON.stringify({ key: 'b', value: 'old', timestamp })}`
   const week = { 'retention.ms': '604800000' }
   const topic = await createTopic('week', week)
 
@@ -73,6 +73,15 @@ test('records that retention would delete at once are imported only by choice', 
   for (const [at, configs] of keeping.entries()) {
     const { post } = await createTopic(`keeping-${at}`, { ...week, ...configs })
     assert.deepEqual(await post({ lines, isDryRun: true }).then(({ records }) => records), 2)
+  }
+})
+
+test('the preview refuses a record without a key for a compacted topic', async () => {
+  const fields = { lines: '{"key":"","value":"a"}\n{"value":"b"}', isDryRun: true }
+  for (const [at, policy] of ['compact', 'compact,delete'].entries()) {
+    const { post } = await createTopic(`keyed-${at}`, { 'cleanup.policy': policy })
+    assert.match((await post(fields)).message ?? '', /^Line 2 has no key.*compacted/)
+    assert.equal((await post({ ...fields, only: '1' })).records, 1)
   }
 })
 

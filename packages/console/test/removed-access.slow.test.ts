@@ -256,13 +256,15 @@ test('a page that needs a permission on the cluster names it', async () => {
 
   const pages = pageRoutes.filter(({ method, path }) => method === 'GET' && !path.includes('{'))
   const responses = await Promise.all(pages.map(({ path }) => visit('guest:pw', path)))
-  const denials = responses.flatMap((response, at) => {
-    const failure = /^403 .*data-failure>(.*?)<\/p>/s.exec(response)?.[1]
-    return failure === undefined ? [] : `${pages[at].path}: ${failure}`
-  })
+  // A page may also report a denial in place of one of its sections.
+  const denials = responses.flatMap((response, at) =>
+    (response.match(/(?<=>)[^<>]*(authorization failed|permissions? on the cluster)[^<]*/g) ?? []).map(
+      (text) => `${pages[at].path}: ${text}`
+    )
+  )
   assert.ok(denials.some((text) => text.includes('the Describe permission on the cluster')))
   assert.deepEqual(
-    denials.filter((text) => !/permission/.test(text)),
+    denials.filter((text) => text.match(/permission/g)?.length !== 1),
     []
   )
 })

@@ -47,14 +47,15 @@ export const quotaNames = [
 ]
 const entityTypes = ['user', 'client-id', 'ip'] as const
 
-export const readAcls = ({ admin }: Clients): Promise<Access['acls']> => admin.describeAcls().catch(describeError)
+export const readAcls = ({ admin }: Clients): Promise<Access['acls']> =>
+  admin.describeAcls().catch((error) => describeError(error, 'Describe'))
 
 export async function readAccess(clients: Clients): Promise<Access> {
   const { admin } = clients
   const [acls, users, quotas] = await Promise.all([
     readAcls(clients),
-    admin.describeUserScramCredentials().then(toUsers, describeError),
-    admin.describeClientQuotas({ components: {} }).catch(describeError)
+    admin.describeUserScramCredentials().then(toUsers, (error) => describeError(error, 'Describe')),
+    admin.describeClientQuotas({ components: {} }).catch((error) => describeError(error, 'DescribeConfigs'))
   ])
   return {
     acls:
@@ -69,8 +70,10 @@ export async function readAccess(clients: Clients): Promise<Access> {
 const toUsers = (found: ReadonlyMap<string, readonly ScramCredentialInfo[]>): User[] =>
   Array.from(found, ([name, credentials]) => ({ name, mechanisms: credentials.map(({ mechanism }) => mechanism) }))
 
-function describeError(error: unknown): string {
+function describeError(error: unknown, permission: string): string {
   const { code, message } = firstCause(error)
+  if (code === 'CLUSTER_AUTHORIZATION_FAILED')
+    return `To see them, the user needs the ${permission} permission on the cluster.`
   if (code === 'SECURITY_DISABLED')
     return 'This cluster has no authorizer, so all operations are allowed for all users.'
   if (code === 'UNSUPPORTED_VERSION') return 'This cluster is too old for them.'

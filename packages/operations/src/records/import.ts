@@ -2,7 +2,7 @@
 // records of each partition therefore follow the sent ones, and importing them later keeps the order of the file.
 import { murmur2, OdradekError, toPositive } from '@odradek/base'
 import { createPartitioner } from '../cluster/actions.ts'
-import type { Clients } from '../cluster/clients.ts'
+import { BRIEFLY, type Clients } from '../cluster/clients.ts'
 import { noPartition, readPartitions } from '../cluster/partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { type ImportInput, type InputLine, readInput } from './import-input.ts'
@@ -64,11 +64,31 @@ export class ImportError extends OdradekError {
 export async function previewImport(clients: Clients, wanted: Import): Promise<ImportPreview> {
   const notes = new Set<string>()
   const lines = await prepareLines(clients, wanted, (note) => notes.add(note))
+  await requireKeys(clients, wanted, lines)
+
   const shorten = (content: RawRecord['key']): string | null =>
     content == null ? null : content.toString().replace(new RegExp(`(?<=^.{${SAMPLE_LENGTH}}).+`, 's'), '…')
   const samples = lines.slice(0, SAMPLES).map(({ plain }) => ({ key: shorten(plain.key), value: shorten(plain.value) }))
   return { records: lines.length, notes: [...notes], samples }
 }
+
+/** A compacted topic rejects a record without a key. Passes if the user may not read the topic's settings. */
+async function requireKeys({ admin }: Clients, wanted: Import, lines: readonly Line[]): Promise<void> {
+  const keyless = lines.find(({ record }) => record.key == null)
+  if (keyless === undefined) return
+
+  const resource = { type: 'TOPIC', name: wanted.topic } as const
+  const { values } = await admin.describeConfigs([resource], { names: ['cleanup.policy'], ...BRIEFLY }).outcomes()
+  const [config] = values.values()
+  if (!config?.entries.get('cleanup.policy')?.value?.includes('compact')) return
+  throw new Refusal(
+    'USAGE',
+    `${nameLine(wanted, keyless)} has no key, which the compacted topic ${wanted.topic} requires. Enter the key column or field (in the API, keyField)`
+  )
+}
+
+const nameLine = ({ format = 'jsonl' }: Import, { number }: Line): string =>
+  `${format === 'jsonl' ? 'Line' : 'Record'} ${number}`
 
 /** Sends nothing if a line is invalid. Returns the number of records. */
 export async function importRecords(clients: Clients, wanted: Import): Promise<number> {
@@ -98,7 +118,7 @@ export async function importRecords(clients: Clients, wanted: Import): Promise<n
   if (unsentLines.length === lines.length && /AUTHORIZATION_FAILED$/.test(error.code)) throw error
   const uncertainLines = failures.filter((one) => one.error.outcome === 'unknown').map((one) => one.line.number)
   const summary = `${unsentLines.length} of ${lines.length} records from line ${firstLine} on were not sent`
-  const lineMessage = `${(wanted.format ?? 'jsonl') === 'jsonl' ? 'Line' : 'Record'} ${line.number}: ${error.message}`
+  const lineMessage = `${nameLine(wanted, line)}: ${error.message}`
   throw new ImportError(`${summary}: ${lineMessage}`, { lineMessage, unsentLines, uncertainLines })
 }
 
