@@ -16,14 +16,14 @@ export interface Line {
 export type Party = 'Apache Kafka' | 'Odradek' | 'floor' | 'two cores' | 'two floors'
 type Figure = (samples: Sample[]) => number[]
 
-const rate: Figure = (samples) => samples.map(({ amount, seconds }) => amount / seconds)
-const cpu =
+export const rate: Figure = (samples) => samples.map(({ amount, seconds }) => amount / seconds)
+export const cpu =
   (scale: number): Figure =>
   (samples) =>
     samples.map(({ amount, cpuSeconds }) => (scale * cpuSeconds) / amount)
 const longestWait: Figure = (samples) => samples.flatMap(({ longestWaitMs }) => longestWaitMs ?? [])
 /** Of all rounds together, because the p99 of one round would be little more than its slowest request. */
-const p99: Figure = (samples) => {
+export const p99: Figure = (samples) => {
   const waitsMs = samples.flatMap((each) => each.waitsMs ?? []).sort((a, b) => a - b)
   return [waitsMs[Math.floor(0.99 * waitsMs.length)]]
 }
@@ -38,7 +38,7 @@ export function linesOf(load: Load, rounds: ReadonlyMap<Party, readonly Pass[]>)
       { name: `${name}: CPU s/GB`, ...columns(name, cpu(1000)), target: ['≤', 0.7] },
       { name: `${name}: MB/s`, ...columns(name, rate), floor: undefined }
     ])
-  const { name, coresTarget = 1 } = load
+  const { name, cpuTarget = 0.5, rateTarget = 1.5, coresTarget = 1 } = load
   if (load.kind === 'bystander')
     return [
       { name: `${name}: another client's p99, ms`, ...columns(name, p99), target: ['≤', 1] },
@@ -47,8 +47,8 @@ export function linesOf(load: Load, rounds: ReadonlyMap<Party, readonly Pass[]>)
     ]
   const ofTwo = (figure: Figure) => columns(name, figure, 'two cores', 'two floors')
   return [
-    { name: `${name}: a second`, ...columns(name, rate), target: ['≥', 1.5] },
-    { name: `${name}: CPU µs each`, ...columns(name, cpu(1e6)), target: ['≤', 0.5] },
+    { name: `${name}: a second`, ...columns(name, rate), target: ['≥', rateTarget] },
+    { name: `${name}: CPU µs each`, ...columns(name, cpu(1e6)), target: ['≤', cpuTarget] },
     { name: `${name}, \`--cores 2\`: a second`, ...ofTwo(rate), target: ['≥', coresTarget] },
     { name: `${name}, \`--cores 2\`: CPU µs each`, ...ofTwo(cpu(1e6)) }
   ]

@@ -13,14 +13,15 @@ import type { Outcome } from './sample.ts'
 export const BYSTANDER_TOPIC = 'b'
 export const javaLoadClassPath = (): string => compiledJava('WarmLoad', kafka44ClassPath())
 
+function startJava() {
+  const flags = ['-Xmx512m', '-Dorg.slf4j.simpleLogger.defaultLogLevel=error', '-cp', javaLoadClassPath()]
+  const child = spawn('java', [...flags, 'WarmLoad'], { stdio: ['pipe', 'pipe', 'inherit'] })
+  return { child, lines: createInterface(child.stdout)[Symbol.asyncIterator]() }
+}
+
 export class Tools implements Disposable {
   readonly #folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-warm-'))
-  readonly #java = spawn(
-    'java',
-    ['-Xmx512m', '-Dorg.slf4j.simpleLogger.defaultLogLevel=error', '-cp', javaLoadClassPath(), 'WarmLoad'],
-    { stdio: ['pipe', 'pipe', 'inherit'] }
-  )
-  readonly #lines = createInterface(this.#java.stdout)[Symbol.asyncIterator]()
+  #java: ReturnType<typeof startJava> | undefined
   /** A PEM file with a key and its self-signed certificate. */
   readonly keyStore: string
   readonly caFile = this.path('ca.pem')
@@ -34,7 +35,7 @@ export class Tools implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#java.kill()
+    this.#java?.child.kill()
     this.#folder.remove()
   }
 
@@ -54,8 +55,9 @@ export class Tools implements Disposable {
 
   /** Returns the seconds of a load of WarmLoad.java. */
   async inJava(words: readonly unknown[]): Promise<number> {
-    this.#java.stdin.write(`${words.join(' ')}\n`)
-    const seconds = Number((await this.#lines.next()).value)
+    this.#java ??= startJava()
+    this.#java.child.stdin.write(`${words.join(' ')}\n`)
+    const seconds = Number((await this.#java.lines.next()).value)
     if (Number.isNaN(seconds)) throw new Error(`Java's client has failed at: ${words.join(' ')}`)
     return seconds
   }
