@@ -9,7 +9,7 @@ import { promisify } from 'node:util'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import { Resolver } from '../../src/node/dns.ts'
 import { createNodeNetwork } from '../../src/node/network.ts'
-import { ReadBuffers, securedSocket } from '../../src/node/socket.ts'
+import { ReadBuffers, SCRATCH_BYTES, securedSocket } from '../../src/node/socket.ts'
 import { readInto, writeInSlices } from '../../src/node/tls/tls-streams.ts'
 import { fakeTime, replaceBuiltin, systemError, turn } from './mocks.ts'
 
@@ -162,4 +162,23 @@ test('a socket reports its first error, once and to its latest handlers', async 
   for (const error of errors) stream.emit('error', error)
   await turn()
   assert.deepEqual(events, ['new', errors[0]])
+})
+
+test('one read takes five requests of 16 KB, but the reads of a backlog stay small', () => {
+  const reads = new ReadBuffers(Buffer.alloc(SCRATCH_BYTES))
+  const drain = (waitingBytes: number): number[] => {
+    const sizes: number[] = []
+    for (let left = waitingBytes; left > 0; ) {
+      const buffer = reads.buffer()
+      const bytes = Math.min(left, buffer.length)
+      reads.callback(bytes, buffer)
+      sizes.push(bytes)
+      left -= bytes
+    }
+    return sizes
+  }
+
+  assert.deepEqual(drain(5 * 16_500), [82_500])
+  assert.deepEqual(drain(300_000), [131_072, 65_536, 65_536, 37_856])
+  assert.deepEqual(drain(5 * 16_500), [82_500])
 })
