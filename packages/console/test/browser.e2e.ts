@@ -151,7 +151,7 @@ describe('the console in a browser', { skip: program === undefined && 'no Chromi
 
     const menuRows = "new Set([...document.querySelectorAll('header nav a')].map((one) => one.offsetTop)).size"
     const areCut = "[...document.querySelectorAll('td > span')].map((one) => one.scrollHeight > one.clientHeight + 2)"
-    for (const path of ['/topics/wordy/keys', '/search?search=kkk&topics=wordy']) {
+    for (const path of ['/topics/wordy/keys', '/search?search=kkk&topics=wordy&partial=true']) {
       await browser.goTo(named.url + path)
       assert.deepEqual(await browser.evaluate(`[${menuRows}, ${areCut}]`), [1, [false, false]], path)
     }
