@@ -59,6 +59,7 @@ export function patientDisk(disk: Disk, world: Surroundings, obstacle: DiskObsta
     syncDir: (path) => retry(() => inner.syncDir(path)),
     space: (path) => inner.space(path),
     lock: (path) => inner.lock(path),
+    blocking: inner.blocking,
     makePrivate: inner.makePrivate?.bind(inner),
     isolate: inner.isolate && ((directories) => wrap(inner.isolate?.(directories) ?? inner)),
     get regionBytesMin() {

@@ -5,12 +5,12 @@ import { passThrough } from '../processor/stream-functions.ts'
 import { type Joiner, StreamJoin, selfJoin, storeForJoin } from '../processor/stream-join.ts'
 import { supplierStores } from '../processor/types.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'
-import { windowStore } from '../state/create-store.ts'
+import { joinStore } from '../state/create-store.ts'
 import { OuterJoinStore } from '../state/outer-join-store.ts'
 import { StoreBuilder } from '../state/state-store.ts'
 import { customStore } from '../state/stores.ts'
 import type { WindowStore } from '../state/window-store.ts'
-import { asJoinStore, setStoreTraits } from '../topology/store-traits.ts'
+import { setStoreTraits } from '../topology/store-traits.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
 import { GraphNode, type LogicalGraph } from './graph.ts'
 import type { StreamJoinedOptions } from './options.ts'
@@ -47,7 +47,7 @@ export function joinStreams<K, V, VOther, VOut>(
     value: SerdeSource<unknown>,
     given: typeof options.thisStore
   ): StoreBuilder<WindowStore<unknown, unknown>> =>
-    windowStore<unknown, unknown>(given?.name ?? name, {
+    joinStore<unknown, unknown>(given?.name ?? name, {
       storeType: given?.storeType ?? options.storeType,
       storeSupplier: given === undefined ? options.storeSupplier : customStore(given),
       logging:
@@ -57,12 +57,11 @@ export function joinStreams<K, V, VOther, VOut>(
       key: serdes.key as SerdeSource<unknown>,
       value,
       sizeMs: windows.sizeMs,
-      retentionMs: windows.sizeMs + windows.graceMs,
-      keepsDuplicates: true
+      retentionMs: windows.sizeMs + windows.graceMs
     }).ofDsl()
   const stores = {
-    left: asJoinStore(newStore(storesByName.left, serdes.left as SerdeSource<unknown>, options.thisStore)),
-    right: asJoinStore(newStore(storesByName.right, serdes.right as SerdeSource<unknown>, options.otherStore))
+    left: newStore(storesByName.left, serdes.left as SerdeSource<unknown>, options.thisStore),
+    right: newStore(storesByName.right, serdes.right as SerdeSource<unknown>, options.otherStore)
   }
   const unmatched =
     outer.left && !windows.isEager

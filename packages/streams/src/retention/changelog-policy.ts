@@ -3,8 +3,9 @@
 // word, and duties.ts decides what follows from the settings that the topic has. See docs/internals/streams-state.md.
 import { CHANGELOG_SENTINEL_MS, compactSentinelMs, hasChangelogSentinel } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
+import { JOIN_FORMAT } from '../state/join/join-log.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
-import { isJoinStore, storeTraits } from '../topology/store-traits.ts'
+import { storeTraits } from '../topology/store-traits.ts'
 
 export type TopicConfigs = Readonly<Record<string, string | undefined>>
 type Overrides = Readonly<Record<string, string>>
@@ -19,7 +20,9 @@ export function isSegmented(store: StoreBuilder): boolean {
 export function choosesRetention(store: StoreBuilder, topicConfigs: TopicConfigs = {}): boolean {
   // The store's retention overrides the application's `retention.ms`, and a join sets its own cleanup policy.
   const explicit: TopicConfigs = { ...topicConfigs, 'retention.ms': undefined, ...store.changelog }
-  return (explicit['cleanup.policy'] !== undefined && !isJoinStore(store)) || explicit['retention.ms'] !== undefined
+  return (
+    (explicit['cleanup.policy'] !== undefined && store.format !== JOIN_FORMAT) || explicit['retention.ms'] !== undefined
+  )
 }
 
 /** True if the application asks for a sentinel on the changelog. A tiered topic cannot be compacted. */

@@ -56,10 +56,13 @@ export function intText(value: number): string {
 }
 
 export function longIn(text: string, at: number): number {
-  const code = (index: number): number => text.charCodeAt(at + index)
-  const high = (code(0) << 24) | (code(1) << 16) | (code(2) << 8) | code(3)
-  const low = ((code(4) << 24) | (code(5) << 16) | (code(6) << 8) | code(7)) >>> 0
-  return high * LOW + low
+  return (intIn(text, at) | 0) * LOW + intIn(text, at + 4)
+}
+
+/** Unsigned. */
+export function intIn(text: string, at: number): number {
+  const high = (text.charCodeAt(at) << 24) | (text.charCodeAt(at + 1) << 16)
+  return (high | (text.charCodeAt(at + 2) << 8) | text.charCodeAt(at + 3)) >>> 0
 }
 
 /** The index of the first of the sorted keys that is not below `key`. */

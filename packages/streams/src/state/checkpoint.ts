@@ -2,6 +2,7 @@
 // for keeping it, for active tasks, standbys and global stores. See docs/internals/streams-state.md.
 
 import { type Coverage, decideResume, type Freshness, NO_COVERAGE, type StaleReason } from '@odradek/client/internal'
+import type { SavedLog } from './join/join-log.ts'
 
 /** The options of a window or session store that determine its stored keys. */
 export interface SegmentLayout {
@@ -89,6 +90,8 @@ export class CheckpointDetails {
   nextSegments: SegmentLayout | undefined
   /** The time by which a window or session store expires its entries. */
   storeTime: number | undefined
+  /** The files of a join's store. */
+  joinLog: SavedLog | undefined
   /** The store last ran without a changelog. */
   isUnlogged = false
   /** Release 0.11 has kept the store although it may have missed a deletion. */
@@ -115,6 +118,7 @@ export class CheckpointDetails {
     if (Array.isArray(saved.coverage)) {
       for (const [index, each] of saved.coverage.entries()) details.freshness(index).coverage = parseCoverage(each)
     }
+    details.joinLog = parseJoinLog(saved.joinLog)
     if (typeof storeTime === 'number') details.storeTime = storeTime
     if (typeof segmentMs === 'number' && segmentMs > 0) details.segments = { segmentMs, hasIndex: hasIndex === true }
     return details
@@ -122,15 +126,16 @@ export class CheckpointDetails {
 
   /** Returns undefined if there is nothing to save. */
   encode(position: string): string | undefined {
-    const { topicId, upToDateMs, storeTime, segments } = this
+    const { topicId, upToDateMs, storeTime, segments, joinLog } = this
     const isUnlogged = this.isUnlogged || undefined
-    if ((topicId ?? upToDateMs ?? segments ?? isUnlogged) === undefined) return undefined
+    if ((topicId ?? upToDateMs ?? segments ?? joinLog ?? isUnlogged) === undefined) return undefined
     const leaderEpochs = this.leaderEpochs.length > 0 ? this.leaderEpochs : undefined
     const flags = { isUnlogged, isSuspect: this.isSuspect || undefined }
     const coverage = this.#freshness.some((each) => each.coverage)
       ? this.#freshness.map((each) => each.coverage)
       : undefined
-    return JSON.stringify({ position, topicId, upToDateMs, leaderEpochs, coverage, ...flags, storeTime, ...segments })
+    const windows = { storeTime, ...segments, joinLog }
+    return JSON.stringify({ position, topicId, upToDateMs, leaderEpochs, coverage, ...flags, ...windows })
   }
 
   /** The same object for each reader of the store's `index`th partition, so that a new reader keeps its age. */
@@ -168,6 +173,7 @@ export class CheckpointDetails {
     this.leaderEpochs = []
     this.#freshness = []
     this.storeTime = undefined
+    this.joinLog = undefined
     this.segments = this.nextSegments ?? this.segments
     this.nextSegments = undefined
     this.#observed = undefined
@@ -179,6 +185,16 @@ function parseCoverage(saved: Partial<Record<keyof Coverage, unknown>> | null): 
   if (saved === null) return undefined
   const { id, cleanedOffset } = saved
   return typeof id === 'number' && typeof cleanedOffset === 'number' ? { id, cleanedOffset } : NO_COVERAGE
+}
+
+/** The join files that these details list, whatever their position is. */
+export function listedJoinFiles(text: string | undefined): number[] {
+  return parseJoinLog(parseObject(text).joinLog)?.files.map(({ id }) => id) ?? []
+}
+
+function parseJoinLog(saved: unknown): SavedLog | undefined {
+  const log = saved as SavedLog | undefined
+  return Array.isArray(log?.files) && log.files.every((file) => Number.isInteger(file?.id)) ? log : undefined
 }
 
 function parseObject(text = '{}'): Record<string, unknown> {

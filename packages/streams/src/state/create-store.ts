@@ -2,6 +2,7 @@
 import { rejectUnknownNames } from '@odradek/world'
 import type { SerdeSource } from '../serdes/serde-source.ts'
 import { KeyValueStoreWithHeaders, SessionStoreWithHeaders, WindowStoreWithHeaders } from './headers-store.ts'
+import { JOIN_FORMAT } from './join/join-log.ts'
 import { KeyValueStore, TimestampedKeyValueStore } from './key-value-store.ts'
 import { SessionStore, type SessionStoreOptions } from './session-store.ts'
 import { type OpenBytesStore, StoreBuilder } from './state-store.ts'
@@ -152,6 +153,19 @@ export function windowStore<K, V>(
     name,
     format: 'window',
     build: () => new WindowStore(name, options, options)
+  })
+}
+
+/** The store of one side of a stream-stream join. */
+export function joinStore<K, V>(
+  name: string,
+  options: NewStoreOptions<K, V> & Pick<WindowStoreOptions, 'sizeMs' | 'retentionMs'>
+): StoreBuilder<WindowStore<K, V>> {
+  return new StoreBuilder({
+    ...expiring(options),
+    name,
+    format: JOIN_FORMAT,
+    build: () => new WindowStore(name, options, { ...options, keepsDuplicates: true })
   })
 }
 

@@ -1,4 +1,4 @@
-// Indexes the stored keys of a segment by record key. A join reads one such group for each record. The index finds the
+// Indexes the stored keys of a segment by record key. A sliding window reads one such group for each record. The index finds the
 // group with one hash lookup, whereas a binary search over all keys would miss the CPU cache at every step.
 import { assert } from '@odradek/base'
 import { lowerBound } from './bytes.ts'

@@ -42,7 +42,7 @@ export function openLayout(map: SortedBytes, options: LayoutOptions): number {
   const current = { segmentMs, hasIndex: byTime !== undefined }
   const recorded = details.segments ?? { segmentMs, hasIndex: byTime?.entries().next().done === false }
   details.segments = current
-  if (listSegments(map).length === 0) return segmentMs
+  if (liveSegments(map).length === 0) return segmentMs
 
   // Earlier releases record no layout, but each key contains both its time and its segment.
   const sampled = possibleLengths(map, schema, SAMPLE_ENTRIES)
@@ -63,7 +63,12 @@ export function openLayout(map: SortedBytes, options: LayoutOptions): number {
   return details.segments.segmentMs
 }
 
-export function listSegments(map: SortedBytes): number[] {
+/** The numbers of the segments that have entries, in order. */
+export function liveSegments(map: SortedBytes): number[] {
+  return [...listSegments(map), ...(map.joinLog?.segmentNumbers() ?? [])].sort((a, b) => a - b)
+}
+
+function listSegments(map: SortedBytes): number[] {
   const found: number[] = []
   for (let from = ''; ; from = longText(found[found.length - 1] + 1)) {
     const { value: entry } = map.entries({ from, to: SEGMENTS_END }).next()

@@ -1,12 +1,14 @@
 // Timestamped entries, stored in segments as in the Java library, and sorted by segment and key. A segment expires as a
 // whole and is hidden immediately. Its entries are removed incrementally, during later writes and between records.
+// A segment is either in the sorted map or, for a join, in the join log.
 
 import { longText } from './bytes.ts'
 import { type ChangeOrder, DiskBytes, type OuterChanges } from './disk/disk-bytes.ts'
 import { GroupFilter } from './disk/group-filter.ts'
+import type { JoinLog } from './join/join-log.ts'
 import { KeyGroups } from './key-groups.ts'
 import { KeyTable } from './key-table.ts'
-import { type KeySchema, listSegments, openLayout, SEGMENT_MS_MIN, segmentLength } from './segment-layout.ts'
+import { type KeySchema, liveSegments, openLayout, SEGMENT_MS_MIN, segmentLength } from './segment-layout.ts'
 import { type Entry, MemoryBytes, type SortedBytes, type Stored, toBuffer } from './sorted-bytes.ts'
 import type { StoreTime } from './store-time.ts'
 
@@ -101,6 +103,8 @@ export interface SegmentRange {
   readonly reverse?: boolean
   /** A hint that only this group's entries are needed, so other entries in the range may be omitted. */
   readonly group?: Group
+  /** A hint that the order of the keys does not matter. */
+  readonly isUnordered?: boolean
 }
 
 export interface SegmentsOptions {
@@ -148,7 +152,7 @@ export class Segments implements OuterChanges {
   /** Numbers of the segments that have entries, in order. */
   readonly #live: number[]
   /**
-   * In-memory copies of the disk segments that this process has created, because joins and aggregations read the latest
+   * In-memory copies of the disk segments that this process has created, because aggregations read the latest
    * segments for every record. A commit drops the oldest copies if they use too much memory.
    */
   readonly #cachedSegments = new Map<number, CachedSegment>()
@@ -175,7 +179,7 @@ export class Segments implements OuterChanges {
     this.#schema = schema
     this.#retentionMs = retentionMs
     this.#segmentMs = openLayout(map, { retentionMs, byTime, schema })
-    this.#live = listSegments(map)
+    this.#live = liveSegments(map)
     this.time = time
     for (const segment of this.#live) time.onRestored((segment + 1) * this.#segmentMs - 1)
     if (hidesExpired && byTime === undefined && retentionMs < SEGMENT_MS_MIN)
@@ -194,7 +198,7 @@ export class Segments implements OuterChanges {
     if (!this.#live.includes(segment)) this.#open(segment)
     this.#expireBelow(oldest)
     this.removeExpired()
-    if (!this.#set(segment, key, value)) return true
+    if (this.#setInLog(segment, key, value) || !this.#set(segment, key, value)) return true
     this.#arrivals?.times.push(time)
     this.#arrivals?.keys.push(key)
     return true
@@ -216,6 +220,8 @@ export class Segments implements OuterChanges {
 
   #stored(segment: number, key: string): Stored | undefined {
     if (segment < this.#firstSegment) return undefined
+    const log = this.#logWith(segment)
+    if (log !== undefined) return log.get(segment, key)
     const copy = this.#cachedSegments.get(segment)
     const value = copy?.entries.stored(key)
     if (value !== undefined || copy?.isComplete) return value
@@ -226,6 +232,7 @@ export class Segments implements OuterChanges {
   delete(time: number, key: string): void {
     this.time.observe(time)
     const segment = this.#segmentNumber(time)
+    if (this.#setInLog(segment, key, null)) return
     this.#beforeChange()
     this.#changeCount++
     if (this.#cachedSegments.get(segment)?.delete(key) !== false) this.#map.delete(longText(segment) + key)
@@ -237,9 +244,16 @@ export class Segments implements OuterChanges {
     const segments = this.#live.filter((segment) => segment >= first && segment <= last)
     const { group } = range
     for (const segment of range.reverse ? segments.reverse() : segments) {
+      const log = this.#logWith(segment)
+      if (log !== undefined) {
+        if (group !== undefined) yield* log.ofRecordKey(segment, group.prefix, range)
+        else yield* range.isUnordered ? log.inAnyOrder(segment) : log.inKeyOrder(segment, range)
+        continue
+      }
+
       const copy = this.#cachedSegments.get(segment)
       const filter = this.#filters.get(segment)
-      // A join mostly matches recent records. A partial copy finds them without sorting its keys or reading the disk.
+      // Reads mostly find recent entries. A partial copy finds them without sorting its keys or reading the disk.
       if (group !== undefined && copy === undefined && filter !== undefined)
         this.#cachedSegments.set(segment, new CachedSegment({ isComplete: false }))
 
@@ -320,7 +334,7 @@ export class Segments implements OuterChanges {
 
   /** The store may change between two steps, so each value is read when it is visited. */
   *#visit(visit: (key: string, value: Buffer) => void): Generator<void> {
-    for (const [key] of this.entries({ fromTime: 0, toTime: Number.POSITIVE_INFINITY })) {
+    for (const [key] of this.entries({ fromTime: 0, toTime: Number.POSITIVE_INFINITY, isUnordered: true })) {
       const value = this.get(this.#schema.time(key), key)
       if (value !== undefined) visit(key, value)
       yield
@@ -388,6 +402,7 @@ export class Segments implements OuterChanges {
     while (this.#live[0] < oldest) {
       this.#beforeChange()
       this.#filters.delete(this.#live[0])
+      this.#map.joinLog?.drop(this.#live[0])
       this.#cachedSegments.delete(this.#live.shift() as number)
       this.#firstSegment = oldest
       this.#hasExpiredSegments = true
@@ -397,11 +412,25 @@ export class Segments implements OuterChanges {
   }
 
   #open(segment: number): void {
-    if (this.#map instanceof DiskBytes) this.#cachedSegments.set(segment, new CachedSegment({ isComplete: true }))
-    if (this.#map instanceof DiskBytes && this.#suffixLength !== undefined)
-      this.#filters.set(segment, new GroupFilter())
+    if (this.#map.joinLog !== undefined) this.#map.joinLog.open(segment)
+    else if (this.#map instanceof DiskBytes) {
+      this.#cachedSegments.set(segment, new CachedSegment({ isComplete: true }))
+      if (this.#suffixLength !== undefined) this.#filters.set(segment, new GroupFilter())
+    }
     this.#live.push(segment)
     this.#live.sort((a, b) => a - b)
+  }
+
+  #logWith(segment: number): JoinLog | undefined {
+    const log = this.#map.joinLog
+    return log?.has(segment) ? log : undefined
+  }
+
+  /** Returns false if the segment is not in a join log. */
+  #setInLog(segment: number, key: string, value: Buffer | null): boolean {
+    const log = this.#logWith(segment)
+    log?.set(segment, { key, value }, this.time.value - this.#retentionMs)
+    return log !== undefined
   }
 
   /** Returns true when the key is new, and its whole segment is in memory. */

@@ -2,6 +2,7 @@
 // implements it on disk.
 import { compareText } from '@odradek/base'
 import { fromLatin1, lowerBound, toLatin1 } from './bytes.ts'
+import type { JoinLog } from './join/join-log.ts'
 import { KeyPage } from './key-page.ts'
 
 export interface Range {
@@ -28,6 +29,8 @@ export interface SortedBytes {
   readonly size: number
   /** True during a bulk load. Reads then miss the restored changes, so nothing may be deleted based on a read. */
   readonly isStaged?: boolean
+  /** Internal: holds the segments of a join's store that are not in this map. The storage commits both together. */
+  readonly joinLog?: JoinLog | undefined
   close(): void
 }
 

@@ -1,5 +1,6 @@
 // The storage of one task's stores, and the position of each store in its changelog.
 import { CheckpointDetails } from './checkpoint.ts'
+import { JOIN_FORMAT, JoinLog } from './join/join-log.ts'
 import { MemoryBytes, type SortedBytes } from './sorted-bytes.ts'
 import type { StoreBuilder } from './state-store.ts'
 
@@ -53,15 +54,32 @@ export async function commitInBackground(
 
 /** A map that is emptied by its storage instead of by its task, so that it can outlive the task. */
 class StoreBytes extends MemoryBytes {
-  isChanged = false
+  joinLog: JoinLog | undefined
+  #isChanged = false
+
+  get isChanged(): boolean {
+    return this.#isChanged || this.joinLog?.isChanged === true
+  }
+
+  onCommitted(): void {
+    this.#isChanged = false
+    if (this.joinLog !== undefined) this.joinLog.isChanged = false
+  }
+
+  detach(): StoreBytes {
+    const target = this.moveTo(new StoreBytes())
+    target.joinLog = this.joinLog
+    this.joinLog = undefined
+    return target
+  }
 
   override set(key: string, value: Buffer): void {
-    this.isChanged = true
+    this.#isChanged = true
     super.set(key, value)
   }
 
   override delete(key: string): void {
-    this.isChanged = true
+    this.#isChanged = true
     super.delete(key)
   }
 
@@ -69,6 +87,7 @@ class StoreBytes extends MemoryBytes {
 
   clear(): void {
     super.close()
+    this.joinLog?.clear()
   }
 }
 
@@ -85,10 +104,11 @@ export class MemoryStorage implements TaskStorage {
   readonly memory: MemoryStorage = this
   readonly #stores = new Map<string, MemoryStore>()
 
-  open({ name }: StoreBuilder, part?: string): SortedBytes {
+  open({ name, format }: StoreBuilder, part?: string): SortedBytes {
     const { maps } = this.#store(name)
     const map = maps.get(part) ?? new StoreBytes()
     maps.set(part, map)
+    if (format === JOIN_FORMAT) map.joinLog ??= new JoinLog()
     return map
   }
 
@@ -113,7 +133,7 @@ export class MemoryStorage implements TaskStorage {
       const store = this.#stores.get(name)
       if (store === undefined || store.maps.size === 0) continue
       store.checkpoint = String(checkpoint)
-      for (const map of store.maps.values()) map.isChanged = false
+      for (const map of store.maps.values()) map.onCommitted()
     }
   }
 
@@ -124,7 +144,7 @@ export class MemoryStorage implements TaskStorage {
       const store = this.#stores.get(name)
       if (store?.checkpoint === undefined || [...store.maps.values()].some(({ isChanged }) => isChanged)) continue
       // An asynchronous call of the closed task may still write to the old maps.
-      const maps = new Map([...store.maps].map(([part, map]) => [part, map.moveTo(new StoreBytes())]))
+      const maps = new Map([...store.maps].map(([part, map]) => [part, map.detach()]))
       detached.set(name, { ...store, maps })
       this.#stores.delete(name)
     }

@@ -184,6 +184,14 @@ export abstract class WindowBase<K, Raw, V>
     return this.fetchAll(0, LONG_MAX)
   }
 
+  /** Internal: like `all`, but the store of a join does not have to sort its keys first. */
+  *inAnyOrder(): IterableIterator<[Windowed<K>, V]> {
+    const fromTime = Math.max(this.#oldest, 0)
+    for (const [key, bytes] of this.#segments.entries({ fromTime, toTime: LONG_MAX, isUnordered: true })) {
+      if (schema.time(key) >= fromTime) yield [this.#windowed(key), this.decode(bytes)]
+    }
+  }
+
   restore({ key, value, timestamp, headers }: ChangelogRecord): void {
     const text = toLatin1(key)
     const start = longIn(text, text.length - SUFFIX)

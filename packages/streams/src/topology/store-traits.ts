@@ -1,4 +1,5 @@
 // What a DSL operator knows about the contents of its store, beyond what the store's builder records.
+import { JOIN_FORMAT } from '../state/join/join-log.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 
 interface StoreTraits {
@@ -9,14 +10,13 @@ interface StoreTraits {
 
 const operatorTraits = new WeakMap<StoreBuilder, StoreTraits>()
 
-const joinStores = new WeakSet<StoreBuilder>()
-
 const KIND_BY_FORMAT = new Map([
   ['keyValue', 'key-value'],
   ['timestampedKeyValue', 'key-value'],
   ['keyValueWithHeaders', 'key-value'],
   ['versionedKeyValue', 'key-value'],
   ['window', 'window'],
+  [JOIN_FORMAT, 'window'],
   ['timestampedWindow', 'window'],
   ['windowWithHeaders', 'window'],
   ['session', 'session'],
@@ -26,16 +26,6 @@ const KIND_BY_FORMAT = new Map([
 
 export function setStoreTraits(store: StoreBuilder | undefined, traits: StoreTraits): void {
   if (store !== undefined) operatorTraits.set(store, traits)
-}
-
-/** Flags the window store of one side of a stream-stream join. */
-export function asJoinStore<B extends StoreBuilder>(store: B): B {
-  joinStores.add(store)
-  return store
-}
-
-export function isJoinStore(store: StoreBuilder): boolean {
-  return joinStores.has(store)
 }
 
 /** Undefined for a custom store. */

@@ -6,7 +6,7 @@ import { systemErrorCode } from '../disk-error.ts'
 import { FILE_IN_USE, patientDisk } from '../patient-disk.ts'
 import type { Disk, DiskFile, Logger, OpenMode } from '../ports.ts'
 import { nodeClock, nodeTimers } from './clock.ts'
-import { NodeFile, type NodeFileOptions, runInLane, toFileStat } from './file.ts'
+import { blockingDisk, NodeFile, type NodeFileOptions, runInLane, toFileStat } from './file.ts'
 import { isolateDirectories } from './isolated-disk.ts'
 import { type LinuxCalls, loadLinuxCalls } from './linux-calls.ts'
 import type { LoopWatch } from './loop-watch.ts'
@@ -54,6 +54,7 @@ export function createNodeDisk(logger?: Logger, { zeroCopy = false, watch }: Nod
   }
   const disk: Disk = {
     ...stateless,
+    blocking: blockingDisk,
     open(path, mode) {
       const options = { watch, onBlocked, linuxCalls }
       // New files are created in recently used directories. Looking up an existing file may need disk I/O.

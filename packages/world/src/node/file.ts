@@ -3,8 +3,9 @@
 // would then go to another file.
 
 import * as fs from 'node:fs'
+import { dirname } from 'node:path'
 import { createDiskError } from '../disk-error.ts'
-import type { DiskError, DiskFile, FileStat, PageCache } from '../ports.ts'
+import type { BlockingDisk, DiskError, DiskFile, FileStat, PageCache } from '../ports.ts'
 import { WRITTEN } from '../written.ts'
 import { nodeScheduler } from './clock.ts'
 import type { LinuxCalls } from './linux-calls.ts'
@@ -226,4 +227,45 @@ function dropBytes(buffers: readonly Buffer[], bytes: number): readonly Buffer[]
   const left = buffers.slice(first)
   if (skip > 0) left[0] = left[0].subarray(skip)
   return left
+}
+
+export const blockingDisk: BlockingDisk = {
+  open(path) {
+    const fd = fs.openSync(path, 'r')
+    return {
+      read(position, target) {
+        let done = 0
+        for (let bytes = -1; bytes !== 0 && done < target.length; done += bytes)
+          bytes = fs.readSync(fd, target, done, target.length - done, position + done)
+        return done
+      },
+      close: () => fs.closeSync(fd)
+    }
+  },
+
+  writeDurably(path, position, buffers) {
+    withDescriptor(path, fs.constants.O_RDWR | fs.constants.O_CREAT, (fd) => {
+      let start = position
+      for (const buffer of buffers) {
+        for (let done = 0; done < buffer.length; ) {
+          const bytes = fs.writeSync(fd, buffer, done, buffer.length - done, start + done)
+          if (bytes === 0) throw createDiskError('EIO', 'the kernel wrote nothing', path)
+          done += bytes
+        }
+        start += buffer.length
+      }
+      fs.fdatasyncSync(fd)
+    })
+    // On Windows, the sync of the file has also flushed the journal of its folder.
+    if (position === 0 && process.platform !== 'win32') withDescriptor(dirname(path), 'r', fs.fsyncSync)
+  }
+}
+
+function withDescriptor(path: string, flags: fs.OpenMode, use: (fd: number) => void): void {
+  const fd = fs.openSync(path, flags, 0o644)
+  try {
+    use(fd)
+  } finally {
+    fs.closeSync(fd)
+  }
 }

@@ -5,6 +5,7 @@ import { assert } from '@odradek/base'
 import { fromLatin1, toLatin1 } from '../bytes.ts'
 import { ChangeList } from '../change-list.ts'
 import type { CheckpointDetails } from '../checkpoint.ts'
+import type { JoinLog } from '../join/join-log.ts'
 import {
   type Entry,
   inOrder,
@@ -102,6 +103,7 @@ export class DiskBytes implements SortedBytes {
   #batch: Batch | undefined
   outer: OuterChanges | undefined
   owner: MapOwner | undefined
+  joinLog: JoinLog | undefined
   isStaged = false
   /** Staged entries below this key have expired, and are not written. */
   expiredBelow = ''
@@ -362,6 +364,7 @@ export class DiskBytes implements SortedBytes {
 
   clear(): void {
     this.outer?.onCleared()
+    this.joinLog?.clear()
     this.expiredBelow = ''
     this.#discardChanges()
     this.#disk.clear()

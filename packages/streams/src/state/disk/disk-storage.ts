@@ -1,12 +1,16 @@
-// Stores on disk. Each task has a folder with one LMDB environment, which has one database for each map. The `lmdb`
-// package is optional.
+// Stores on disk. Each task has a folder with one LMDB environment, which has one database for each map, and with the
+// files of its join logs. The `lmdb` package is optional.
 
 import { assert, errorText } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { TimeSlices } from '../../thread/time-slices.ts'
-import { CheckpointDetails, decideReuse } from '../checkpoint.ts'
+import { fromLatin1, longText } from '../bytes.ts'
+import { CheckpointDetails, decideReuse, listedJoinFiles } from '../checkpoint.ts'
+import type { FileWrite } from '../join/join-file.ts'
+import { JoinFolder } from '../join/join-folder.ts'
+import { JOIN_FORMAT, type JoinLog } from '../join/join-log.ts'
 import type { SortedBytes } from '../sorted-bytes.ts'
 import type { StoreBuilder } from '../state-store.ts'
 import { type Checkpoints, MemoryStorage, type TaskStorage } from '../task-storage.ts'
@@ -31,6 +35,8 @@ type Put = readonly [database: Database, key: Buffer, text: string]
 interface Pending {
   readonly maps: readonly DiskBytes[]
   readonly moved: readonly Put[]
+  /** They must be durable before `moved`. */
+  readonly joinWrites: ReadonlyMap<number, FileWrite>
 }
 
 interface OpenOptions {
@@ -38,6 +44,8 @@ interface OpenOptions {
   readonly held?: Lock
   /** The stores in the folder that no topic can restore. */
   readonly unlogged?: readonly string[]
+  /** For tests: the number of entries in a file of a join log. */
+  readonly joinRowsMax?: number
 }
 
 export const STORES_FILE = 'stores.mdb'
@@ -61,6 +69,8 @@ const NOTHING_READ = /^(0|\S+( 0)+)$/
  * store.
  */
 const INCOMPLETE = 'incomplete'
+/** The format of a join's store whose entries are all in its sorted map. Every release reads it. */
+const WINDOW_FORMAT = 'window'
 
 export class DiskStorage implements TaskStorage {
   readonly #root: RootDatabase
@@ -77,6 +87,8 @@ export class DiskStorage implements TaskStorage {
   readonly memory = new MemoryStorage()
   readonly #release: () => Promise<void>
   readonly #staging: Staging
+  readonly #joins: JoinFolder
+  readonly #world: World
   readonly #slices: TimeSlices
   readonly #hasWriterThread: boolean
   readonly #closing = new AbortController()
@@ -86,6 +98,8 @@ export class DiskStorage implements TaskStorage {
     this.#slices = new TimeSlices(world)
     this.#hasWriterThread = world.isSimulated !== true
     this.#staging = new Staging(world.disk, folder, this.#slices)
+    this.#joins = new JoinFolder(world.disk, folder)
+    this.#world = world
     this.#folder = folder
     this.#root = root
     this.#positions = this.#database('positions')
@@ -99,7 +113,8 @@ export class DiskStorage implements TaskStorage {
    * Throws INVALID_CONFIG when `lmdb` is not installed. Waits for the lock of the folder. A truncated file starts
    * empty.
    */
-  static async open(world: World, folder: string, { held, unlogged = [] }: OpenOptions = {}): Promise<DiskStorage> {
+  static async open(world: World, folder: string, options: OpenOptions = {}): Promise<DiskStorage> {
+    const { held, unlogged = [], joinRowsMax } = options
     const lock = held ?? (await acquireLock(world, folder))
     let root: RootDatabase | undefined
     try {
@@ -107,6 +122,8 @@ export class DiskStorage implements TaskStorage {
       root = await openEnvironment(folder)
       const storage = new DiskStorage(world, folder, root, () => lock.release())
       await storage.#staging.deleteAll()
+      storage.#joins.rowsMax = joinRowsMax
+      await storage.#joins.start(storage.#listedJoinFiles())
       return storage
     } catch (error) {
       await root?.close().catch(() => undefined)
@@ -118,7 +135,7 @@ export class DiskStorage implements TaskStorage {
   get unwrittenBytes(): number {
     let bytes = 0
     for (const maps of this.#maps.values()) {
-      for (const map of maps) bytes += map.unwrittenBytes
+      for (const map of maps) bytes += map.unwrittenBytes + (map.joinLog?.unwrittenBytes ?? 0)
     }
     return bytes
   }
@@ -140,6 +157,10 @@ export class DiskStorage implements TaskStorage {
 
   open(store: StoreBuilder, part: string | undefined, isRestorable = store.changelog !== undefined): SortedBytes {
     if (!store.isPersistent) return this.memory.open(store, part)
+    const hasLog = store.format === JOIN_FORMAT && isRestorable && this.#world.disk.blocking !== undefined
+    const format = store.format === JOIN_FORMAT && !hasLog ? WINDOW_FORMAT : store.format
+    if (format === WINDOW_FORMAT && !isRestorable) this.#moveJoinLogToMap(store.name)
+
     const name = `store:${store.name}${part === undefined ? '' : `:${part}`}`
     const map = new DiskBytes(this.#openMap(name))
     this.#maps.set(store.name, [...(this.#maps.get(store.name) ?? []), map])
@@ -147,10 +168,16 @@ export class DiskStorage implements TaskStorage {
     const details = this.details(store.name, position)
     map.owner = { details, hasChangelog: isRestorable, clear: () => this.clear(store.name) }
 
-    const layout = { stored: this.#formats.getBinary(Buffer.from(store.name))?.toString(), current: store.format }
-    const decision = decideReuse({ hasChangelog: isRestorable, isUnreadable: !CHECKPOINT.test(position), layout })
+    const layout = { stored: this.#storedFormat(store.name), current: format }
+    const isLogDamaged = hasLog && !this.#openJoinLog(store.name, map)
+    const decision = decideReuse({
+      hasChangelog: isRestorable,
+      isUnreadable: isLogDamaged || !CHECKPOINT.test(position),
+      // The segments in the sorted map stay there until they expire.
+      layout: hasLog && layout.stored === WINDOW_FORMAT ? undefined : layout
+    })
     if (layout.current !== undefined && layout.stored !== layout.current) {
-      if (decision === 'reuse' && layout.stored !== undefined) {
+      if (!isRestorable && layout.stored !== undefined) {
         const message = `The store ${store.name} in ${this.#folder} was a ${layout.stored} store and is a ${layout.current} store now, and has no changelog to be restored from: give it another name, or delete the folder`
         throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: STATE_STORE_FAILED, message, retriable: false })
       }
@@ -160,6 +187,65 @@ export class DiskStorage implements TaskStorage {
     if (decision !== 'reuse') this.#discarded.add(store.name)
     if (this.#discarded.has(store.name)) this.clear(store.name)
     return map
+  }
+
+  #storedFormat(store: string): string | undefined {
+    return this.#formats.getBinary(Buffer.from(store))?.toString()
+  }
+
+  /** Returns false if the map has received an empty log instead of its damaged one. */
+  #openJoinLog(store: string, map: DiskBytes): boolean {
+    let log: JoinLog | undefined
+    try {
+      log = this.#loadJoinLog(store, this.details(store))
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error
+      const message = `The store ${store} in ${this.#folder} is restored from its changelog: ${error.message}`
+      this.#world.logger.log('WARN', 'odradek.streams', message)
+    }
+    map.joinLog = log ?? this.#joins.load(undefined)
+    this.#joins.logs.set(store, map.joinLog)
+    return log !== undefined
+  }
+
+  /** Throws a RangeError if the log is damaged. */
+  #loadJoinLog(store: string, { joinLog }: CheckpointDetails): JoinLog {
+    const hasPosition = this.#positions.getBinary(Buffer.from(store)) !== undefined
+    if (joinLog === undefined && hasPosition && this.#storedFormat(store) === JOIN_FORMAT)
+      throw new RangeError('its checkpoint lists no files')
+    return this.#joins.load(joinLog)
+  }
+
+  /**
+   * For a store that is not open, and whose changelog may have been disabled. Its only copy must be in LMDB, where an
+   * earlier release finds it, and where one transaction can move it.
+   */
+  #moveJoinLogToMap(store: string): void {
+    if (this.#storedFormat(store) !== JOIN_FORMAT) return
+    const position = this.#positions.getBinary(Buffer.from(store))?.toString() ?? '0'
+    const details = CheckpointDetails.decode(this.#formats.getBinary(detailsKey(store))?.toString(), position)
+    const map = this.#openMap(`store:${store}`)
+    try {
+      const log = this.#loadJoinLog(store, details)
+      details.joinLog = undefined
+      this.#root.transactionSync(() => {
+        for (const segment of log.segmentNumbers()) {
+          for (const [key, value] of log.inAnyOrder(segment)) map.put(fromLatin1(longText(segment) + key), value)
+        }
+        this.#formats.put(keyOfFormat(store), Buffer.from(WINDOW_FORMAT))
+        this.#formats.put(detailsKey(store), Buffer.from(details.encode(position) ?? '{}'))
+      })
+    } catch (cause) {
+      throw cause instanceof RangeError ? openFailure(this.#folder, cause) : this.#writeFailure(cause)
+    }
+  }
+
+  #listedJoinFiles(): number[] {
+    return this.storeNames().flatMap((store) => listedJoinFiles(this.#formats.getBinary(detailsKey(store))?.toString()))
+  }
+
+  #deleteUnlistedJoinFiles(): void {
+    if (this.#joins.hasFiles) this.#joins.deleteExcept(this.#listedJoinFiles())
   }
 
   details(store: string, position?: string): CheckpointDetails {
@@ -185,7 +271,8 @@ export class DiskStorage implements TaskStorage {
   }
 
   hasDurableEntries(store: string): boolean {
-    return this.#maps.get(store)?.some((map) => map.hasDurableEntries()) ?? false
+    const hasFiles = this.#details.get(store)?.joinLog?.files.length
+    return Boolean(hasFiles || this.#maps.get(store)?.some((map) => map.hasDurableEntries()))
   }
 
   isStaged(store: string): boolean {
@@ -198,12 +285,14 @@ export class DiskStorage implements TaskStorage {
     this.memory.commit(checkpoints)
     try {
       this.#commitSync(this.#unstaged(checkpoints))
+      this.#deleteUnlistedJoinFiles()
     } catch (cause) {
       throw this.#writeFailure(cause)
     }
   }
 
-  #commitSync({ maps, moved }: Pending): void {
+  #commitSync({ maps, moved, joinWrites }: Pending): void {
+    this.#joins.writeBlocking(joinWrites)
     if (!maps.some((map) => map.isChanged) && moved.length === 0) return
     this.#root.transactionSync(() => {
       for (const map of maps) map.commit()
@@ -244,15 +333,17 @@ export class DiskStorage implements TaskStorage {
       if (!bulkLoading.has(store) || (await this.#staging.isShortOfSpace())) await this.#merge(store, checkpoints)
     }
     await this.#staging.deleteDropped()
+    this.#deleteUnlistedJoinFiles()
   }
 
-  async #commitInBatch({ maps, moved }: Pending): Promise<void> {
+  async #commitInBatch(pending: Pending): Promise<void> {
+    const { maps, moved, joinWrites } = pending
     const changed = maps.filter((map) => map.isChanged)
-    if (changed.length === 0 && moved.length === 0) return
-    if (!this.#hasWriterThread || !changed.every((map) => map.canCommitInBatch))
-      return this.#commitSync({ maps, moved })
+    if (changed.length === 0 && moved.length === 0) return this.#joins.write(joinWrites)
+    if (!this.#hasWriterThread || !changed.every((map) => map.canCommitInBatch)) return this.#commitSync(pending)
 
     for (const copying of changed.map((map) => map.beginBatch())) await this.#slices.run(copying)
+    await this.#joins.write(joinWrites)
 
     let completions: (() => void)[] = []
     await this.#writeBatch(() => {
@@ -284,11 +375,14 @@ export class DiskStorage implements TaskStorage {
     this.#staging.drop(store)
   }
 
+  /** The join log of a staged store is written too. Its previous checkpoint ignores the new bytes. */
   #unstaged(checkpoints: Checkpoints): Pending {
+    for (const [store, log] of this.#joins.logs) this.details(store).joinLog = log.checkpoint()
     const stores = [...this.#details.keys()].filter((store) => !this.isStaged(store))
     return {
       maps: stores.flatMap((store) => this.#maps.get(store) ?? []),
-      moved: this.#movedCheckpoints(checkpoints, stores)
+      moved: this.#movedCheckpoints(checkpoints, stores),
+      joinWrites: this.#joins.pendingWrites()
     }
   }
 
@@ -345,6 +439,7 @@ export class DiskStorage implements TaskStorage {
    */
   moveStore(store: string, target: DiskStorage): void {
     if (target.storeNames().includes(store)) return
+    this.#moveJoinLogToMap(store)
 
     const names = this.#mapNames().get(store) ?? []
     const maps = names.map((name) => ({ from: this.#database(name), to: target.#database(name) }))
@@ -426,6 +521,7 @@ export class DiskStorage implements TaskStorage {
     await this.#batch?.catch(() => undefined)
     // The next open deletes whatever remains.
     await this.#staging.deleteAll().catch(() => undefined)
+    await this.#joins.close()
     await this.memory.close()
     await this.#root.close()
     await this.#release()
@@ -463,6 +559,9 @@ async function dropIfTruncated(world: World, folder: string, unlogged: readonly 
 /** The caller has the lock of the folder. */
 export async function deleteStores(world: World, folder: string): Promise<void> {
   for (const file of [STORES_FILE, `${STORES_FILE}-lock`]) await world.disk.removeTree(`${folder}/${file}`)
+  const joins = new JoinFolder(world.disk, folder)
+  await joins.start([])
+  await joins.close()
 }
 
 async function openEnvironment(folder: string): Promise<RootDatabase> {

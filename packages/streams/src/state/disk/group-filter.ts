@@ -1,4 +1,4 @@
-// A Bloom filter of the record keys in one segment of a store on disk. Most reads of a join find nothing, and the
+// A Bloom filter of the record keys in one segment of a store on disk. Many reads find nothing, and the
 // filter answers them without a search of the disk. It may report a key that was never added, but misses none.
 import { hashKey, keySeed } from '../key-table.ts'
 
@@ -38,7 +38,7 @@ export class GroupFilter {
 }
 
 /** All bits of a key are in one word, so a level costs one memory access. A shift uses the low 5 bits of its count. */
-function wordBits(hash: number): number {
+export function wordBits(hash: number): number {
   const mixed = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
   return (1 << (mixed >>> 27)) | (1 << (mixed >>> 22)) | (1 << (mixed >>> 17)) | (1 << (mixed >>> 12))
 }
