@@ -43,6 +43,7 @@ import { storageLogMutants } from './by-package/storage-log.ts'
 import { storageManagerMutants } from './by-package/storage-manager.ts'
 import { streamsMutants } from './by-package/streams.ts'
 import { streamsEventTimeMutants } from './by-package/streams-event-time.ts'
+import { streamsJoinMutants } from './by-package/streams-join.ts'
 import { streamsRetentionMutants } from './by-package/streams-retention.ts'
 import { streamsThreadMutants } from './by-package/streams-thread.ts'
 import { transportMutants } from './by-package/transport.ts'
@@ -94,6 +95,7 @@ export const allMutants: readonly Mutant[] = [
   ...storageManagerMutants,
   ...storageMutants,
   ...streamsEventTimeMutants,
+  ...streamsJoinMutants,
   ...streamsRetentionMutants,
   ...streamsThreadMutants,
   ...streamsMutants,

@@ -39,6 +39,7 @@ import { journal } from './storage/journal.ts'
 import { producerGaps } from './storage/producer-gaps.ts'
 import { savedRetention } from './storage/saved-retention.ts'
 import { coverage } from './streams/coverage.ts'
+import { joinLogs } from './streams/join-logs.ts'
 import { watermarks } from './streams/watermarks.ts'
 import { successors } from './successors.ts'
 import { tables } from './tables.ts'
@@ -83,6 +84,7 @@ export const dataFormats = [
   changelogs,
   coverage,
   watermarks,
+  joinLogs,
   successors,
   producerEpochs,
   outbox,

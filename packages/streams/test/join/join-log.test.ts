@@ -102,7 +102,7 @@ class Subject {
   }
 
   files(): string[] {
-    return readdirSync(this.folder).flatMap((name) => (name.includes('-join-') ? join(this.folder, name) : []))
+    return readdirSync(this.folder).flatMap((name) => (name.includes('.mdb-join-') ? join(this.folder, name) : []))
   }
 
   /** The unexpired entries, in the order of Java's segments and keys. */

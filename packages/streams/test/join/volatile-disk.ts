@@ -32,7 +32,7 @@ export class VolatileDisk {
 
     this.disk = {
       ...real,
-      open: (path, mode) => (path.includes('-join-') ? open(path) : real.open(path, mode)),
+      open: (path, mode) => (path.includes('.mdb-join-') ? open(path) : real.open(path, mode)),
       syncDir: async () => {
         this.#step()
         this.#unnamed.clear()
