@@ -17,7 +17,7 @@ const PIECE_BYTES = 256 * 1024
 /** Half of the console's limit for a request, because JSON escapes quotes and line breaks. */
 const WHOLE_BYTES_MAX = 10 * 1024 * 1024
 /** An array, or an object whose first line is incomplete. */
-const JSON_DOCUMENT = /^\s*(\[|\{[ \t]*\r?\n)/
+const JSON_DOCUMENT = /^\s*(\[|\{[ \t]*[\r\n])/
 
 export async function openFile(file: File): Promise<ImportFile> {
   const head = new Uint8Array(await file.slice(0, PIECE_BYTES).arrayBuffer())
@@ -29,7 +29,9 @@ export async function openFile(file: File): Promise<ImportFile> {
 
   const isCsv = /\.[ct]sv$/i.test(file.name) || !(/\.(nd)?jsonl?$/i.test(file.name) || /^\s*[[{]/.test(start))
   const format = isCsv ? 'csv' : JSON_DOCUMENT.test(start) ? 'json' : 'jsonl'
-  if (format === 'jsonl') return { format, encoding: unicode, pieces: () => readLines(file, unicode) }
+  const lineEnd = start.includes('\r') && !start.includes('\n') ? '\r' : '\n'
+  if (format === 'jsonl')
+    return { format, encoding: unicode, pieces: () => readLines(file, { encoding: unicode, lineEnd }) }
   if (file.size > WHOLE_BYTES_MAX)
     throw new Error('CSV and JSON files can have at most 10 MiB here. Use JSON lines, or odradek produce.')
 
@@ -57,7 +59,10 @@ function decode(decoder: InstanceType<typeof TextDecoder>, bytes: ArrayBuffer, s
   }
 }
 
-async function* readLines(file: File, encoding: string): AsyncGenerator<Piece> {
+async function* readLines(
+  file: File,
+  { encoding, lineEnd }: { encoding: string; lineEnd: string }
+): AsyncGenerator<Piece> {
   const decoder = new TextDecoder(encoding, { fatal: true })
   let rest = ''
   let firstLine = 1
@@ -65,7 +70,7 @@ async function* readLines(file: File, encoding: string): AsyncGenerator<Piece> {
     const isLast = at + PIECE_BYTES >= file.size
     const text = decode(decoder, await file.slice(at, at + PIECE_BYTES).arrayBuffer(), !isLast)
     if (text === undefined) throw notUtf8()
-    const lines = (rest + text).split('\n')
+    const lines = (rest + text).split(lineEnd)
     rest = isLast && lines.at(-1) !== '' ? '' : (lines.pop() as string)
     if (lines.length > 0) yield { lines: lines.join('\n'), firstLine, nextLine: firstLine + lines.length }
     firstLine += lines.length

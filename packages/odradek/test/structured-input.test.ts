@@ -56,8 +56,35 @@ const texts = async (lines: AsyncIterable<readonly Buffer[]>) => (await Array.fr
 
 test('rows with bars, or below a title, do not become one cell', async () => {
   assert.deepEqual(await texts(csvLines(bytewise('id|name\n1|tea\n'))), ['{"id":"1","name":"tea"}'])
-  await assert.rejects(texts(csvLines(bytewise('Sales\n\nid;name\n1;tea\n'))), /remove a title/)
+  await assert.rejects(texts(csvLines(bytewise('Sales\nid;name\n1;tea\n'))), /remove a title/)
   assert.deepEqual(await texts(csvLines(bytewise('sep=,\nnote\na;b\n'))), ['{"note":"a;b"}'])
+})
+
+async function readNoted(text: string): Promise<string[]> {
+  const notes: string[] = []
+  const lines = await texts(csvLines(bytewise(text), undefined, { warn: (note) => notes.push(note) }))
+  return [...lines, ...notes]
+}
+
+test('a title is skipped with a note, unless it could be the name of a column', async () => {
+  for (const title of ['Sales\r\n\r\n', '"Sales, net";;\n;;\n', 'Sales;;\nMay;;\n', '# Exported: today\n# By: Ann\n']) {
+    assert.deepEqual(await readNoted(`${title}id;name;town\n1;tea;Bonn\n`), [
+      '{"id":"1","name":"tea","town":"Bonn"}',
+      'The title above row 3 is skipped'
+    ])
+  }
+  assert.deepEqual(await readNoted('name\n\ntea\ncake'), ['{"name":"tea"}', '{"name":"cake"}'])
+  await assert.rejects(rows('Sales\n\nid,name\n1,tea\n2\n'), /Row 5 has 1 cell/)
+  for (const text of ['name\n\nLee, Ann\nOtt, Bo\n', 'id,,\n1,a,b\n2,c,d\n', 'Who,,Sum\nid,name,total\n1,a,2\n'])
+    await assert.rejects(rows(text), /remove a title/)
+  await assert.rejects(rows('```csv\nid,name\n1,tea\n```\n'), /code fence/)
+})
+
+test('rows of units and totals are kept, with a note', async () => {
+  const read = await readNoted('name,weight\n,kg\ntea,2\nTotal,2\n')
+  assert.equal(read.length, 5)
+  assert.match(read.slice(3).join(), /^Record 1 .* units.*Record 3 .* totals/)
+  assert.equal((await readNoted('name,weight\n,1\nTotal,2\ntea,3\n')).length, 3)
 })
 
 test('indented JSON gives a record for each object, with its digits', async () => {

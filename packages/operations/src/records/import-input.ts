@@ -120,7 +120,7 @@ async function* toChunks(bytes: Buffer): AsyncGenerator<Buffer> {
 }
 
 async function* toLines(text: string): AsyncGenerator<Buffer[]> {
-  const lines = text.split(/\r?\n/, LINES_MAX + 1)
+  const lines = text.split(text.includes('\n') ? /\r?\n/ : '\r', LINES_MAX + 1)
   if (lines.length > LINES_MAX) throw tooManyLines()
   yield lines.map((line) => Buffer.from(line))
 }

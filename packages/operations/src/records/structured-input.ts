@@ -5,6 +5,10 @@ import { closest, counted, JsonSplitter, OdradekError, parseExactJson } from '@o
 import type { InputRecord } from './record-json.ts'
 
 const ROW_BYTES_MAX = 16 << 20
+const HEAD_BYTES_MAX = 65_536
+const TITLE_ROWS_MAX = 10
+/** One row with its line end. A quoted cell may contain line ends. */
+const ROW = /(?:"[^"]*"|[^"\r\n])*(?:\r\n|[\r\n])/gy
 const LINE_END = Buffer.from('\n')
 const DELIMITERS = [',', ';', '\t', '|']
 const NOT_UTF8 = 'it is not UTF-8, or UTF-16 with a byte order mark: save the file as UTF-8, or pipe it through iconv'
@@ -112,8 +116,9 @@ export async function* csvLines(
 ): AsyncGenerator<readonly Buffer[]> {
   const { parse } = await import('csv-parse')
   const chunks = input[Symbol.asyncIterator]()
-  const { head, delimiter, isNamed } = await readHead(chunks)
+  const { head, delimiter, isNamed, titleRows } = await readHead(chunks)
   if (isWide(head)) throw invalid(`Row 1: ${NOT_UTF8}`)
+  if (titleRows > 0) warn?.(`The title above row ${titleRows + 1} is skipped`)
   const parser = parse({
     delimiter,
     encoding: null,
@@ -125,8 +130,9 @@ export async function* csvLines(
   })
   const source = Readable.from(prependChunk(head, chunks)).on('error', (error) => parser.destroy(error))
   let names: string[] | undefined
-  let hasRecords = false
-  let rowNumber = 0
+  let recordCount = 0
+  let previous: readonly string[] = []
+  let rowNumber = titleRows
   let mayWarn = !trims
   const read = (name: string, cell: string): string =>
     numbers?.has(name)
@@ -140,8 +146,10 @@ export async function* csvLines(
       // Spreadsheets save the empty rows and columns that once had content.
       const width = cells.findLastIndex((cell) => cell.trim() !== '') + 1
       if (width === 0) continue
-      if (names?.length === 1 && !isNamed && !hasRecords) rejectTitleRow(cells[0], delimiter)
-      hasRecords = names !== undefined
+      if (names?.length === 1 && !isNamed && recordCount === 0) rejectTitleRow(cells[0], delimiter)
+      if (names !== undefined && ++recordCount === 2 && isUnitsRow(previous, cells))
+        warn?.('Record 1 looks like a row of units, and is sent like the others')
+      previous = cells
       if (mayWarn && names?.some((name, at) => at > 0 && cells[at] && !numbers?.has(name)) && isSpaced(cells)) {
         mayWarn = false
         warn?.(`Row ${rowNumber} has a space after each separator, which is kept in the values: --trim removes it`)
@@ -149,7 +157,7 @@ export async function* csvLines(
       if (names === undefined) names = columnNames(cells.slice(0, width))
       else if (width > names.length || cells.length < names.length)
         throw invalid(
-          `Row ${rowNumber} has ${counted(Math.max(width, cells.length), 'cell')}, and the header row has ${names.length}${names.length === 1 ? ': remove a title above the names of the columns' : ''}`
+          `Row ${rowNumber} has ${counted(Math.max(width, cells.length), 'cell')}, and the header row has ${names.length}${recordCount === 1 || names.length === 1 ? ': remove a title above the names of the columns, if there is one' : ''}`
         )
       else
         yield [
@@ -158,11 +166,29 @@ export async function* csvLines(
           )
         ]
     }
+    if (recordCount > 1 && isTotalsRow(previous))
+      warn?.(`Record ${recordCount} looks like a row of totals, and is sent like the others`)
   } catch (error) {
     throw toInputError(error)
   } finally {
     source.destroy()
   }
+}
+
+const isNumeric = (cell: string): boolean => /^\s*[+-]?\d[\d.,\s]*$/.test(cell)
+
+/** Its first cell is empty, and it has text only above numbers. */
+const isUnitsRow = (cells: readonly string[], below: readonly string[]): boolean =>
+  cells[0] === '' && cells.every((cell, at) => cell === '' || (!isNumeric(cell) && isNumeric(below[at] ?? '')))
+
+/** It has a label such as Total, and otherwise only numbers. */
+function isTotalsRow(cells: readonly string[]): boolean {
+  const [label, ...rest] = cells.filter((cell) => cell.trim() !== '')
+  return (
+    /^\s*(grand |sub)?(tota(a?l|le|ls)|sum(me|ma)?|gesamt\w*):?\s*$/i.test(label) &&
+    rest.length > 0 &&
+    rest.every(isNumeric)
+  )
 }
 
 function isSpaced(cells: readonly string[]): boolean {
@@ -227,27 +253,78 @@ function columnNames(cells: readonly string[]): string[] {
   const wrong = names.findIndex((name, at) => name === '' || names.indexOf(name) < at)
   if (wrong >= 0)
     throw invalid(
-      `The first row must name each column once, and column ${wrong + 1} has ${names[wrong] ? `the name ${names[wrong]} again` : 'no name'}`
+      `The first row must name each column once, and column ${wrong + 1} has ${names[wrong] ? `the name ${names[wrong]} again` : 'no name'}${names[wrong] ? '' : ': name it, or remove a title or a row of groups above the names'}`
     )
   return names
 }
 
-/** The delimiter comes from Excel's `sep=;` line, or else is the most frequent unquoted delimiter in the first row. */
-async function readHead(
-  chunks: AsyncIterator<Uint8Array>
-): Promise<{ head: Buffer; delimiter: string; isNamed: boolean }> {
-  let head = Buffer.alloc(0)
-  const firstRow = () => /^[\r\n]*((?:"[^"]*"|[^"\r\n])+)[\r\n]/.exec(head.toString('latin1', 0, 65_536))?.[1]
-  while (firstRow() === undefined && head.length < 65_536) {
+interface Head {
+  /** The bytes that were read, with empty lines in place of a title. */
+  readonly head: Buffer
+  readonly delimiter: string
+  readonly isNamed: boolean
+  readonly titleRows: number
+}
+
+/** The delimiter comes from Excel's `sep=;` line, or else is the most frequent unquoted delimiter in the header row. */
+async function readHead(chunks: AsyncIterator<Uint8Array>): Promise<Head> {
+  let bytes = Buffer.alloc(0)
+  let isComplete = false
+  for (;;) {
+    const text = bytes.toString('latin1', 0, HEAD_BYTES_MAX)
+    const [sepLine = '', named] = /^"?sep=(.)"?(?:\r\n|[\r\n])/i.exec(text) ?? []
+    const rows = Array.from(`${text.slice(sepLine.length)}${isComplete ? '\n' : ''}`.matchAll(ROW), ([row]) => row)
+    const at = findHeader(rows, named)
+    if (at !== undefined || isComplete) {
+      if (rows[0]?.startsWith('```')) throw invalid('Line 1 is a Markdown code fence: remove the lines with ```')
+
+      const title = rows.slice(0, at ?? 0)
+      const hasTitle = title.some((row) => /[^\s,;|]/.test(row))
+      const header = rows.slice(title.length).find((row) => row.trim() !== '') ?? text
+      const rest = bytes.subarray(sepLine.length + title.join('').length)
+      return {
+        head: Buffer.concat([Buffer.alloc(title.length, '\n'), rest]),
+        delimiter: named ?? findDelimiter(header),
+        isNamed: named !== undefined,
+        titleRows: hasTitle ? title.length : 0
+      }
+    }
+
     const { done, value } = await chunks.next()
-    if (done) break
-    head = Buffer.concat([head, value])
+    if (!done) bytes = Buffer.concat([bytes, value])
+    isComplete = done === true || bytes.length >= HEAD_BYTES_MAX
   }
-  const [line, named] = /^"?sep=(.)"?[\r\n]/i.exec(head.toString('latin1', 0, 8)) ?? []
-  if (line !== undefined) return { head: head.subarray(line.length), delimiter: named, isNamed: true }
-  const row = (firstRow() ?? head.toString('latin1')).replace(/"[^"]*"/g, '')
-  const [delimiter] = DELIMITERS.toSorted((a, b) => row.split(b).length - row.split(a).length)
-  return { head, delimiter, isNamed: false }
+}
+
+const withoutQuoted = (row: string): string => row.replace(/"[^"]*"/g, 'q')
+
+function findDelimiter(row: string): string {
+  const plain = withoutQuoted(row)
+  return DELIMITERS.toSorted((a, b) => plain.split(b).length - plain.split(a).length)[0]
+}
+
+/**
+ * Returns the index of the header row, or undefined if more rows are needed to decide. Rows of one cell above a row of
+ * names are a title if they are comments, end with an empty row, or are padded to the width of the table. Otherwise
+ * they may be the beginning of a table with one column.
+ */
+function findHeader(rows: readonly string[], named: string | undefined): number | undefined {
+  const cellsOf = (row: string) =>
+    withoutQuoted(row)
+      .split(named ?? findDelimiter(row))
+      .map((cell) => cell.trim())
+  const isEmpty = (cells: readonly string[]) => cells.every((cell) => cell === '')
+  const table = rows.slice(0, TITLE_ROWS_MAX + 1).map(cellsOf)
+  const at = table.findIndex((cells) => !isEmpty(cells.slice(1)))
+  if (at < 0) return rows.length > TITLE_ROWS_MAX ? 0 : undefined
+
+  const [above, names] = [table.slice(0, at), table[at]]
+  const isTitle =
+    isEmpty(above.at(-1) ?? []) ||
+    above.every((cells) => isEmpty(cells) || cells[0].startsWith('#')) ||
+    (names.length > 2 && above.every((cells) => isEmpty(cells) || cells.length === names.length))
+  const isData = names.some(isNumeric) || withoutQuoted(rows[at]).includes(', ')
+  return above.every(isEmpty) || (isTitle && !isData) ? at : 0
 }
 
 async function* prependChunk(head: Buffer, rest: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {
