@@ -90,11 +90,13 @@ export async function registerDraft(registry: SchemaSource, { request }: Call): 
       if ((error as { status?: number }).status !== 409) throw error
     }
   }
-  const [latest, level, { isCompatible, messages }] = await Promise.all([
-    findLatest(registry, subject),
-    registry.compatibilityLevel(subject),
-    registry.checkCompatibility(subject, draft, { version: 'all' })
-  ])
+  const [latest, level] = await Promise.all([findLatest(registry, subject), registry.compatibilityLevel(subject)])
+  const checking = registry.checkCompatibility(subject, draft, { version: 'all' })
+  const { isCompatible, messages } = await checking.catch((error) => {
+    // Apicurio Registry cannot check a schema of a subject that does not exist yet.
+    if (latest !== undefined || error.status !== 404) throw error
+    return { isCompatible: true, messages: [] }
+  })
   // Foreign text: Confluent's API reports an invalid schema as an incompatible one, with this message.
   const isInvalid = !isCompatible && (latest === undefined || messages.some((text) => /^Invalid schema/i.test(text)))
   const comparison = `It is ${isCompatible ? '' : 'not '}compatible at the level ${level ?? 'of the registry'}`
