@@ -115,7 +115,7 @@ scenario('the console shows why its task has failed, after the clean-up', { brok
   let cleanUps = 0
   const steps = [{ text: 'Fail', run: () => Promise.reject(new Error('no room')) }]
   const task: Task = { moves: [], steps, warnings: [], result: '', cleanUp: async () => void cleanUps++ }
-  clients.task.start('A task', task, undefined)
+  clients.task.start('A task', task, { nowMs: 0 })
   await pass(1)
   assert.deepEqual([clients.task.state?.outcome, cleanUps], [{ isDone: false, text: 'no room' }, 1])
 })

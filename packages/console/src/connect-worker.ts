@@ -45,6 +45,7 @@ export interface ConnectorSetting {
 
 const TIMEOUT_MS = 15_000
 const EXAMPLES_MAX = 5
+const REQUESTS_AT_ONCE = 16
 const BODY_BYTES_MAX = 16 * 1024 * 1024
 
 type Json = { readonly [name: string]: Json } & readonly Json[] & string
@@ -127,6 +128,16 @@ export async function isSilentSource(clients: Clients, { name, type, state, task
   // The request fails if the worker does not track topics.
   const found = await call(clients, 'GET', at(name, '/topics'), undefined, BRIEFLY.timeoutMs).catch(() => undefined)
   return found?.[name]?.topics?.length === 0
+}
+
+/** The names of the connectors for which `isSilentSource` holds. */
+export async function findSilentSources(clients: Clients, connectors: readonly ConnectorRow[]): Promise<Set<string>> {
+  const names = new Set<string>()
+  for (let first = 0; first < connectors.length; first += REQUESTS_AT_ONCE) {
+    const some = connectors.slice(first, first + REQUESTS_AT_ONCE)
+    await Promise.all(some.map(async (one) => (await isSilentSource(clients, one)) && names.add(one.name)))
+  }
+  return names
 }
 
 export async function readConnector(clients: Clients, name: string): Promise<ConnectorRow> {

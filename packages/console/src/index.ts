@@ -5,7 +5,7 @@ import { SerialQueue, Shares } from '@odradek/base'
 import { parseBasicCredentials, Router } from '@odradek/http'
 import type { Clients, LiveEvent } from '@odradek/operations'
 import { apiRoutes } from './api/api.ts'
-import { readFields, rejectMisspelledParameters, successStatus } from './api/openapi.ts'
+import { readFields, readPreview, rejectMisspelledParameters, successStatus } from './api/openapi.ts'
 import { describeFailure, failurePage } from './failures.ts'
 import { ICON, SCRIPT, STYLE } from './generated/assets.ts'
 import {
@@ -19,7 +19,7 @@ import {
 import { type Frame, framed, LOGGED_OUT } from './pages/frame.ts'
 import type { Page, Redirect } from './pages/page-parts.ts'
 import { pageRoutes } from './pages/pages.ts'
-import { SHOWN_FIELD } from './previews.ts'
+import { digest, PREVIEW_HEADER, SHOWN_FIELD } from './previews.ts'
 import { type Call, findRoute } from './router.ts'
 
 export type { ConsoleRequest, ConsoleResponse, Credentials } from './http.ts'
@@ -114,7 +114,9 @@ export class Console {
       if (this.#options.isReadOnly && isChange) throw new HttpError(403, 'This console is read-only')
       const call = { clients, query: parseQuery(request), request, isReadOnly: this.#options.isReadOnly }
       const serve = () => (isApi ? serveApi(call, path) : servePage(call, { ...this.#options, path, clients }))
-      const isConfirmation = !isApi && new URLSearchParams(request.body).has(SHOWN_FIELD)
+      const isConfirmation = isApi
+        ? PREVIEW_HEADER in request.headers
+        : new URLSearchParams(request.body).has(SHOWN_FIELD)
       return await this.#withinLimits(call, path, isConfirmation ? () => this.#confirmations.run(serve, path) : serve)
     } catch (thrown) {
       const route = (isApi ? apiRouter : pageRouter).find(request.method, path.split('/').slice(1))?.route
@@ -182,7 +184,8 @@ export class Console {
 async function serveApi(call: Omit<Call, 'params'>, path: string): Promise<ConsoleResponse> {
   const { route, params } = findRoute(apiRouter, { method: call.request.method, path })
   rejectMisspelledParameters(route, call.query)
-  const { body, events, file } = await route.run({ ...call, params, fields: readFields(route, call.request) })
+  const [fields, preview] = [readFields(route, call.request), readPreview(route, call.request)]
+  const { body, events, file, shown } = await route.run({ ...call, params, fields, preview })
   if (file !== undefined) {
     const disposition = `attachment; filename="${file.name.replace(/[^\w.-]/g, '_')}"`
     const headers = {
@@ -193,7 +196,8 @@ async function serveApi(call: Omit<Call, 'params'>, path: string): Promise<Conso
     }
     return { status: 200, headers, body: file.pieces }
   }
-  if (events === undefined) return json(successStatus(route), body)
+  if (events === undefined)
+    return json(successStatus(route), body, shown === undefined ? {} : { [PREVIEW_HEADER]: digest(shown) })
   return {
     status: 200,
     // The last header stops nginx from buffering the events.
@@ -228,9 +232,9 @@ async function servePage(call: Omit<Call, 'params'>, frame: Frame): Promise<Cons
 
 const parseQuery = ({ url }: ConsoleRequest): URLSearchParams => new URLSearchParams(url.split('?').slice(1).join('?'))
 
-const json = (status: number, body: unknown): ConsoleResponse => ({
+const json = (status: number, body: unknown, headers = {}): ConsoleResponse => ({
   status,
-  headers: { ...securityHeaders, 'content-type': 'application/json', 'cache-control': 'no-store' },
+  headers: { ...securityHeaders, ...headers, 'content-type': 'application/json', 'cache-control': 'no-store' },
   body: body === undefined ? '' : JSON.stringify(body)
 })
 

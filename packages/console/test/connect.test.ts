@@ -7,6 +7,7 @@ import { test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { handleRequest } from '@odradek/connect'
 import { Kafka } from '@odradek/queue'
+import { eventually } from '@odradek/testkit'
 import { startConsole } from '@odradek/testkit/console'
 import { startKafka } from 'odradek'
 import { startWorker } from './support/worker.ts'
@@ -67,6 +68,14 @@ test('a connector is created with the form of its class, controlled and deleted'
   while (!(await shown.page('/connectors')).includes('PAUSED')) await setTimeout(20)
   assert.equal(await shown.submit('/connectors/to-file/delete', {}), '/connectors')
   assert.match(await shown.page('/connectors'), /no connectors/)
+  const source = {
+    name: 'lost',
+    'connector.class': 'FileStreamSourceConnector',
+    topic: 'lines',
+    file: `${folder}/none`
+  }
+  await shown.submit('/connectors', source)
+  await eventually(async () => assert.match(await shown.page('/connectors'), /lost.*RUNNING.*no record yet/s))
   worker.closeRest()
   assert.match(await shown.page('/connectors'), /Kafka Connect does not respond at/)
 })

@@ -7,14 +7,19 @@ import { test } from 'node:test'
 import { Console } from '@odradek/console'
 import { clientsOf, schemaClients } from '@odradek/server/console'
 import { Kafka, startKafka } from 'odradek'
+import { apiRoutes } from '../../../packages/console/src/api/api.ts'
 import { pageRoutes } from '../../../packages/console/src/pages/pages.ts'
 import { startWorker } from '../../../packages/console/test/support/worker.ts'
 import {
   BILLING_MEMBER,
   BROKER_3_STOPPED,
+  FAILED_JOBS,
+  failingJobs,
   moving,
   SECOND_PARTITION,
   TILL,
+  USERS,
+  withAcls,
   withOffsets,
   withTopics
 } from '../../../packages/operations/test/support/setups.ts'
@@ -29,11 +34,11 @@ async function send(shown: Console, line: string): Promise<string> {
 }
 
 /** Opens a page, and returns the request that its form for `path` sends. `typed` replaces or adds fields. */
-async function fillIn(shown: Console, { page, path, typed = '' }: Form): Promise<string> {
+async function fillIn(shown: Console, { page, path, typed = '', having = '' }: Form): Promise<string> {
   const text = await send(shown, page)
   const given = new URLSearchParams(typed)
   const form = text.split('<form method="post"').findLast((part) => {
-    if (part.startsWith(` action="${path}"`)) return true
+    if (part.startsWith(` action="${path}"`)) return part.split('</form>')[0].includes(having)
     return part.startsWith('>') && part.includes(`name="name" value="${given.get('name')}"`)
   })
   const inputs = (form ?? assert.fail(text))
@@ -47,6 +52,8 @@ interface Form {
   readonly page: string
   readonly path: string
   readonly typed?: string
+  /** Chooses among several forms for the path. */
+  readonly having?: string
 }
 
 /** A form that leads to a confirmation page. */
@@ -90,6 +97,47 @@ const GROUP_LETTERS: Setup = async (shop) => {
   await shop.send('dead', [LETTER, LETTER])
 }
 
+const RECREATED_DEAD: Setup = async (shop) => {
+  await shop.admin.deleteTopics(['dead'])
+  await shop.cluster.sleep(50)
+  await shop.create('dead', [1])
+  await shop.send('dead', [{ ...LETTER, value: 'other' }])
+}
+const RECREATED_QUEUE: Setup = async (shop) => {
+  await shop.admin.deleteTopics(['mail.jobs', 'mail.jobs.failed'])
+  await shop.cluster.sleep(50)
+  await shop.admin.createTopics([{ name: 'mail.jobs.failed', numPartitions: 1 }])
+  await FAILED_JOBS(shop)
+}
+const adding =
+  (value: string, delayMs?: number): Setup =>
+  async ({ cluster }) => {
+    await cluster.kafka.queue('mail').cancel('a')
+    await cluster.kafka.queue('mail').add(value, { id: 'a', delayMs })
+  }
+const scheduling =
+  (everyMs: number): Setup =>
+  ({ cluster }) =>
+    cluster.kafka.queue('mail').schedule('a', 1, { everyMs })
+const NEW_QUOTA: Setup = ({ admin }) =>
+  admin.alterClientQuotas([{ entity: { user: 'ann' }, ops: { producer_byte_rate: 9 } }])
+const SKEWED: Setup = (shop) => shop.create('skewed', ...Array.from({ length: 9 }, () => [1]))
+
+const onRecord = (step: string, typed = ''): Form => ({
+  page: 'GET /topics/dead/records/0/0',
+  path: `/topics/dead/records/0/0/${step}`,
+  typed
+})
+const onJobs = (state: string, step: string, having = ''): Form => ({
+  page: `GET /queues/mail?state=${state}`,
+  path: `/queues/mail/${step}`,
+  having
+})
+const onAccess = (step: string, more: Partial<Form> = {}): Form => ({
+  page: 'GET /access',
+  path: `/access/${step}`,
+  ...more
+})
 const RESET = { page: 'GET /groups/billing/reset?topic=orders&to=end', path: '/groups/billing/reset' }
 const ON_TOPIC = { page: 'GET /topics/orders', typed: 'name=orders&count=2' }
 const onQueue = (step: string, typed = ''): Form => ({ page: 'GET /queues/mail', path: `/queues/mail/${step}`, typed })
@@ -137,7 +185,32 @@ const CASES: [route: string, form: Form, change: Setup, ...setups: Setup[]][] = 
   ],
   ['/nodes/replicas', task('replicas', 'topic=orders&factor=3'), SECOND_PARTITION],
   ['/nodes/demote', task('demote', 'node=3'), NEW_TOPIC, (shop) => shop.create('old', [3, 1])],
-  ['/nodes/remove', task('remove', 'node=3'), NEW_TOPIC, (shop) => shop.create('old', [3, 1])]
+  ['/nodes/remove', task('remove', 'node=3'), NEW_TOPIC, (shop) => shop.create('old', [3, 1])],
+  [
+    '/nodes/balance',
+    { page: 'GET /balance', path: '/nodes/balance' },
+    ({ admin }) => admin.deleteTopics(['skewed']),
+    SKEWED
+  ],
+  ['/topics/{topic}/records/{partition}/{offset}/copy', onRecord('copy'), RECREATED_DEAD],
+  ['/topics/{topic}/records/{partition}/{offset}/edit', onRecord('edit', 'value=v'), RECREATED_DEAD],
+  ['/topics/{topic}/records/{partition}/{offset}/replay', onRecord('replay'), RECREATED_DEAD],
+  [
+    '/groups/{group}/skip',
+    { page: 'GET /groups/billing/checkup', path: '/groups/billing/skip' },
+    async (shop) => {
+      await RECREATED(shop)
+      await shop.commit('billing', { 'orders-0': 4 })
+    }
+  ],
+  ['/queues/{queue}/retry', onJobs('failed', 'retry'), RECREATED_QUEUE, FAILED_JOBS],
+  ['/queues/{queue}/remove', onJobs('failed', 'remove'), RECREATED_QUEUE, FAILED_JOBS],
+  ['/queues/{queue}/cancel', onJobs('waiting', 'cancel'), adding('new'), QUEUE, adding('old')],
+  ['/queues/{queue}/cancel', onJobs('delayed', 'cancel'), adding('v', 900_000), QUEUE, adding('v', 600_000)],
+  ['/queues/{queue}/cancel', onJobs('schedules', 'cancel'), scheduling(900_000), QUEUE, scheduling(600_000)],
+  ['/access/users/remove', onAccess('users/remove'), withAcls('ALLOW User:ann * READ GROUP LITERAL g'), USERS],
+  ['/access/quotas', onAccess('quotas', { having: 'Remove' }), NEW_QUOTA, USERS],
+  ['/access/quotas', onAccess('quotas', { typed: 'entity=user=ann&name=producer_byte_rate&value=7' }), NEW_QUOTA, USERS]
 ]
 
 for (const [, form, change, ...setups] of CASES) {
@@ -150,7 +223,63 @@ for (const [, form, change, ...setups] of CASES) {
     ))
 }
 
-const SERVICE_ROUTES = ['/schemas/{subject}/level', '/schemas/{subject}/delete', '/connectors/{name}']
+/** The routes that the next tests cover. */
+const SEPARATE_ROUTES = [
+  '/nodes/cancel',
+  '/access/revoke',
+  '/schemas/{subject}/level',
+  '/schemas/{subject}/delete',
+  '/connectors/{name}',
+  '/connectors/{name}/{action}'
+]
+
+test('Cancel leaves a task that has started after its page was loaded', () =>
+  inShop([], async (shown, shop) => {
+    const start = () => send(shown, '/nodes/replicas topic=orders&factor=3')
+    shop.cluster.sim.network.partition('broker-2', 'broker-3')
+    await start()
+    await assertBound(shown, { page: 'GET /nodes/task', path: '/nodes/cancel' }, async () => {
+      await send(shown, '/nodes/cancel')
+      await shop.cluster.until(async () => (await start()).startsWith('303'))
+    })
+  }))
+
+test('Revoke asks again if it would remove other ACLs than it showed', () =>
+  inShop([USERS], async (shown, shop) => {
+    await withAcls('ALLOW User:bob * DESCRIBE TOPIC LITERAL orders')(shop)
+    const preview = await send(shown, '/access/revoke principal=bob&role=producer&topic=orders')
+    const plan = /name="plan" value="([^"]*)"/.exec(preview)?.[1].replaceAll('&quot;', '"') ?? assert.fail(preview)
+    await shop.admin.deleteAcls([{ principal: 'User:bob', operation: 'DESCRIBE' }])
+    await shop.cluster.sleep(50)
+
+    const fields = new URLSearchParams({ principal: 'bob', role: 'producer', topic: 'orders', plan, confirmed: 'true' })
+    assert.match(await send(shown, `/access/revoke ${fields}`), /^200 .*Nothing has changed yet/s)
+  }))
+
+test('"Run all again" leaves the jobs that fail after its page was loaded', () =>
+  inShop([FAILED_JOBS], async (shown, shop) => {
+    const request = await fillIn(shown, onJobs('failed', 'retry', 'name="all"'))
+    await failingJobs(3, ['Late'])(shop)
+    for (const _ of ['first', 'second']) assert.match(await send(shown, request), /^303/)
+
+    const failed = await shop.cluster.kafka.queue('mail').listFailed()
+    assert.deepEqual(
+      failed.map(({ error }) => error.message),
+      ['Late']
+    )
+  }))
+
+test('Balance runs the moves of its preview, although a new plan would differ', () =>
+  inShop([SKEWED], async (shown, shop) => {
+    const request = await fillIn(shown, { page: 'GET /balance', path: '/nodes/balance' })
+    await shop.create('late', ...Array.from({ length: 30 }, () => [1]))
+    assert.match(await send(shown, request), /^303/)
+    await shop.cluster.until(async () => (await send(shown, 'GET /nodes/task')).includes('Back to the nodes'))
+
+    const topics = await shop.admin.describeTopics(['skewed', 'late'])
+    const hasMoved = (topic: string) => topics.get(topic)?.partitions.some(({ replicas }) => replicas[0].id !== 1)
+    assert.deepEqual([hasMoved('skewed'), hasMoved('late')], [true, false])
+  }))
 
 test('a stale form is refused: schemas and connectors', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'odradek-console-'))
@@ -170,21 +299,129 @@ test('a stale form is refused: schemas and connectors', async (t) => {
   const config = `name=c&connector.class=FileStreamSinkConnector&topics=lines&file=${folder}/a`
   await post(`/connectors ${config}`)
   await assertBound(shown, { page: 'GET /connectors/c', path: '/connectors/c' }, () => post(`/connectors/c ${config}b`))
+  for (const action of ['restart', 'delete'])
+    await assertBound(shown, { page: 'GET /connectors/c', path: `/connectors/c/${action}` }, () =>
+      post(`/connectors/c ${config}${action}`)
+    )
 })
 
-/** The routes without a digest, by the reason. */
-const UNBOUND = {
-  'adds what the user typed': /^\/(topics|topics\/\{topic\}\/(records|import)|connectors|new-schema)$/,
-  'names its record, job or entry': /\{offset\}|\/skip$|^\/queues\/\{queue\}\/(cancel|retry|remove)$|^\/access\//,
-  'controls whatever runs now': /^\/nodes\/cancel$|^\/connectors\/\{name\}\/\{action\}$/,
-  'follows the measured load': /^\/nodes\/balance$/
+/** Sends `METHOD PATH [JSON]` to the API. */
+function callApi(shown: Console, line: string, preview?: string) {
+  const [method, path, body = ''] = line.split(' ')
+  const headers = {
+    host: 'localhost',
+    'content-type': 'application/json',
+    ...(preview && { 'odradek-preview': preview })
+  }
+  return shown.answer({ method, url: `/api${path}`, body, headers, signal: new AbortController().signal })
 }
 
-test('each action has a case, or a reason why it needs none', () => {
-  const covered = new Set([...CASES.map(([route]) => route), ...SERVICE_ROUTES])
-  const isUnbound = (path: string) => Object.values(UNBOUND).some((pattern) => pattern.test(path))
-  const missing = pageRoutes.filter(({ method, path }) => method === 'POST' && !covered.has(path) && !isUnbound(path))
-  assert.deepEqual(missing, [])
+const NEW_ORDER: Setup = (shop) => shop.send('orders', createRecords(1))
+const API_CASES: [route: string, preview: string, action: string, change: Setup][] = [
+  ['DELETE /api/topics/{topic}', 'GET /topics/orders', 'DELETE /topics/orders', RECREATED],
+  ['DELETE /api/topics/{topic}/records', 'GET /topics/orders', 'DELETE /topics/orders/records', RECREATED],
+  [
+    'POST /api/topics/{topic}/partitions',
+    'GET /topics/orders',
+    'POST /topics/orders/partitions {"count":2}',
+    RECREATED
+  ],
+  [
+    'POST /api/topics/{topic}/settings',
+    'GET /topics/orders/loss?name=retention.ms&value=9d',
+    'POST /topics/orders/settings {"name":"retention.ms","value":"9d"}',
+    (shop) => shop.configure('orders', { 'retention.bytes': '9000000' })
+  ],
+  [
+    'POST /api/topics/{topic}/replay',
+    'POST /topics/dead/replay {"isDryRun":true}',
+    'POST /topics/dead/replay',
+    (shop) => shop.send('dead', [LETTER])
+  ],
+  ['DELETE /api/groups/{group}', 'GET /groups/billing', 'DELETE /groups/billing', CONSUMED],
+  [
+    'POST /api/groups/{group}/reset',
+    'POST /groups/billing/reset {"topic":"orders","to":"end","isDryRun":true}',
+    'POST /groups/billing/reset {"topic":"orders","to":"end"}',
+    NEW_ORDER
+  ]
+]
+
+for (const [route, preview, action, change] of API_CASES) {
+  test(`a request with a stale preview is refused: ${route}`, () =>
+    inShop([], async (shown, shop) => {
+      const readDigest = async () => (await callApi(shown, preview)).headers['odradek-preview']
+      const stale = await readDigest()
+      await change(shop)
+      await shop.cluster.sleep(50)
+
+      assert.match(String((await callApi(shown, action, stale)).body), /Nothing was changed/)
+      assert.match(String((await callApi(shown, action, await readDigest())).status), /^20/)
+    }))
+}
+
+test('the API aborts only the transaction that it has listed, and ignores no preview', () =>
+  inShop([TILL], async (shown, shop) => {
+    const readAbort = async () => {
+      const { transactions } = JSON.parse(String((await callApi(shown, 'GET /transactions')).body))
+      return `DELETE /transactions/till?openSince=${transactions[0].openSince}`
+    }
+    const stale = await readAbort()
+    await TILL(shop)
+
+    assert.equal((await callApi(shown, stale)).status, 409)
+    assert.equal((await callApi(shown, await readAbort(), 'digest')).status, 400)
+    assert.equal((await callApi(shown, await readAbort())).status, 204)
+  }))
+
+/** The actions that compare no state, by the reason. */
+const UNBOUND = {
+  'it adds or sets exactly what the user typed': [
+    'POST /topics',
+    'POST /topics/{topic}/records',
+    'POST /connectors',
+    'POST /new-schema',
+    'POST /access/acls',
+    'POST /access/acls/preset',
+    'POST /access/users',
+    'POST /api/topics',
+    'POST /api/topics/{topic}/records',
+    'POST /api/topics/{topic}/import',
+    'POST /api/acls',
+    'POST /api/users/{user}',
+    'POST /api/quotas',
+    'POST /api/queues/{queue}/limits',
+    'POST /api/queues/{queue}/pause'
+  ],
+  'the request names the whole entry, or an offset that the operation checks': [
+    'POST /access/acls/remove',
+    'POST /topics/{topic}/transactions/{partition}/{offset}/abort',
+    'DELETE /api/acls',
+    'DELETE /api/topics/{topic}/transactions/{partition}/{offset}',
+    'POST /api/groups/{group}/skip'
+  ],
+  'the API has no preview of it, so it acts on what its request names now': [
+    'POST /api/topics/{topic}/records/{partition}/{offset}/copy',
+    'POST /api/topics/{topic}/records/{partition}/{offset}/replay',
+    'DELETE /api/users/{user}',
+    'POST /api/queues/{queue}/cancel',
+    'POST /api/queues/{queue}/resume'
+  ],
+  "an error group's id selects only the jobs that were counted": [
+    'POST /api/queues/{queue}/retry',
+    'POST /api/queues/{queue}/remove'
+  ]
+}
+
+test('each action of the pages and the API has a case, or a reason why it needs none', () => {
+  const classified = new Set([
+    ...[...CASES.map(([route]) => route), ...SEPARATE_ROUTES].map((route) => `POST ${route}`),
+    ...API_CASES.map(([route]) => route),
+    'DELETE /api/transactions/{id}',
+    ...Object.values(UNBOUND).flat()
+  ])
+  const actions = [...pageRoutes, ...apiRoutes].filter(({ method }) => method !== 'GET')
+  assert.deepEqual(actions.map(({ method, path }) => `${method} ${path}`).sort(), [...classified].sort())
 })
 
 test('a reset to the end leaves the records that arrive after its preview', () =>

@@ -28,18 +28,14 @@ import {
   liveRecords,
   lossBySetting,
   parseAcl,
-  planReset,
   readAccess,
   readBroker,
   readCluster,
   readRebalances,
   readRecords,
   readSeries,
-  readTopic,
   removeUser,
   replay,
-  replayAll,
-  reset,
   sendCopy,
   sendRecord,
   setPassword,
@@ -50,7 +46,17 @@ import {
 import { requireNoQueueGroups } from '@odradek/operations/queues'
 import { examineWithConnectors } from '../connect-worker.ts'
 import { HttpError, readFlag, readHeader } from '../http.ts'
+import { requireAsShown } from '../previews.ts'
 import type { Call } from '../router.ts'
+import {
+  listPositions,
+  readShownTopic,
+  requireSameOffsets,
+  requireSameSetting,
+  requireSameTopic,
+  settingState
+} from '../shown-states.ts'
+import { replayLetters, resetGroup } from './dry-runs.ts'
 import { importApiRoute } from './import-route.ts'
 import { type Fields, type Operation, openApi } from './openapi.ts'
 import { queueApiRoutes } from './queue-routes.ts'
@@ -61,7 +67,6 @@ import {
   parseRecordQuery,
   parseSkip,
   parseTopicQuery,
-  readBoolean,
   readCount,
   readTexts,
   recordAt
@@ -71,13 +76,15 @@ import { searchApiRoute } from './search-routes.ts'
 
 export interface ApiResult {
   readonly body?: unknown
+  /** The state that a later request can require. */
+  readonly shown?: unknown
   /** A stream instead of a body. */
   readonly events?: AsyncIterable<LiveEvent>
   readonly file?: { readonly name: string; readonly type: string; readonly pieces: AsyncIterable<string | Uint8Array> }
 }
 
 interface ApiRoute extends Operation {
-  run(call: Call & { readonly fields: Fields }): ApiResult | Promise<ApiResult>
+  run(call: Call & { readonly fields: Fields; readonly preview: URLSearchParams }): ApiResult | Promise<ApiResult>
 }
 
 const typed =
@@ -225,14 +232,21 @@ export const apiRoutes: readonly ApiRoute[] = [
     permission: 'broker: Describe topic',
     about: 'Partitions and settings of a topic',
     response: named('Topic'),
-    run: async ({ clients, params }) => ({ body: await readTopic(clients, params.topic) })
+    run: async ({ clients, params }) => {
+      const { id, ...body } = await readShownTopic(clients, params.topic)
+      return { body, shown: id }
+    }
   },
   {
     method: 'DELETE',
     path: '/api/topics/{topic}',
     permission: 'broker: Delete topic',
     about: 'Deletes a topic and its records',
-    run: async ({ clients, params }) => ({ body: await deleteTopic(clients, params.topic) })
+    previewedBy: 'GET /api/topics/{topic}',
+    run: async (call) => {
+      await requireSameTopic(call, call.preview)
+      return { body: await deleteTopic(call.clients, call.params.topic) }
+    }
   },
   {
     method: 'GET',
@@ -333,9 +347,12 @@ export const apiRoutes: readonly ApiRoute[] = [
       value: textOrNull('the new value, also with a unit (7 days, 1 GiB); null returns to the default')
     },
     required: ['name', 'value'],
-    run: async ({ clients, params, fields }) => {
+    previewedBy: 'GET /api/topics/{topic}/loss',
+    run: async (call) => {
+      const { clients, params, fields } = call
       const { name, value } = fields
       if (typeof name !== 'string') throw new HttpError(400, 'name must be a string')
+      await requireSameSetting(call, call.preview, name)
       await changeSetting(clients, { topic: params.topic, name, value: value === null ? null : String(value) })
       return {}
     }
@@ -350,8 +367,9 @@ export const apiRoutes: readonly ApiRoute[] = [
     query: { name: text('the setting, as retention.ms'), value: text('the new value (default: that of the broker)') },
     run: async ({ clients, params: { topic }, query }) => {
       const [name, value] = [query.get('name') ?? '', query.get('value')]
+      const shown = settingState(await readShownTopic(clients, topic), name)
       const [warning] = await listMinIsrWarnings(clients.admin, { type: 'TOPIC', name: topic }, { [name]: value })
-      return { body: { ...(await lossBySetting(clients, { topic, name, value })), warning } }
+      return { body: { ...(await lossBySetting(clients, { topic, name, value })), warning }, shown }
     }
   },
   {
@@ -359,9 +377,12 @@ export const apiRoutes: readonly ApiRoute[] = [
     path: '/api/topics/{topic}/records',
     permission: 'broker: Delete topic',
     about: 'Deletes all records of a topic',
-    run: async ({ clients, params }) => ({
-      body: await emptyTopic(clients, params.topic, (await readTopic(clients, params.topic)).partitions)
-    })
+    previewedBy: 'GET /api/topics/{topic}',
+    run: async ({ clients, params: { topic }, preview }) => {
+      const { id, partitions } = await readShownTopic(clients, topic)
+      await requireAsShown(preview, `the topic ${topic} was deleted or recreated`, () => id)
+      return { body: await emptyTopic(clients, topic, partitions) }
+    }
   },
   {
     method: 'GET',
@@ -402,13 +423,8 @@ export const apiRoutes: readonly ApiRoute[] = [
     about: 'Sends back all dead letters that no earlier call has sent back',
     response: named('Replayed'),
     fields: { isDryRun: flag('true: only count them') },
-    run: async ({ clients, params, fields, request }) => ({
-      body: await replayAll(
-        clients,
-        { topic: params.topic, isDryRun: readBoolean(fields, 'isDryRun', false) },
-        request.signal
-      )
-    })
+    previewedBy: 'a dry run',
+    run: replayLetters
   },
   {
     method: 'GET',
@@ -441,9 +457,11 @@ export const apiRoutes: readonly ApiRoute[] = [
     about: 'Adds partitions; keys then go to other partitions than before',
     fields: { count: whole('the new number of partitions') },
     required: ['count'],
-    run: async ({ clients, params, fields }) => ({
-      body: await growTopic(clients, params.topic, fieldReader(fields)('count'))
-    })
+    previewedBy: 'GET /api/topics/{topic}',
+    run: async (call) => {
+      await requireSameTopic(call, call.preview)
+      return { body: await growTopic(call.clients, call.params.topic, fieldReader(call.fields)('count')) }
+    }
   },
   {
     method: 'GET',
@@ -558,7 +576,10 @@ export const apiRoutes: readonly ApiRoute[] = [
     path: '/api/transactions/{id}',
     permission: 'broker: Write transactional id',
     about: 'Aborts the open transaction of a transactional id, and fences its producer',
-    run: async ({ clients, params }) => ({ body: await abortTransaction(clients, params.id) })
+    query: { openSince: whole('from the list of transactions; if another one is open, the response is 409') },
+    run: async ({ clients, params, query }) => ({
+      body: await abortTransaction(clients, params.id, wholeNumber(query.get('openSince'), 'openSince'))
+    })
   },
   {
     method: 'GET',
@@ -577,7 +598,10 @@ export const apiRoutes: readonly ApiRoute[] = [
     run: async ({ clients, params }) => {
       const group = await describeGroup(clients.admin, params.group)
       const { offsets: _, ...reported } = group
-      return { body: { ...reported, partitions: await groupPartitions(clients.admin, group) } }
+      return {
+        body: { ...reported, partitions: await groupPartitions(clients.admin, group) },
+        shown: listPositions(group)
+      }
     }
   },
   {
@@ -601,7 +625,10 @@ export const apiRoutes: readonly ApiRoute[] = [
     path: '/api/groups/{group}',
     permission: 'broker: Delete group',
     about: 'Deletes a group without members',
-    run: async ({ clients, params }) => {
+    previewedBy: 'GET /api/groups/{group}',
+    run: async (call) => {
+      const { clients, params } = call
+      await requireSameOffsets(call, call.preview)
       await requireNoQueueGroups(clients.admin, [params.group])
       await clients.admin.deleteConsumerGroups([params.group])
       return {}
@@ -620,12 +647,8 @@ export const apiRoutes: readonly ApiRoute[] = [
       isDryRun: flag('true: only return the new offsets')
     },
     required: ['topic', 'to'],
-    run: async ({ clients, params, fields }) => {
-      const isDryRun = readBoolean(fields, 'isDryRun', false)
-      const partition = wholeNumber(fieldReader(fields)('partition'), 'partition')
-      const wanted = { group: params.group, topic: String(fields.topic), to: String(fields.to), partition }
-      return { body: isDryRun ? await planReset(clients, wanted) : await reset(clients, wanted) }
-    }
+    previewedBy: 'a dry run',
+    run: resetGroup
   },
   searchApiRoute,
   ...queueApiRoutes

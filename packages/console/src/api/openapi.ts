@@ -1,6 +1,7 @@
 // Generates the OpenAPI description of the HTTP API from its route table, and validates requests against that table.
 import { closest } from '@odradek/base'
-import { type ConsoleRequest, HttpError } from '../http.ts'
+import { type ConsoleRequest, HttpError, readHeader } from '../http.ts'
+import { PREVIEW_HEADER, SHOWN_FIELD } from '../previews.ts'
 import type { Route } from '../router.ts'
 import { named, type Schema, schemas } from './schemas.ts'
 
@@ -16,6 +17,8 @@ export interface Operation extends Omit<Route<unknown>, 'run'> {
   readonly alternatives?: readonly string[]
   /** The JSON of a successful response, or of each event in a stream. Without it the response is empty. */
   readonly response?: Schema
+  /** The request whose response has the preview header that this operation checks. */
+  readonly previewedBy?: string
   readonly isCreation?: boolean
   readonly isStream?: boolean
   /** The media types of a response that is a file. */
@@ -54,7 +57,7 @@ function describeRequestBody({ fields: properties, required = [], alternatives }
 export function openApi(operations: readonly Operation[]): object {
   const paths: Record<string, Record<string, object>> = {}
   for (const operation of operations) {
-    const { method, path, about, query = {}, fields } = operation
+    const { method, path, about, query = {}, fields, previewedBy } = operation
     const inPath = Array.from(path.matchAll(/\{(\w+)\}/g), ([, name]) => ({
       name,
       in: 'path',
@@ -67,10 +70,16 @@ export function openApi(operations: readonly Operation[]): object {
       description,
       schema
     }))
+    const inHeader = previewedBy && {
+      name: PREVIEW_HEADER,
+      in: 'header',
+      description: `from the response to ${previewedBy}; if the state has changed since, the response is 409`,
+      schema: { type: 'string' }
+    }
     paths[path] ??= {}
     paths[path][method.toLowerCase()] = {
       summary: about,
-      parameters: [...inPath, ...inQuery],
+      parameters: [...inPath, ...inQuery, ...(inHeader ? [inHeader] : [])],
       ...(fields === undefined ? {} : { requestBody: describeRequestBody(operation) }),
       responses: {
         [successStatus(operation)]: successResponse(operation),
@@ -90,6 +99,14 @@ export function rejectMisspelledParameters({ query: known = {} }: Operation, que
     const meant = Object.hasOwn(known, name) ? undefined : closest(name.toLowerCase(), Object.keys(known))
     if (meant !== undefined) throw new HttpError(400, `This request has no parameter ${name}: did you mean ${meant}?`)
   }
+}
+
+/** Returns the preview header as a form for `requireAsShown`. A change that would ignore the header is rejected. */
+export function readPreview({ method, previewedBy }: Operation, request: ConsoleRequest): URLSearchParams {
+  const shown = readHeader(request, PREVIEW_HEADER)
+  if (shown !== undefined && method !== 'GET' && previewedBy === undefined)
+    throw new HttpError(400, `This request has no preview, so it cannot check the header ${PREVIEW_HEADER}`)
+  return new URLSearchParams(shown === undefined ? {} : { [SHOWN_FIELD]: shown })
 }
 
 /** Rejects unknown fields, because a misspelled `isDryRun` or `permission` would reverse the meaning of a request. */

@@ -14,7 +14,7 @@ import { readFlag } from '../http.ts'
 import { withGroupGap } from '../list-gaps.ts'
 import type { Call, Route } from '../router.ts'
 import { chart, rangeLinks, rounded } from './chart.ts'
-import { ageCell, groupLink, groupState, lagCell, unknownLagHint } from './group-list-page.ts'
+import { ageCell, groupLink, groupState, lagCell, mayBeBehind, unknownLagHint } from './group-list-page.ts'
 import { type Html, html, type Part, ROOT, rooted } from './html.ts'
 import {
   address,
@@ -183,7 +183,7 @@ function leaders(
 ): Html {
   const gap = lags && (lags.gap || unknownLagHint(lags.groups))
   const none = gap ? 'None of the groups that could be checked is behind.' : 'No group is behind.'
-  const behind = (lags?.groups ?? []).filter(({ lag = 0 }) => lag > 0).sort((a, b) => (b.lag ?? 0) - (a.lag ?? 0))
+  const behind = (lags?.groups ?? []).filter(mayBeBehind).sort((a, b) => (b.lag ?? 0) - (a.lag ?? 0))
   const groups = behind
     .slice(0, TOP_ROWS)
     .map((group) => [[groupLink(group), ' ', groupState(group)], lagCell(group), ageCell(group)])

@@ -9,6 +9,7 @@ import {
   connectorClasses,
   connectorSettings,
   createConnector,
+  findSilentSources,
   isSilentSource,
   listConnectors,
   readConnector,
@@ -16,7 +17,7 @@ import {
   saveConnector
 } from '../connect-worker.ts'
 import { HttpError } from '../http.ts'
-import { requireAsShown, SHOWN_FIELD, shownInput } from '../previews.ts'
+import { digest, requireAsShown, SHOWN_FIELD, shownInput } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html, ROOT, rooted } from './html.ts'
 import {
@@ -62,16 +63,21 @@ export const connectRoutes: readonly Route<Page | Redirect>[] = [
     method: 'GET',
     path: '/connectors/{name}/status',
     permission: 'connect worker',
-    run: async ({ clients, params: { name } }) => ({
+    run: async ({ clients, params: { name }, query }) => ({
       title: name,
-      main: await statusPart(clients, await readConnector(clients, name))
+      main: await statusPart(clients, await readConnector(clients, name), query.get('settings') ?? undefined)
     })
   },
   {
     method: 'POST',
     path: '/connectors/{name}/{action}',
     permission: 'connect worker',
-    run: async ({ clients, params }) => {
+    run: async ({ clients, params, request }) => {
+      await requireAsShown(parseForm(request.body), "the connector's settings or state have changed", async () => {
+        const { state, config } = await readConnector(clients, params.name)
+        const isOffered = listActions(state).some((action) => action === params.action)
+        return isOffered && digest(listValues(await readShownSettings(clients, config)))
+      })
       await runConnectorAction(clients, params.name, params.action)
       return { location: params.action === 'delete' ? '/connectors' : address('connectors', params.name) }
     }
@@ -148,11 +154,12 @@ const classLabel = (name: string, classes: readonly string[]): string =>
 
 async function listPage({ clients }: Call): Promise<Page> {
   const [connectors, classes] = await Promise.all([listConnectors(clients), connectorClasses(clients)])
+  const silent = await findSilentSources(clients, connectors)
   const rows = connectors.map(({ name, type, className, state, tasks }) => [
     html`<a href="${rooted(address('connectors', name))}">${name}</a>`,
     type,
     short(className),
-    stateTag(state),
+    [stateTag(state), silent.has(name) && html` <span class="tag warning">no record yet</span>`],
     tasks.map(({ id, state: task }) => html`<span title="Task ${id}">${stateTag(task)}</span> `)
   ])
   return {
@@ -218,7 +225,7 @@ const connectorPage = async (
   isReadOnly = false
 ): Promise<Page> => ({
   title: connector.name,
-  main: html`${await statusPart(clients, connector)}<h2>Settings</h2>${isReadOnly ? table(['Setting', 'Value'], listValues(settings)) : settingsForm({ ...connector, isNew: false, stored: listValues(settings) }, settings)}`
+  main: html`${await statusPart(clients, connector, digest(listValues(settings)))}<h2>Settings</h2>${isReadOnly ? table(['Setting', 'Value'], listValues(settings)) : settingsForm({ ...connector, isNew: false, stored: listValues(settings) }, settings)}`
 })
 
 /** The states in which each action has an effect. */
@@ -230,24 +237,28 @@ const STATES = {
   delete: /./
 }
 
-/** The script refreshes only this part, so that edits to the form survive and the worker does not revalidate them. */
-async function statusPart(clients: Clients, connector: ConnectorRow): Promise<Html> {
+const listActions = (state: string) => connectorActions.filter((action) => STATES[action].test(state))
+
+/**
+ * The script refreshes only this part, so that edits to the form survive and the worker does not revalidate them.
+ * `shown` is the digest of the settings on the rest of the page, to which the buttons stay bound.
+ */
+async function statusPart(clients: Clients, connector: ConnectorRow, shown: string | undefined): Promise<Html> {
   const { name, className, type, state, trace, tasks } = connector
-  const buttons = connectorActions
-    .filter((action) => STATES[action].test(state))
-    .map((action) => {
-      const path = address('connectors', name, action)
-      const label = action[0].toUpperCase() + action.slice(1)
-      return action === 'delete'
-        ? confirmButton(label, {
-            path,
-            question: `Delete the connector ${name} and its settings, and stop ${counted(tasks.length, 'task')}? Its offsets are kept.`
-          })
-        : html`<form method="post" action="${rooted(path)}"><button>${label}</button></form>`
-    })
+  const buttons = listActions(state).map((action) => {
+    const path = address('connectors', name, action)
+    const label = action[0].toUpperCase() + action.slice(1)
+    return action === 'delete'
+      ? confirmButton(label, {
+          path,
+          shown,
+          question: `Delete the connector ${name} and its settings, and stop ${counted(tasks.length, 'task')}? Its offsets are kept.`
+        })
+      : html`<form method="post" action="${rooted(path)}">${shown && shownInput(shown)}<button>${label}</button></form>`
+  })
   const rows = tasks.map((task) => [task.id, stateTag(task.state), task.workerId])
   const failed = tasks.filter((task) => task.state === 'FAILED').length
-  return html`<div data-refresh="${rooted(address('connectors', name, 'status'))}"><h1>${name} ${asOf(clients.world.clock.now())}</h1>
+  return html`<div data-refresh="${rooted(address('connectors', name, 'status'))}${shown && `?${new URLSearchParams({ settings: shown })}`}"><h1>${name} ${asOf(clients.world.clock.now())}</h1>
 <p>${type} of the class ${short(className)}, ${stateTag(state)} ${failed > 0 && html`<span class="tag error">${counted(failed, 'task')} failed</span>`}</p>
 ${(await isSilentSource(clients, connector)) && silenceNote(connector)}${trace && failure(trace)}${tasks.map((task) => task.trace && failure(task.trace, task.id))}
 <div class="buttons">${buttons}</div>${table(['Task', 'State', 'Worker'], rows, 'The connector has no tasks.')}</div>`

@@ -2,7 +2,6 @@
 
 import {
   describeGroup,
-  type Group,
   type GroupLag,
   paginate,
   requireGroupPermission,
@@ -14,6 +13,7 @@ import { HttpError } from '../http.ts'
 import { withGroupGap } from '../list-gaps.ts'
 import { requireAsShown } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
+import { listPositions } from '../shown-states.ts'
 import { type Html, html, type Part, ROOT, rooted } from './html.ts'
 import {
   address,
@@ -38,18 +38,16 @@ export const groupListRoutes: readonly Route<Page | Redirect>[] = [
   { method: 'POST', path: '/selected-groups', permission: 'broker: Delete group', run: deleteSelected }
 ]
 
+export const mayBeBehind = ({ lag = 0, uncommitted }: GroupLag): boolean => lag > 0 || uncommitted.length > 0
+
 const TRENDS = { rising: '↑', falling: '↓', steady: '' } as const
 const STATES: Readonly<Record<string, (group: GroupLag) => boolean>> = {
   '': () => true,
   active: ({ groupState }) => groupState !== 'Empty',
   empty: ({ groupState }) => groupState === 'Empty',
-  behind: ({ lag = 0 }) => lag > 0,
+  behind: mayBeBehind,
   stuck: ({ stuck }) => stuck.length > 0
 }
-
-/** The state that a reset or a deletion of the group would replace. */
-export const listPositions = ({ offsets }: Pick<Group, 'offsets'>): string[] =>
-  offsets.map(({ topic, partition, offset }) => `${topic}-${partition}:${offset}`).sort()
 
 export const groupLink = ({ groupId }: GroupLag): Html =>
   html`<a href="${rooted(address('groups', groupId))}">${groupId || '(without a name)'}</a>`
@@ -59,7 +57,17 @@ export const groupState = ({ groupId, groupState: state, stuck }: GroupLag): Par
     ? html`<a class="tag error" href="${rooted(address('groups', groupId, 'checkup'))}">Stuck</a>`
     : state !== undefined && stateTag(state)
 
-export const lagCell = ({ lag, hasOffsets, trend = 'steady' }: GroupLag): Part =>
+export const lagCell = (group: GroupLag): Part => [knownLag(group), uncommittedNote(group)]
+
+function uncommittedNote({ uncommitted }: GroupLag): Part {
+  const count = uncommitted.reduce((sum, { lag }) => sum + lag, 0)
+  return (
+    count > 0 &&
+    html`<br><small>up to ${counted(count, 'record')} in ${counted(uncommitted.length, 'partition')} without an offset</small>`
+  )
+}
+
+const knownLag = ({ lag, hasOffsets, trend = 'steady' }: GroupLag): Part =>
   hasOffsets
     ? html`${trend !== 'steady' && html`<span class="trend ${trend}" role="img" aria-label="${trend}">${TRENDS[trend]}</span> `}${number(lag)}`
     : html`<em>no offsets</em>`

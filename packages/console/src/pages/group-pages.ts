@@ -21,10 +21,9 @@ import {
 } from '@odradek/operations'
 import { findQueueOfGroup, requireNoQueueGroups } from '@odradek/operations/queues'
 import { topicGapHint } from '../list-gaps.ts'
-import { requireAsShown } from '../previews.ts'
 import type { Route } from '../router.ts'
+import { listPositions, requireSameOffsets } from '../shown-states.ts'
 import { chart, rangeLinks } from './chart.ts'
-import { listPositions } from './group-list-page.ts'
 import { html, type Part, rooted } from './html.ts'
 import {
   action,
@@ -102,10 +101,9 @@ export const groupRoutes: readonly Route<Page | Redirect>[] = [
     method: 'POST',
     path: '/groups/{group}/delete',
     permission: 'broker: Delete group',
-    run: async ({ clients, params, request }) => {
-      await requireAsShown(parseForm(request.body), `the offsets of ${params.group} have changed`, async () =>
-        listPositions(await describeGroup(clients.admin, params.group))
-      )
+    run: async (call) => {
+      const { clients, params, request } = call
+      await requireSameOffsets(call, parseForm(request.body))
       await requireNoQueueGroups(clients.admin, [params.group])
       await clients.admin.deleteConsumerGroups([params.group])
       return { location: '/groups' }

@@ -1,8 +1,9 @@
 // Replays dead letters after a confirmation: those of one group to that group alone, or all to their original topics.
 
-import { readPartitions, readTopicId, replayAll, replayToGroup, resetTargets, wholeNumber } from '@odradek/operations'
+import { readTopicId, replayAll, replayToGroup, wholeNumber } from '@odradek/operations'
 import { requireAsShown } from '../previews.ts'
 import type { Call } from '../router.ts'
+import { readEnds } from '../shown-states.ts'
 import { type Html, html, rooted } from './html.ts'
 import { address, confirmationPage, counted, number, type Page, parseForm } from './page-parts.ts'
 
@@ -20,10 +21,11 @@ type Scope = Pick<Parameters<typeof replayAll>[1], 'topic' | 'isDryRun' | 'ends'
  * in the meantime stay, and is refused if another replay has sent some of the counted letters.
  */
 async function previewOrReplay<T>(
-  { clients: { admin }, params: { topic }, request }: Call,
+  { clients, params: { topic }, request }: Call,
   run: (scope: Scope) => Promise<T>,
   count: (result: T) => number
 ) {
+  const { admin } = clients
   const form = parseForm(request.body)
   if (form.has('confirmed')) {
     const ends = form.has('end') ? form.getAll('end').map((text) => wholeNumber(text, 'end') ?? 0) : undefined
@@ -35,8 +37,7 @@ async function previewOrReplay<T>(
   }
 
   const topicId = await readTopicId(admin, topic)
-  const targets = await resetTargets(admin, await readPartitions(admin, topic), 'end')
-  const ends = targets.sort((a, b) => a.partition - b.partition).map(({ end }) => end)
+  const ends = await readEnds(clients, topic)
   const result = await run({ topic, isDryRun: true, ends })
   const fields = ends.map((end) => ['end', String(end)] as const)
   return { result, preview: { fields, shown: [topicId, count(result)] } }

@@ -15,7 +15,7 @@ import {
   type Task
 } from '@odradek/operations/tasks'
 import { HttpError } from '../http.ts'
-import { requireAsShown, shownInput } from '../previews.ts'
+import { requireAsShown, SHOWN_FIELD, shownInput } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
 import { html, ROOT } from './html.ts'
 import { action, asOf, byteSize, confirmButton, type Page, parseForm, type Redirect, table } from './page-parts.ts'
@@ -23,7 +23,7 @@ import { action, asOf, byteSize, confirmButton, type Page, parseForm, type Redir
 type Planner = (clients: Clients, fields: URLSearchParams) => Promise<readonly [title: string, task: Task]>
 
 const ROWS_MAX = 500
-export const MEASURE_MS = 1000
+const MEASURE_MS = 1000
 
 /** Error messages refer to a field by its label. */
 const LABELS = {
@@ -48,6 +48,14 @@ function required(fields: URLSearchParams, name: NumberField): number {
   return value
 }
 
+/** A confirmation gets the plan of the last preview. Anything else is a preview, and gets a new plan. */
+export async function planBalance(clients: Clients, fields: URLSearchParams): ReturnType<typeof planBalancing> {
+  const earlier = fields.has(SHOWN_FIELD) ? clients.task.shownBalance : undefined
+  const task = await planBalancing(clients, { measureMs: MEASURE_MS }, earlier)
+  clients.task.shownBalance = task.plan
+  return task
+}
+
 const planners: Readonly<Record<string, Planner>> = {
   async replicas(clients, fields) {
     const topic = fields.get('topic')?.trim()
@@ -66,7 +74,7 @@ const planners: Readonly<Record<string, Planner>> = {
     const title = successor === undefined ? `Remove node ${id}` : `Replace node ${id} with node ${successor}`
     return [title, await planRemoval(clients, { id, successor })]
   },
-  balance: async (clients) => ['Balance the cluster', await planBalancing(clients, { measureMs: MEASURE_MS })],
+  balance: async (clients, fields) => ['Balance the cluster', await planBalance(clients, fields)],
   async demote(clients, fields) {
     const id = required(fields, 'node')
     return [`Move the leaders away from node ${id}`, await planDemotion(clients, id)]
@@ -74,7 +82,8 @@ const planners: Readonly<Record<string, Planner>> = {
 }
 
 /** Without the destinations, which may depend on sizes that change all the time. */
-const listMoved = ({ moves }: Task): string[] => moves.map((move) => `${topicPartitionKey(move)} ${move.from}`).sort()
+const listMoved = ({ basis, moves }: Task): unknown =>
+  basis ?? moves.map((move) => `${topicPartitionKey(move)} ${move.from}`).sort()
 
 /** For the plans that read settings too. */
 const PLAN_PERMISSIONS: Readonly<Record<string, RoutePermission>> = {
@@ -90,7 +99,8 @@ export const nodeRoutes: readonly Route<Page | Redirect>[] = [
     method: 'POST',
     path: '/nodes/cancel',
     permission: 'own session',
-    run({ clients }) {
+    async run({ clients, request }) {
+      await requireAsShown(parseForm(request.body), 'that task has ended', () => clients.task.state?.startedAtMs)
       clients.task.cancel()
       return { location: '/nodes/task' }
     }
@@ -113,7 +123,7 @@ export const nodeRoutes: readonly Route<Page | Redirect>[] = [
         const [title, task] = await plan(clients, form)
         await requireTaskPermission(clients, task)
         await requireAsShown(form, 'the partitions to move have changed', () => listMoved(task))
-        clients.task.start(title, task, throttle)
+        clients.task.start(title, task, { throttle, nowMs: clients.world.clock.now() })
         return { location: '/nodes/task' }
       }
     }
@@ -169,22 +179,20 @@ function planPage(name: string, query: URLSearchParams, [title, task]: Awaited<R
 ${task.note !== undefined && html`<p class="note">${task.note}</p>`}`
   if (task.steps.length === 0) return { title, main: html`${head}<p class="note good">${task.result}</p>` }
   const fields = Array.from(query, ([key, value]) => html`<input type="hidden" name="${key}" value="${value}">`)
-  // A balance follows the measured load, so no two of its plans need be the same.
-  const shown = name !== 'balance' && shownInput(listMoved(task))
   const rows = task.moves
     .slice(0, ROWS_MAX)
     .map((move) => [topicPartitionKey(move), move.from.join(', '), move.to.join(', '), byteSize(move.bytes)])
   return {
     title,
     main: html`${head}<p class="note">Nothing has changed yet.</p><ol>${task.steps.map(({ text }) => html`<li>${text}</li>`)}</ol>
-<form method="post" action="${ROOT}/nodes/${name}">${THROTTLE_FIELD}${shown}${fields}<button class="main">Start</button></form>
+<form method="post" action="${ROOT}/nodes/${name}">${THROTTLE_FIELD}${shownInput(listMoved(task))}${fields}<button class="main">Start</button></form>
 ${table(['Partition', 'From', 'To', '#To copy'], rows, 'No partition moves.')}`
   }
 }
 
 function taskPage({ clients }: Call): Page | Redirect {
   if (clients.task.state === undefined) return { location: '/nodes' }
-  const { title, progress, outcome } = clients.task.state
+  const { title, startedAtMs, progress, outcome } = clients.task.state
   if (outcome !== undefined)
     return {
       title,
@@ -199,7 +207,7 @@ function taskPage({ clients }: Call): Page | Redirect {
     main: html`<h1>${title}</h1><p>${step}</p>
 ${share !== undefined && html`<p><progress aria-label="Copied" max="1" value="${share}"></progress> ${progressText(share, leftMs)}</p>`}
 ${obstacle !== undefined && html`<p class="note warning">${obstacle}</p>`}
-${confirmButton('Cancel', { path: '/nodes/cancel', question: 'Cancel the running moves? Completed moves are kept.' })}
+${confirmButton('Cancel', { path: '/nodes/cancel', question: 'Cancel the running moves? Completed moves are kept.', shown: startedAtMs })}
 <p class="hint">Keep this page open: a console without visitors starts no further moves after a few minutes.</p>`
   }
 }

@@ -1,6 +1,6 @@
 // The job queues with their counts, the jobs and schedules of one queue, and their buttons.
 import { KafkaError } from '@odradek/client'
-import { paginate, sumKnown, wholeNumber } from '@odradek/operations'
+import { paginate, readTopicId, sumKnown, wholeNumber } from '@odradek/operations'
 import type { Content } from '@odradek/operations/contents'
 import {
   cancelJobs,
@@ -9,6 +9,7 @@ import {
   describeRule,
   digestValue,
   type FailedJobsAction,
+  findRowsWithId,
   type JobPageQuery,
   type JobRow,
   listErrorGroups,
@@ -24,7 +25,9 @@ import {
 import { queueLayout } from '@odradek/queue/internal'
 import { HttpError } from '../http.ts'
 import { topicGapHint } from '../list-gaps.ts'
+import { requireAsShown, shownInput, wasShown } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
+import { readEnds } from '../shown-states.ts'
 import { type Html, html, type Part, rooted } from './html.ts'
 import {
   address,
@@ -82,6 +85,14 @@ const TABS = {
   schedules: 'Schedules',
   breakdown: 'Priorities and groups'
 }
+
+/** Identifies the failed jobs that a page has counted. Their ids repeat in a queue that was deleted and created again. */
+interface FailedLog {
+  readonly topicId: string | undefined
+  readonly ends: readonly number[]
+}
+
+type ShownQueue = QueueRow & { readonly log: FailedLog | undefined }
 
 interface TabContent {
   readonly content?: Html
@@ -147,6 +158,8 @@ async function queuePage({ clients, params: { queue }, query, request: { signal 
   if (ticket) return { location: address('queues', queue, 'tickets', ticket) }
 
   const state = query.get('state') ?? 'waiting'
+  // It is read before the count, so that "Run all again" runs no job that was not counted. The list reports a failure.
+  const log = state === 'failed' ? await readFailedLog(clients, queue).catch(() => undefined) : undefined
   const [counts] = await countQueues(clients, [queue], signal)
   const { waiting, active, delayed, failed } = counts
   const wanted = {
@@ -164,7 +177,7 @@ async function queuePage({ clients, params: { queue }, query, request: { signal 
     if (state === 'errors')
       return { content: errorGroupTable(queue, await listErrorGroups(clients, { queue, signal })) }
     if (state === 'breakdown') return { content: await breakdownTables(clients, { queue, signal }) }
-    return listTab(clients, wanted, counts)
+    return listTab(clients, wanted, { ...counts, log })
   }
   const { content, hasIds } = await showTab()
   const unsupported =
@@ -190,8 +203,13 @@ ${await ticketForm(clients, queue)}
   }
 }
 
+async function readFailedLog(clients: Call['clients'], queue: string): Promise<FailedLog> {
+  const { failedTopic } = queueLayout(queue)
+  return { topicId: await readTopicId(clients.admin, failedTopic), ends: await readEnds(clients, failedTopic) }
+}
+
 /** Has no content if the brokers cannot list the rows. */
-async function listTab(clients: Call['clients'], wanted: JobPageQuery, counts: QueueRow): Promise<TabContent> {
+async function listTab(clients: Call['clients'], wanted: JobPageQuery, counts: ShownQueue): Promise<TabContent> {
   const { queue, state, search } = wanted
   const found = await readJobPage(clients, wanted).catch((error) => {
     if (!(error instanceof KafkaError && error.code === 'UNSUPPORTED_VERSION')) throw error
@@ -255,19 +273,34 @@ function scheduleTable(queue: string, schedules: readonly ScheduleRow[], query: 
     describeRule(each),
     timeAt(each.nextRunAt),
     valueCell(each.value, query),
-    cancelButton(queue, { id: each.id, state: 'schedules' })
+    cancelButton(queue, { id: each.id, state: 'schedules' }, each)
   ])
   return table(['Id', 'Schedule', 'Next run', 'Value', ''], rows, 'There are no schedules.')
 }
 
-function cancelButton(queue: string, fields: { id: string; state: string; group?: string }): Html {
+/** An id can be given to another job or schedule at any time. */
+function identify(row: JobRow | ScheduleRow): unknown {
+  const value = row.value && digestValue(row.value)
+  return 'state' in row ? [row.group, value, row.state === 'delayed' && row.time] : [describeRule(row), value]
+}
+
+function cancelButton(
+  queue: string,
+  fields: { id: string; state: string; group?: string },
+  row: JobRow | ScheduleRow
+): Html {
   const what = fields.state === 'schedules' ? 'the schedule and any pending job' : 'the pending job or retry'
   const inGroup = fields.group === undefined ? '' : ` in the group ${fields.group}`
   const question = `Cancel ${what} of ${fields.id}${inGroup}? A running job continues.`
-  return confirmButton('Cancel', { path: address('queues', queue, 'cancel'), fields, question })
+  return confirmButton('Cancel', { path: address('queues', queue, 'cancel'), fields, question, shown: identify(row) })
 }
 
-function jobTable({ name, failed }: QueueRow, state: string, jobs: readonly JobRow[], query: URLSearchParams): Html {
+function jobTable(
+  { name, failed, log }: ShownQueue,
+  state: string,
+  jobs: readonly JobRow[],
+  query: URLSearchParams
+): Html {
   if (jobs.length === 0) return empty(`There are no ${state} jobs.`)
   const hasIds = jobs.some(({ customId }) => customId !== undefined)
   const ifIds = <T>(cell: T): T[] => (hasIds ? [cell] : [])
@@ -290,7 +323,7 @@ function jobTable({ name, failed }: QueueRow, state: string, jobs: readonly JobR
     // An active job may be waiting for its retry, which can be cancelled.
     const button =
       job.customId !== undefined &&
-      cancelButton(name, { id: job.customId, state, ...(group !== undefined && { group }) })
+      cancelButton(name, { id: job.customId, state, ...(group !== undefined && { group }) }, job)
     return [...cells(job), ...ifIds(button)]
   }
 
@@ -306,10 +339,17 @@ function jobTable({ name, failed }: QueueRow, state: string, jobs: readonly JobR
 
   const retryAll = confirmButton('Run all again', {
     path: address('queues', name, 'retry'),
-    fields: { all: 'true' },
-    question: `Run all failed jobs of ${name} again? It has ${number(failed)} now.`
+    fields: { all: 'true', ...(log && { ends: log.ends.join() }) },
+    question: `Run all failed jobs of ${name} again? It has ${number(failed)}, and those that fail later are left alone.`,
+    shown: log?.topicId
   })
-  const rows = jobs.map((job) => [job.id, ...cells(job), errorCell(job), number(job.attempts), jobButtons(name, job)])
+  const rows = jobs.map((job) => [
+    job.id,
+    ...cells(job),
+    errorCell(job),
+    number(job.attempts),
+    jobButtons(name, job, log)
+  ])
   return html`<div class="buttons">${retryAll}<a class="button" href="${rooted(statePath(name, 'errors'))}">Group by error</a></div>
 ${table(['Id', 'Failed', ...headings, 'Error', '#Attempts', ''], rows)}`
 }
@@ -319,11 +359,11 @@ function errorCell({ error, cause, stack }: JobRow): Html {
   return html`<div class="job-error">${error}${causes}${stack !== undefined && html`<details><summary>Stack</summary><pre>${stack}</pre></details>`}</div>`
 }
 
-function jobButtons(queue: string, { id = '', error = '' }: JobRow): Html {
+function jobButtons(queue: string, { id = '', error = '' }: JobRow, log: FailedLog | undefined): Html {
   const question = `Delete the failed job ${id}? It will never run.\n\n${error.slice(0, QUESTION_ERROR_LENGTH_MAX)}`
   return html`<div class="buttons job-buttons"><form method="post" action="${rooted(address('queues', queue, 'retry'))}">
-<input type="hidden" name="id" value="${id}"><button>Run again</button></form>
-${confirmButton('Discard', { path: address('queues', queue, 'remove'), fields: { id }, question })}</div>`
+<input type="hidden" name="id" value="${id}">${log && shownInput(log.topicId)}<button>Run again</button></form>
+${confirmButton('Discard', { path: address('queues', queue, 'remove'), fields: { id }, question, shown: log?.topicId })}</div>`
 }
 
 async function resolve(
@@ -338,7 +378,14 @@ async function resolve(
   }
 
   const selection = errorGroup === null ? ids : { errorGroup }
-  const count = await resolveFailedJobs(clients, { queue, action, selection })
+  const ends = form
+    .get('ends')
+    ?.split(',')
+    .map((text) => wholeNumber(text, 'ends') ?? 0)
+  await requireAsShown(form, `the queue ${queue} was deleted or recreated`, () =>
+    readTopicId(clients.admin, queueLayout(queue).failedTopic)
+  )
+  const count = await resolveFailedJobs(clients, { queue, action, selection, ends })
   return { location: `${statePath(queue, errorGroup === null ? 'failed' : 'errors')}&${action}=${count}` }
 }
 
@@ -348,6 +395,18 @@ async function cancel({ clients, params: { queue }, request }: Call): Promise<Pa
   if (!id) throw new HttpError(400, 'Specify the id of a job or a schedule')
 
   const wanted = { queue, ids: [id], group: form.get('group') ?? undefined }
+  const state = Object.keys(TABS).find((each) => each === form.get('state')) ?? 'waiting'
+  await requireAsShown(form, `${id} has run, become due, or was cancelled or replaced`, async () => {
+    const rows = await findRowsWithId(clients, {
+      queue,
+      state,
+      search: id,
+      count: undefined,
+      page: 1,
+      signal: request.signal
+    })
+    return rows.map(identify).find((each) => wasShown(form, each))
+  })
 
   // A job's row does not show that its id also has a schedule.
   const isFromJob = ['waiting', 'delayed'].includes(form.get('state') ?? '') && !form.has('confirmed')
@@ -363,7 +422,6 @@ async function cancel({ clients, params: { queue }, request }: Call): Promise<Pa
   }
 
   const [{ hadJob, hadSchedule, isRunning }] = await cancelJobs(clients, wanted)
-  const state = Object.keys(TABS).find((each) => each === form.get('state')) ?? 'waiting'
   return { location: `${statePath(queue, state)}&hadJob=${hadJob}&hadSchedule=${hadSchedule}&isRunning=${isRunning}` }
 }
 

@@ -10,12 +10,12 @@ import {
   readPartitions,
   wholeNumber
 } from '@odradek/operations'
-import { planBalancing, type Task } from '@odradek/operations/tasks'
+import type { Task } from '@odradek/operations/tasks'
 import { HttpError } from '../http.ts'
-import { requireAsShown } from '../previews.ts'
+import { requireAsShown, shownInput } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
 import { html, ROOT, rooted } from './html.ts'
-import { MEASURE_MS, THROTTLE_FIELD } from './node-pages.ts'
+import { planBalance, THROTTLE_FIELD } from './node-pages.ts'
 import {
   action,
   address,
@@ -67,7 +67,7 @@ export const reassignmentRoutes: readonly Route<Page | Redirect>[] = [
     method: 'GET',
     path: '/balance',
     permission: 'broker: Describe cluster',
-    run: async ({ clients }) => balancePage(await planBalancing(clients, { measureMs: MEASURE_MS }))
+    run: async ({ clients }) => balancePage(await planBalance(clients, new URLSearchParams()))
   }
 ]
 
@@ -154,13 +154,16 @@ function diskTable(moves: BalancePlan['diskMoves']) {
   return html`<h2>Between disks</h2>${table(['Partition', 'Broker', 'From', 'To', '#To copy', 'Reason'], rows)}`
 }
 
-function balancePage({ plan, steps, warnings, result }: Task & { readonly plan: BalancePlan }): Page {
+function balancePage(task: Task & { readonly plan: BalancePlan }): Page {
+  const { plan, basis, steps, warnings, result } = task
   const { moves, diskMoves } = plan
   const title = 'Balance the cluster'
   const head = html`<h1>${title}</h1>${warnings.map((text) => html`<p class="note warning">${text}</p>`)}`
   const disks = diskMoves.length > 0 && diskTable(diskMoves)
   const moveButton = html`<button class="main">Move ${counted(moves.length + diskMoves.length, 'partition')}</button>`
-  const start = html`<form method="post" action="${ROOT}/nodes/balance">${moves.length > 0 && THROTTLE_FIELD}${moveButton}</form>`
+  const start = html`<form method="post" action="${ROOT}/nodes/balance">${shownInput(basis)}${moves.length > 0 && THROTTLE_FIELD}${moveButton}</form>
+${task.moves.length > moves.length && html`<p class="hint">Other moves are running. After them, the task plans again, and may move more partitions.</p>`}
+${moves.length > 0 && plan.hasSeveralDisks && html`<p class="hint">The moves between a broker's disks are planned again once the replicas have arrived.</p>`}`
   if (moves.length === 0 && disks) return { title, main: html`${head}${start}${disks}` }
   if (moves.length === 0) {
     const verdict = steps.length === 0 ? result : 'Nothing more can be planned until the running moves have ended.'

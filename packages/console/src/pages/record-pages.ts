@@ -17,6 +17,7 @@ import { readDeadLetter } from '@odradek/operations/dead-letter'
 import { requireNoFailedJob } from '@odradek/operations/queues'
 import { recordAt } from '../api/requests.ts'
 import { HttpError } from '../http.ts'
+import { requireAsShown, shownInput } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
 import { groupReplayButton } from './group-replay-page.ts'
 import { type Html, html, rooted } from './html.ts'
@@ -51,7 +52,10 @@ export const recordRoutes: readonly Route<Page | Redirect>[] = [
     permission: 'broker: Write topic',
     run: async (call) => {
       const to = (parseForm(call.request.body).get('to') ?? '').trim() || call.params.topic
-      const { partition, offset } = await sendCopy(call.clients, await recordAt(call), { from: call.params.topic, to })
+      const { partition, offset } = await sendCopy(call.clients, await readShownRecord(call), {
+        from: call.params.topic,
+        to
+      })
       return { location: address('topics', to, 'records', partition, offset) }
     }
   },
@@ -61,7 +65,7 @@ export const recordRoutes: readonly Route<Page | Redirect>[] = [
     permission: 'broker: Write topic',
     run: async (call) => {
       const form = parseForm(call.request.body)
-      const record = await recordAt(call)
+      const record = await readShownRecord(call)
       const letter = readDeadLetter(record)
       const to = (form.get('to') ?? '').trim() || (letter?.topic ?? call.params.topic)
       await requireNoFailedJob(call.clients.admin, record, to)
@@ -94,11 +98,23 @@ export const recordRoutes: readonly Route<Page | Redirect>[] = [
     path: '/topics/{topic}/records/{partition}/{offset}/replay',
     permission: 'broker: Write topic',
     run: async (call) => {
-      const { topic, partition, offset } = await replay(call.clients, await recordAt(call), call.request.signal)
+      const { topic, partition, offset } = await replay(call.clients, await readShownRecord(call), call.request.signal)
       return { location: address('topics', topic, 'records', partition, offset) }
     }
   }
 ]
+
+/** Offsets repeat in a topic that was deleted and created again, and in a log that was truncated. */
+const identify = ({ timestamp, key, value }: RecordView): unknown => [
+  timestamp,
+  ...[key, value].map((content) => content?.text ?? content?.base64)
+]
+
+async function readShownRecord(call: Call): Promise<RecordView> {
+  const record = await recordAt(call)
+  await requireAsShown(parseForm(call.request.body), 'another record has taken this offset', () => identify(record))
+  return record
+}
 
 /** The list of records loads this form only when it is opened, and so does not wait for the registry. */
 async function sendPage({ clients, params: { topic } }: Call): Promise<Page> {
@@ -232,7 +248,7 @@ function recordPage(topic: string, record: RecordView): Page {
 ${
   letter &&
   html`<div class="note warning">A dead letter from <a href="${rooted(address('topics', letter.topic))}">${letter.topic}</a><br>${showReason(record)}
-${confirmButton('Send it back', { path: `${base}/replay`, question: `Send this record back to ${letter.topic}? Every group of that topic reads it again, even one that has handled it.` })}${letter.groupId !== undefined && groupReplayButton({ topic, groupId: letter.groupId })}</div>`
+${confirmButton('Send it back', { path: `${base}/replay`, question: `Send this record back to ${letter.topic}? Every group of that topic reads it again, even one that has handled it.`, shown: identify(record) })}${letter.groupId !== undefined && groupReplayButton({ topic, groupId: letter.groupId })}</div>`
 }
 <div data-record="${rooted(base)}">${contentPart('Key', key)}${contentPart('Value', value)}</div>
 ${
@@ -248,9 +264,9 @@ ${
   )}`
 }
 <h2 class="changing">Send it again</h2>
-<form method="post" action="${rooted(base)}/copy">
+<form method="post" action="${rooted(base)}/copy">${shownInput(identify(record))}
 ${targetField(topic)}<button>Send as it is</button></form>
-${isEditable(like) && action('Change it first', sendForm(`${base}/edit`, { topic: letter?.topic ?? topic, record: like }))}`
+${isEditable(like) && action('Change it first', sendForm(`${base}/edit`, { topic: letter?.topic ?? topic, record: like }, { more: shownInput(identify(record)) }))}`
   }
 }
 

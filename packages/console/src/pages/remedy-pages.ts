@@ -15,6 +15,7 @@ import {
   parseResetPosition,
   planReset,
   type Reset,
+  readRecord,
   readTopicId,
   requireNoMembers,
   reset,
@@ -26,7 +27,7 @@ import { parseSkip } from '../api/requests.ts'
 import { topicGapHint } from '../list-gaps.ts'
 import { requireAsShown, shownInput } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
-import { listPositions } from './group-list-page.ts'
+import { listPositions } from '../shown-states.ts'
 import { type Html, html, ROOT, rooted } from './html.ts'
 import {
   address,
@@ -70,11 +71,13 @@ export const remedyRoutes: readonly Route<Page | Redirect>[] = [
     permission: 'broker: Read group',
     run: async ({ clients, params, request }) => {
       const form = parseForm(request.body)
-      await skipRecord(
-        clients,
-        parseSkip(params.group, (name) => form.get(name)?.trim() ?? ''),
-        request.signal
-      )
+      const skip = parseSkip(params.group, (name) => form.get(name)?.trim() ?? '')
+      // Offsets repeat in a topic that was deleted and created again.
+      await requireAsShown(form, 'another record has taken this offset', async () => {
+        const { topic, partition, offset } = skip
+        return (await readRecord(clients, { topic, partition, offset }, request.signal)).timestamp
+      })
+      await skipRecord(clients, skip, request.signal)
       return { location: address('groups', params.group) }
     }
   }
@@ -173,8 +176,8 @@ ${abortButton('Abort the transaction', transaction)}</div>`
   const fields = { topic, partition: String(partition), offset: String(offset) }
   const skip = `Move ${group} past this one record, at offset ${offset} of ${topicPartitionKey(obstacle)}?`
   const hiddenPartition = html`<input type="hidden" name="topic" value="${topic}"><input type="hidden" name="partition" value="${partition}">`
-  const buttons = html`<div class="buttons">${confirmButton('Skip it', { path, fields, question: skip })}
-${confirmButton('Send it to dead letters', { path, fields: { ...fields, deadLetterTopic: `${topic}.dlq` }, question: `${skip} A copy goes to ${topic}.dlq.` })}
+  const buttons = html`<div class="buttons">${confirmButton('Skip it', { path, fields, question: skip, shown: record.timestamp })}
+${confirmButton('Send it to dead letters', { path, fields: { ...fields, deadLetterTopic: `${topic}.dlq` }, question: `${skip} A copy goes to ${topic}.dlq.`, shown: record.timestamp })}
 <form class="changing" action="${rooted(address('groups', group, 'reset'))}">${hiddenPartition}<button name="to" value="end">Reset this partition to its end…</button></form></div>`
   const link = html`<a href="${rooted(address('topics', topic, 'records', partition, offset))}">offset ${number(offset)}</a>`
   return html`<div class="note">${head}. Its next record is at ${link}, from ${timeAt(record.timestamp)}.

@@ -29,6 +29,7 @@ import { HttpError } from '../http.ts'
 import { topicGapHint, withGroupGap } from '../list-gaps.ts'
 import { requireAsShown, shownInput } from '../previews.ts'
 import type { Call, Route } from '../router.ts'
+import { readShownTopic, requireSameSetting, requireSameTopic, type ShownTopic, settingState } from '../shown-states.ts'
 import { chart, rangeLinks } from './chart.ts'
 import { mayDelay, readDelayed } from './delayed-records.ts'
 import { html, type Part, ROOT, rooted } from './html.ts'
@@ -112,7 +113,7 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
     permission: 'broker: Alter topic',
     run: async (call) => {
       const { clients, params, request } = call
-      await requireSameTopic(call)
+      await requireSameTopic(call, parseForm(request.body))
       const question = await confirmOwnedTopicChange(call, 'partitions')
       if (question !== undefined) return question
       await growTopic(clients, params.topic, parseForm(request.body).get('count') ?? '')
@@ -130,7 +131,7 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
       const { clients, params, request } = call
       if (parseForm(request.body).get('name') !== params.topic)
         throw new HttpError(400, `Nothing was deleted: type the name of the topic, ${params.topic}`)
-      await requireSameTopic(call)
+      await requireSameTopic(call, parseForm(request.body))
       const question = await confirmOwnedTopicChange(call, 'delete')
       if (question !== undefined) return question
       await deleteTopic(clients, params.topic)
@@ -138,26 +139,6 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
     }
   }
 ]
-
-type ShownTopic = TopicView & { readonly id: string | undefined }
-
-/** The id is read first, so that it is never that of a newer topic than the page shows. */
-async function readShownTopic(clients: Call['clients'], name: string): Promise<ShownTopic> {
-  const id = await readTopicId(clients.admin, name)
-  return { id, ...(await readTopic(clients, name)) }
-}
-
-const requireSameTopic = ({ clients, params: { topic }, request }: Call): Promise<void> =>
-  requireAsShown(parseForm(request.body), `the topic ${topic} was deleted or recreated`, () =>
-    readTopicId(clients.admin, topic)
-  )
-
-/** The retention settings count as one, because together they decide which records a change deletes. */
-function settingState({ id, configs }: ShownTopic, setting: string): unknown {
-  const isRetention = (name: string) => /^(retention|cleanup)\./.test(name)
-  const related = configs.filter(({ name }) => name === setting || (isRetention(name) && isRetention(setting)))
-  return [id, related.map(({ name, value }) => `${name}=${value}`).sort()]
-}
 
 /** Kafka deletes records on request only if the cleanup policy includes `delete`. */
 const explainNoEmptying = ({ name, configs }: TopicView): string | false =>
@@ -187,16 +168,16 @@ async function confirmOwnedTopicChange(
   return confirmationPage({ title: label, effect, more, label, path: `${cancel}/${change}`, fields, cancel })
 }
 
-async function saveSetting({ clients, params: { topic }, request }: Call): Promise<Page | Redirect> {
+async function saveSetting(call: Call): Promise<Page | Redirect> {
+  const { clients, request } = call
+  const { topic } = call.params
   const form = parseForm(request.body)
   const change = {
     topic,
     name: (form.get('name') ?? '').trim(),
     value: form.has('default') ? null : (form.get('value') ?? '')
   }
-  await requireAsShown(form, `the settings of ${topic} have changed`, async () =>
-    settingState(await readShownTopic(clients, topic), change.name)
-  )
+  await requireSameSetting(call, form, change.name)
   const path = address('topics', topic, 'settings')
   const { deleted, compacted } = form.has('confirmed')
     ? { deleted: 0, compacted: 0 }
@@ -245,7 +226,7 @@ async function emptyPage(call: Call): Promise<Page | Redirect> {
   const cancel = address('topics', topic)
   if (form.has('confirmed')) {
     const ends = form.getAll('end').map((text, partition) => ({ partition, end: wholeNumber(text, 'end') ?? 0 }))
-    await requireSameTopic(call)
+    await requireSameTopic(call, form)
     await emptyTopic(clients, topic, ends)
     return { location: cancel }
   }

@@ -171,10 +171,10 @@ function transientFindings(
 }
 
 /** Clients with manual assignment only store offsets. */
-const subscribes = ({ protocol, type = 'classic', isSimpleConsumerGroup }: GroupListing): boolean =>
+export const subscribes = ({ protocol, type = 'classic', isSimpleConsumerGroup }: GroupListing): boolean =>
   (type !== 'classic' || protocol === 'consumer') && !isSimpleConsumerGroup
 /** They leave unused groups behind. */
-const isConsoleConsumer = (groupId: string): boolean => /^console-(consumer-\d+|share-consumer)$/.test(groupId)
+export const isConsoleConsumer = (groupId: string): boolean => /^console-(consumer-\d+|share-consumer)$/.test(groupId)
 const isEmpty = ({ groupState }: GroupListing): boolean => groupState === 'Empty'
 
 const describe = ({ listing, waiting }: GroupStatus): string =>

@@ -130,15 +130,9 @@ async function describeShare(admin: Admin, groupId: string): Promise<Group> {
 }
 
 async function describeStreams(admin: Admin, groupId: string): Promise<Group> {
-  const { groupState, members, subtopologies } = await only<StreamsGroupDescription>(
-    admin.describeStreamsGroups([groupId])
-  )
-  const topics = new Map(
-    subtopologies.map(({ subtopologyId, sourceTopics, repartitionSourceTopics }) => [
-      subtopologyId,
-      [...sourceTopics, ...repartitionSourceTopics.map(({ name }) => name)]
-    ])
-  )
+  const described = await only<StreamsGroupDescription>(admin.describeStreamsGroups([groupId]))
+  const { groupState, subtopologies } = described
+  const topics = listSources(described)
   return {
     kind: 'streams group',
     type: 'streams',
@@ -149,14 +143,28 @@ async function describeStreams(admin: Admin, groupId: string): Promise<Group> {
       changelogs: one.stateChangelogTopics.map(({ name }) => name)
     })),
     state: groupState,
-    members: members.map(({ clientId, clientHost, assignment }) => ({
-      name: memberName(clientId, clientHost),
-      partitions: assignment.activeTasks.flatMap(({ subtopologyId, partitions }) =>
-        (topics.get(subtopologyId) ?? []).flatMap((topic) => partitions.map((partition) => ({ topic, partition })))
-      )
-    })),
+    members: listStreamsMembers(described),
     offsets: await committed(admin.listStreamsGroupOffsets([groupId], WITH_PROGRESS))
   }
+}
+
+/** The input topics, by subtopology id. */
+const listSources = ({ subtopologies }: StreamsGroupDescription): Map<string, string[]> =>
+  new Map(
+    subtopologies.map(({ subtopologyId, sourceTopics, repartitionSourceTopics }) => [
+      subtopologyId,
+      [...sourceTopics, ...repartitionSourceTopics.map(({ name }) => name)]
+    ])
+  )
+
+function listStreamsMembers(group: StreamsGroupDescription): GroupMember[] {
+  const topics = listSources(group)
+  return group.members.map(({ clientId, clientHost, assignment }) => ({
+    name: memberName(clientId, clientHost),
+    partitions: assignment.activeTasks.flatMap(({ subtopologyId, partitions }) =>
+      (topics.get(subtopologyId) ?? []).flatMap((topic) => partitions.map((partition) => ({ topic, partition })))
+    )
+  }))
 }
 
 type OffsetsOf<K extends 'listConsumerGroupOffsets' | 'listShareGroupOffsets'> =
@@ -252,16 +260,32 @@ export async function groupPartitions(
  */
 export async function findUncommitted(admin: Admin, group: Group): Promise<GroupPartition[]> {
   if (group.type === 'share') return []
+  return (await findUncommittedOfGroups(admin, [group])).map(({ group: _, ...one }) => one)
+}
 
-  const topics = group.members.length > 0 ? [] : [...new Set(group.offsets.map(({ topic }) => topic))]
-  const described = topics.length === 0 ? [] : (await admin.describeTopics(topics, BRIEFLY).outcomes()).values
-  const committed = new Set(group.offsets.map(topicPartitionKey))
-  const candidates = [
-    ...group.members.flatMap(({ name, partitions }) => partitions.map((one) => ({ ...one, member: name }))),
-    ...[...described].flatMap(([topic, { partitions }]) =>
-      partitions.map(({ partition }) => ({ topic, partition, member: undefined }))
-    )
-  ].filter((one) => !committed.has(topicPartitionKey(one)))
+/** Like `findUncommitted`, with the same few requests for any number of groups. */
+export async function findUncommittedOfGroups<G extends Pick<Group, 'members' | 'offsets'>>(
+  admin: Admin,
+  groups: readonly G[]
+): Promise<(GroupPartition & { readonly group: G; readonly offset: number; readonly lag: number })[]> {
+  const listTopics = ({ members, offsets }: G): string[] =>
+    members.length > 0 ? [] : [...new Set(offsets.map(({ topic }) => topic))]
+  const topics = [...new Set(groups.flatMap(listTopics))]
+  const described = topics.length === 0 ? undefined : (await admin.describeTopics(topics, BRIEFLY).outcomes()).values
+  const candidates = groups.flatMap((group) => {
+    const committed = new Set(group.offsets.map(topicPartitionKey))
+    return [
+      ...group.members.flatMap(({ name, partitions }) => partitions.map((one) => ({ ...one, group, member: name }))),
+      ...listTopics(group).flatMap((topic) =>
+        (described?.get(topic)?.partitions ?? []).map(({ partition }) => ({
+          topic,
+          partition,
+          group,
+          member: undefined
+        }))
+      )
+    ].filter((one) => !committed.has(topicPartitionKey(one)))
+  })
   if (candidates.length === 0) return []
 
   const { ends } = await readUnread(admin, candidates, BRIEFLY)
@@ -272,6 +296,23 @@ export async function findUncommitted(admin: Admin, group: Group): Promise<Group
     BRIEFLY
   )
   return filled.map((one) => ({ ...one, lag: one.end - one.offset }))
+}
+
+/** The members of the listed consumer and streams groups, by group id. Omits the groups that cannot be described. */
+export async function readMembers(
+  admin: Admin,
+  groups: readonly GroupListing[]
+): Promise<Map<string, readonly GroupMember[]>> {
+  const groupIds = (isStreams: boolean) =>
+    groups.filter(({ type }) => (type === 'streams') === isStreams).map(({ groupId }) => groupId)
+  const [consumers, streams] = await Promise.all([
+    admin.describeConsumerGroups(groupIds(false), BRIEFLY).outcomes(),
+    admin.describeStreamsGroups(groupIds(true), BRIEFLY).outcomes()
+  ])
+  return new Map([
+    ...Array.from(consumers.values, ([id, { members }]) => [id, members.map(asMember)] as const),
+    ...Array.from(streams.values, ([id, group]) => [id, listStreamsMembers(group)] as const)
+  ])
 }
 
 /**

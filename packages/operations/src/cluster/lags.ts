@@ -3,6 +3,7 @@
 import { topicPartitionKey } from '@odradek/base'
 import type { GroupListing } from '@odradek/client'
 import { findStalls, WATCH_MS } from '../checkup/progress.ts'
+import { listUncommitted, type Uncommitted } from '../checkup/uncommitted.ts'
 import { BRIEFLY, type Clients, type Partition } from './clients.ts'
 import { listGroupOffsets, type OnOmitted, type PartitionOffset, readLags, skipDeleted } from './groups.ts'
 
@@ -10,6 +11,8 @@ export interface GroupLag extends GroupListing {
   /** Undefined without offsets, or when a partition does not respond. */
   readonly lag: number | undefined
   readonly hasOffsets: boolean
+  /** The partitions with old records but no committed offset. They are not part of `lag`. */
+  readonly uncommitted: readonly Uncommitted[]
   /** A lower bound on the age of the oldest unread record, by its timestamp. 0 means less than a minute. */
   readonly ageMs: number
   /** Undefined for the first sample. */
@@ -42,11 +45,14 @@ export class LagWatch {
 
   async read(clients: Clients, onOmitted?: OnOmitted): Promise<GroupLag[]> {
     const groups = await listGroupOffsets(clients.admin, { includeProgress: true, onOmitted })
-    const { ends, lagAt } = await readLags(
-      clients.admin,
-      groups.flatMap(({ offsets }) => offsets),
-      BRIEFLY
-    )
+    const [{ ends, lagAt }, uncommitted] = await Promise.all([
+      readLags(
+        clients.admin,
+        groups.flatMap(({ offsets }) => offsets),
+        BRIEFLY
+      ),
+      listUncommitted(clients, groups).then((found) => Map.groupBy(found, ({ groupId }) => groupId))
+    ])
     const lagIn = (one: PartitionOffset): number => lagAt(one) ?? Number.NaN
     // A lag of 1 is often just a transaction marker.
     const lagging = groups.flatMap(({ offsets }, at) =>
@@ -86,6 +92,7 @@ export class LagWatch {
         ...group,
         lag,
         hasOffsets: offsets.length > 0,
+        uncommitted: uncommitted.get(group.groupId) ?? [],
         ageMs: behind[at].reduce((most, one) => Math.max(most, age(one)), 0),
         trend:
           lag === undefined || before === undefined

@@ -44,8 +44,10 @@ export async function listTransactions({ admin }: Clients): Promise<TransactionL
 const isOpen = ({ state }: { readonly state: string }): boolean => state === 'Ongoing'
 
 /** Rejects an unknown transactional id first, because fencing its producer would create it. */
-export async function abortTransaction({ admin }: Clients, transactionalId: string): Promise<void> {
-  await admin.describeTransactions([transactionalId])
+export async function abortTransaction({ admin }: Clients, transactionalId: string, openSince?: number): Promise<void> {
+  const [now] = (await admin.describeTransactions([transactionalId])).values()
+  if (openSince !== undefined && !(isOpen(now) && now.transactionStartTimeMs === openSince))
+    throw new Refusal('CONFLICT', 'Nothing was changed: that transaction has ended')
   await admin.forceTerminateTransaction(transactionalId)
 }
 

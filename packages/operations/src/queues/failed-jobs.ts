@@ -9,6 +9,8 @@ export interface FailedJobsAction {
   readonly action: 'retry' | 'remove'
   /** The ids of failed jobs, all of them, or the id of a group from `listErrorGroups`. */
   readonly selection: readonly string[] | 'all' | { readonly errorGroup: string }
+  /** With `all`: only the jobs before these offsets of the failed-jobs topic, by partition. */
+  readonly ends?: readonly number[] | undefined
   /** Only counts the jobs. */
   readonly isDryRun?: boolean
 }
@@ -34,12 +36,14 @@ export async function listErrorGroups(
 
 /** Returns the number of affected jobs. Jobs that are no longer failed are skipped, so the call is idempotent. */
 export async function resolveFailedJobs(clients: QueueClients, wanted: FailedJobsAction): Promise<number> {
-  const { action, selection, isDryRun } = wanted
+  const { action, selection, ends, isDryRun } = wanted
   await using queue = await openExisting(clients, wanted.queue)
 
   const resolve = (ids: readonly string[] | 'all', options = {}) =>
     action === 'retry' ? queue.retryFailed(ids, options) : queue.removeFailed(ids, options)
-  if (!isDryRun && (selection === 'all' || !('errorGroup' in selection))) return await resolve(selection)
+  if (!isDryRun && ends === undefined && (selection === 'all' || !('errorGroup' in selection))) {
+    return await resolve(selection)
+  }
 
   const options = { timeoutMs: ALL_JOBS_TIMEOUT_MS }
   const isSelected = await matchSelection(clients, wanted)
@@ -50,9 +54,9 @@ export async function resolveFailedJobs(clients: QueueClients, wanted: FailedJob
 
 async function matchSelection(
   clients: QueueClients,
-  { queue, selection }: FailedJobsAction
+  { queue, selection, ends }: FailedJobsAction
 ): Promise<(job: FailedJobSummary) => boolean> {
-  if (selection === 'all') return () => true
+  if (selection === 'all') return ({ partition, offset }) => ends === undefined || offset < (ends[partition] ?? 0)
   if ('errorGroup' in selection) {
     return matchErrorGroup({ id: selection.errorGroup, topicId: await readFailedTopicId(clients, queue) })
   }

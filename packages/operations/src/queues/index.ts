@@ -11,7 +11,7 @@ export {
   listSchedules,
   type ScheduleRow
 } from './job-ids.ts'
-export { digestValue, type JobPageQuery, readJobPage, readJobValue } from './job-pages.ts'
+export { digestValue, findRowsWithId, type JobPageQuery, readJobPage, readJobValue } from './job-pages.ts'
 export { controlQueue, describeRate, parseLimits, parsePauseMs } from './limits.ts'
 export { findQueueOfGroup, listQueueNames } from './queue-names.ts'
 export {

@@ -76,6 +76,13 @@ export async function readJobValue(clients: Clients, query: JobPageQuery, digest
   return found
 }
 
+/** The rows of the list that have exactly the id in `search`. */
+export async function findRowsWithId(clients: Clients, query: JobPageQuery): Promise<Row[]> {
+  return (await findRows(clients, query)).rows.filter(
+    (row) => ('state' in row ? row.customId : row.id) === query.search
+  )
+}
+
 async function findRows(clients: Clients, query: JobPageQuery) {
   const { rows, cutAt } = await listFirst(clients, query, query.state === 'failed' ? FAILED_SEARCHED_MAX : LISTED_MAX)
   const wanted = query.search.toLowerCase()

@@ -16,10 +16,11 @@ const ON_DISKS = 'Balance the disks of each broker'
 
 export async function planBalancing(
   clients: TaskClients,
-  options: BalanceOptions
+  options: BalanceOptions,
+  earlier?: BalancePlan
 ): Promise<Task & { readonly plan: BalancePlan }> {
   const { admin } = clients
-  const plan = await planMoves(clients, options)
+  const plan = earlier ?? (await planMoves(clients, options))
   const layout = await readLayout(admin)
   const moves = withRunningMoves(plan.moves, layout.partitions)
 
@@ -56,6 +57,7 @@ export async function planBalancing(
 
   return {
     plan,
+    basis: describeBasis(plan, layout),
     moves,
     steps,
     warnings,
@@ -63,6 +65,17 @@ export async function planBalancing(
     // The last moves of an interrupted run may have completed with its throttle still set.
     cleanUp: ({ throttle }) => new Throttle(admin, moves.length === 0 ? throttle : undefined).remove()
   }
+}
+
+function describeBasis(plan: BalancePlan, { partitions, brokers }: Layout): unknown {
+  const affected = new Set([...plan.moves, ...plan.diskMoves].map(topicPartitionKey))
+  const current = partitions.filter((one) => one.isMoving || affected.has(topicPartitionKey(one)))
+  return [
+    plan.moves.map((move) => `${topicPartitionKey(move)} ${move.to}`),
+    plan.diskMoves.map((move) => `${topicPartitionKey(move)} ${move.brokerId} ${move.to}`),
+    current.map((one) => `${topicPartitionKey(one)} ${one.replicas}`).sort(),
+    brokers.map(({ id, isClosed = false }) => `${id} ${isClosed}`).sort()
+  ]
 }
 
 /** Does not report a cluster as balanced while its replicas could be spread over more failure domains. */

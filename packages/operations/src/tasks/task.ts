@@ -36,6 +36,8 @@ export interface Step {
 
 export interface Task {
   readonly moves: readonly Move[]
+  /** For a task that is run from an earlier plan: the plan, and the part of the cluster's state that it relies on. */
+  readonly basis?: unknown
   readonly steps: readonly Step[]
   readonly warnings: readonly string[]
   /** What the operator should know about the outcome before the task runs. */

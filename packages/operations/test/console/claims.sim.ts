@@ -1,7 +1,7 @@
 // Pages report what the cluster shows, and no more.
 import assert from 'node:assert/strict'
 import { Console } from '@odradek/console'
-import { readRecords, skipRecord } from '@odradek/operations'
+import { examineCluster, readRecords, skipRecord } from '@odradek/operations'
 import { type Site, scenario } from '../support/site.ts'
 
 const ONE = { brokers: 1, isCombined: true }
@@ -75,6 +75,13 @@ scenario('a partition without a committed offset is not reported as read', ONE, 
       /no committed offset in orders-0, where up to 3 records.* orders 0 none 3 /
     )
     assert.match(await read(site, '/groups/billing/checkup'), /in 1 partition with records.*at offset 0 .* v0/)
+    for (const path of ['/', '/groups', '/groups?state=behind'])
+      assert.match(await read(site, path), /billing .* 0 up to 3 records in 1 partition without an offset/)
+    const { notices } = await examineCluster(clients)
+    assert.deepEqual(
+      notices?.map(({ check, examples }) => [check, ...examples]),
+      [['groups-uncommitted', 'billing: orders-0']]
+    )
   }
 
   await site.pass(6 * 60_000)
@@ -83,6 +90,8 @@ scenario('a partition without a committed offset is not reported as read', ONE, 
   while ((await consumer.poll(500)).isEmpty);
   await assertReported()
   await consumer.close()
+  await assertReported()
+  await clients.admin.alterConsumerGroupOffsets('manual', [{ topic: 'orders', partition: 1, offset: 2 }])
   await assertReported()
   assert.match(await read(site, '/groups/billing/reset?topic=orders&to=end'), /skip 3 records/)
 

@@ -23,6 +23,7 @@ import {
 import { EVERYONE } from '@odradek/operations/acl-decisions'
 import type { AclFields } from '@odradek/security'
 import { HttpError } from '../../http.ts'
+import { requireAsShown, shownInput } from '../../previews.ts'
 import type { Route } from '../../router.ts'
 import { type Html, html, type Part, ROOT } from '../html.ts'
 import {
@@ -41,11 +42,12 @@ import { roleForms, userLink } from './role-forms.ts'
 
 type Form = (name: string) => string
 
-/** A form handler that redirects back to the page. */
+/** A form handler that redirects back to the page. `replaced` selects what the change would remove or overwrite. */
 const change = (
   path: string,
   permission: RoutePermission,
-  run: (clients: Clients, field: Form) => Promise<unknown>
+  run: (clients: Clients, field: Form) => Promise<unknown>,
+  replaced?: (access: Access, field: Form) => unknown
 ): Route<Redirect> => ({
   method: 'POST',
   path: `/access/${path}`,
@@ -53,10 +55,12 @@ const change = (
   run: async ({ clients, request }) => {
     const form = parseForm(request.body)
     // Do not trim a password, or a name that the cluster listed, because whitespace is significant in both.
-    await run(
-      clients,
-      (name) => (name === 'password' || path.endsWith('/remove') ? form.get(name) : form.get(name)?.trim()) ?? ''
+    const field: Form = (name) =>
+      (name === 'password' || path.endsWith('/remove') ? form.get(name) : form.get(name)?.trim()) ?? ''
+    await requireAsShown(form, 'the ACLs, passwords or quotas have changed', async () =>
+      replaced?.(await readAccess(clients), field)
     )
+    await run(clients, field)
     return { location: '/access' }
   }
 })
@@ -71,11 +75,36 @@ export const accessRoutes: readonly Route<Page | Redirect>[] = [
   change('acls', 'broker: Alter cluster', (clients, field) => createAcl(clients, parseAcl(field))),
   change('acls/remove', 'broker: Alter cluster', (clients, field) => deleteAcl(clients, parseAcl(field))),
   change('users', 'broker: Alter cluster', saveUser),
-  change('users/remove', 'broker: Alter cluster', (clients, field) => removeUser(clients, field('name'))),
-  change('quotas', 'broker: AlterConfigs cluster', (clients, field) =>
-    setQuota(clients, { entity: field('entity'), name: field('name'), value: field('value') })
+  change(
+    'users/remove',
+    'broker: Alter cluster',
+    (clients, field) => removeUser(clients, field('name')),
+    (access, field) => createUserStates(access)(field('name'))
+  ),
+  change(
+    'quotas',
+    'broker: AlterConfigs cluster',
+    (clients, field) => setQuota(clients, { entity: field('entity'), name: field('name'), value: field('value') }),
+    ({ quotas }, field) => {
+      const limits = typeof quotas === 'string' ? [] : quotas.flatMap(listLimits)
+      if (field('value') !== '') return quotaState(limits)
+      return quotaState(
+        limits.filter(({ entity, name }) => entity.trim() === field('entity') && name === field('name'))
+      )
+    }
   )
 ]
+
+/** Returns what removing a user would delete, by its name. */
+function createUserStates({ acls, users }: Access): (name: string) => unknown {
+  const allowed = typeof acls === 'string' ? [] : acls.filter(({ permission }) => permission === 'ALLOW')
+  const byPrincipal = Map.groupBy(allowed, ({ principal }) => principal)
+  const mechanisms = new Map(typeof users === 'string' ? [] : users.map((user) => [user.name, user.mechanisms]))
+  return (name) => [mechanisms.get(name)?.toSorted(), byPrincipal.get(`User:${name}`)?.map(ACLS.searchText).sort()]
+}
+
+const quotaState = (limits: readonly Limit[]): string[] =>
+  limits.map(({ entity, name, value }) => `${entity} ${name} ${value}`).sort()
 
 async function saveUser(clients: Clients, field: Form): Promise<void> {
   const existing = field('confirmed') === '' && (await describeExistingUser(clients, field('name')))
@@ -85,8 +114,8 @@ async function saveUser(clients: Clients, field: Form): Promise<void> {
 
 const options = (names: readonly string[]): Html[] => names.map((name) => html`<option>${name}</option>`)
 
-const remove = (path: string, thing: string, fields: Readonly<Record<string, string>>): Html =>
-  confirmButton('Remove', { path: `/access/${path}`, question: `Remove ${thing}?`, fields })
+const remove = (path: string, thing: string, fields: Readonly<Record<string, string>>, shown?: unknown): Html =>
+  confirmButton('Remove', { path: `/access/${path}`, question: `Remove ${thing}?`, fields, shown })
 
 /** A longer list is searched and paginated here instead of in the browser. */
 const WHOLE_LIST_MAX = 1000
@@ -119,7 +148,7 @@ function accessPage({ acls, users, quotas }: Access, query: URLSearchParams): Pa
     (isLong || query.has('search')) && searchForm(query.get('search') ?? '', 'Search ACLs, users and quotas')
   return {
     title: 'Access',
-    main: html`<h1>Access</h1>${search}<div id="results"><h2>ACLs</h2>${aclPart(acls, query)}<h2>Users with passwords</h2>${userPart(users, query)}<h2>Quotas</h2>${quotaPart(limits, query)}</div>`
+    main: html`<h1>Access</h1>${search}<div id="results"><h2>ACLs</h2>${aclPart(acls, query)}<h2>Users with passwords</h2>${userPart({ acls, users, quotas }, query)}<h2>Quotas</h2>${quotaPart(limits, query)}</div>`
   }
 }
 
@@ -177,7 +206,7 @@ ${action(
 export const describeResource = ({ resourceType, resourceName, patternType }: Omit<AclFields, 'operation'>): string =>
   `${resourceType.toLowerCase().replaceAll('_', ' ')} ${resourceName}${patternType === 'PREFIXED' ? '…' : ''}`
 
-const USERS: List<Exclude<Access['users'], string>[number]> = {
+const listUsers = (stateOf: (name: string) => unknown): List<Exclude<Access['users'], string>[number]> => ({
   noun: 'user',
   columns: ['User', 'Mechanisms', ''],
   whenEmpty: 'No user has a SCRAM password.',
@@ -185,13 +214,14 @@ const USERS: List<Exclude<Access['users'], string>[number]> = {
   row: ({ name, mechanisms }) => [
     userLink(`User:${name}`, name),
     mechanisms.join(', '),
-    remove('users/remove', `${name}, with its passwords and ALLOW entries`, { name })
+    remove('users/remove', `${name}, with its passwords and ALLOW entries`, { name }, stateOf(name))
   ]
-}
+})
 
-function userPart(users: Access['users'], query: URLSearchParams): Html {
+function userPart(access: Access, query: URLSearchParams): Html {
+  const { users } = access
   if (typeof users === 'string') return empty(users)
-  return html`${listTable(users, USERS, query)}<p class="hint">Passwords for PLAIN are in the settings of the brokers, and are not listed here.</p>
+  return html`${listTable(users, listUsers(createUserStates(access)), query)}<p class="hint">Passwords for PLAIN are in the settings of the brokers, and are not listed here.</p>
 ${action(
   'New user or password',
   html`<form method="post" action="${ROOT}/access/users"><label>Name<input name="name" autocomplete="off" required></label>
@@ -219,7 +249,7 @@ const QUOTAS: List<Limit> = {
     entity,
     name,
     number(value),
-    remove('quotas', `the quota ${name}`, { entity, name })
+    remove('quotas', `the quota ${name}`, { entity, name }, quotaState([{ entity, name, value }]))
   ]
 }
 
@@ -228,7 +258,7 @@ function quotaPart(limits: readonly Limit[] | string, query: URLSearchParams): H
   return html`${listTable(limits, QUOTAS, query)}
 ${action(
   'New quota',
-  html`<form method="post" action="${ROOT}/access/quotas">
+  html`<form method="post" action="${ROOT}/access/quotas">${shownInput(quotaState(limits))}
 <label>For<input name="entity" placeholder="user=alice, client-id=*" required></label>
 <label>Quota<select name="name">${options(quotaNames)}</select></label>
 <label>Value<input name="value" inputmode="decimal" required></label><button class="main">Set</button>
