@@ -1,6 +1,7 @@
 // The console while its cluster changes or fails, and its responses to mistakes.
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Console } from '@odradek/console'
 import { Kafka } from '@odradek/queue'
 import { clientsOf } from '@odradek/server/console'
@@ -196,6 +197,21 @@ test(
       assert.match(page, expected)
   }
 )
+
+test('a slow overview is dated when it began to read', patient, async () => {
+  const admin = client.admin({ clientId: 'slow' })
+  const listGroups = admin.listGroups.bind(admin)
+  let slowSinceMs = Infinity
+  admin.listGroups = async (options) => {
+    slowSinceMs = Math.min(slowSinceMs, Date.now())
+    await sleep(100)
+    return await listGroups(options)
+  }
+  await using own = await startConsole(client, { admin })
+
+  const [, time = ''] = /as of <time datetime="(.*?)"/.exec(await own.page('/')) ?? []
+  assert.ok(Date.parse(time) < slowSinceMs + 50, time)
+})
 
 test('the overview has no good verdict while the groups cannot be listed', patient, async () => {
   const admin = Object.assign(client.admin({ clientId: 'loading' }), {

@@ -69,6 +69,8 @@ ${unknown.map(({ part, why }) => html`<p class="note">Not checked: ${part} (${wh
 }
 
 async function clusterPage({ clients, query }: Call): Promise<Page> {
+  // A frozen broker can delay the page for seconds after it has read the health of the partitions.
+  const startMs = clients.world.clock.now()
   const view = await readCluster(clients, { isFresh: readFlag(query, 'fresh'), mayBeOutdated: true })
   const {
     clusterId,
@@ -125,7 +127,7 @@ async function clusterPage({ clients, query }: Call): Promise<Page> {
     title: 'Cluster',
     reloadSeconds: isOutdated ? RELOAD_SECONDS : undefined,
     isLive: true,
-    main: html`<h1>Cluster <small>${clusterId}</small> ${asOf(clients.world.clock.now())}</h1>
+    main: html`<h1>Cluster <small>${clusterId}</small> ${asOf(startMs)}</h1>
 ${tiles(figures, figureLinks)}
 ${isOutdated && html`<p class="note">The partitions are being checked. This page reloads in a moment.</p>`}
 ${findingList(problems)}${stuck}${failedJobs}${failedConnectors}
