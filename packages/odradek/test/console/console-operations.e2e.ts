@@ -130,8 +130,10 @@ test(
     assert.equal((await read('/groups/absent/checkup')).code, 'GROUP_ID_NOT_FOUND')
     const { records } = await read('/topics/__consumer_offsets/records?search=value.offset = 1 and key ~ idle')
     assert.equal(records.length, 1)
-    await client.producer().send('second', { value: '3' })
+    await client.producer().sendBatch('second', [{ value: '3' }, { value: '4' }])
     await client.admin().deleteRecords([{ topic: 'second', partition: 0, beforeOffset: 2 }])
+    assert.match(await shown.page('/groups/idle/checkup'), /an unread record, or only a transaction marker/)
+    await client.admin().deleteRecords([{ topic: 'second', partition: 0, beforeOffset: 3 }])
     assert.match(await shown.page('/groups/idle/checkup'), /deleted before the group had read them/)
   }
 )
