@@ -25,7 +25,7 @@ interface Row {
 }
 
 const CLIENTS = ['kafkajs', 'Platformatic']
-const PLAIN_ADD = { ratio: 1, party: 'BullMQ', row: 'add' }
+const SINGLE_ADD = { peers: ['BullMQ'], prepare: prepareQueueWithServer, target: { ratio: 1.25, party: 'BullMQ' } }
 const ROWS: Record<string, Row> = {
   send: { peers: CLIENTS, prepare: prepareProducer },
   'send-batch': { peers: CLIENTS, prepare: prepareProducer },
@@ -43,8 +43,8 @@ const ROWS: Record<string, Row> = {
     prepare: prepareStreams('join', 1_200_000),
     target: { ratio: 1.25, party: 'Odradek', row: 'join-small' }
   },
-  add: { peers: ['BullMQ'], prepare: prepareQueue, target: PLAIN_ADD },
-  'add-delayed': { peers: ['BullMQ'], prepare: prepareQueue, target: PLAIN_ADD },
+  add: SINGLE_ADD,
+  'add-delayed': SINGLE_ADD,
   'add-concurrent': { peers: ['BullMQ'], prepare: prepareQueue },
   process: { peers: ['BullMQ'], prepare: prepareQueue },
   plain: { peers: ['BullMQ'], prepare: prepareQueueWithServer, target: { ratio: 1.05, party: 'old' } },

@@ -63,6 +63,16 @@ export async function measureCalls(
   report(...(await runPhase()))
 }
 
+/** Awaits one call after another. The first third is a warm-up, and the result includes the server. */
+export async function measureCallsWithServer(serverPid: number, call: (index: number) => Promise<unknown>) {
+  const { cpuSeconds } = await import('../support.ts')
+  const count = measureBacklog(() => readCpuSeconds() + cpuSeconds(serverPid))
+  for (let index = 0; ; index++) {
+    await call(index)
+    count()
+  }
+}
+
 /** Adds a backlog, and returns `measureBacklog` for it. The result covers both phases, and includes the server. */
 export async function measureWithServer(serverPid: number, add: (records: number) => Promise<void>) {
   const { cpuSeconds } = await import('../support.ts')

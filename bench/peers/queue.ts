@@ -1,7 +1,7 @@
 // The queue rows of bench/peers.ts. Neither party waits for the disk.
 import assert from 'node:assert/strict'
 import { setImmediate } from 'node:timers/promises'
-import { load, loadModule, measureBacklog, measureCalls, measureWithServer } from './meter.ts'
+import { load, loadModule, measureBacklog, measureCalls, measureCallsWithServer, measureWithServer } from './meter.ts'
 import { pickOrder } from './orders.ts'
 import { openBullMq, openOdradek } from './queue-clients.ts'
 
@@ -27,15 +27,15 @@ async function processBacklog(count: () => void): Promise<void> {
   })
 }
 
-if (load.serverPid !== undefined) {
+if (load.serverPid !== undefined && load.row.startsWith('add')) {
+  // No job becomes due, because BullMQ would leave that work to a worker.
+  const delayMs = load.row === 'add-delayed' ? 3_600_000 : undefined
+  await measureCallsWithServer(load.serverPid, (index) => queue.add(pickOrder(index), delayMs && delayMs + index))
+} else if (load.serverPid !== undefined) {
   await processBacklog(await measureWithServer(load.serverPid, addBacklog))
 } else if (load.row === 'process') {
   await addBacklog(load.records)
   await processBacklog(measureBacklog())
 } else {
-  const callers = load.row === 'add-concurrent' ? 50 : 1
-  const isDelayed = load.row === 'add-delayed'
-  await measureCalls({ callers, recordsPerCall: 1 }, (index) =>
-    queue.add(pickOrder(index), isDelayed ? 500 + ((index * 7919) % 1000) : undefined)
-  )
+  await measureCalls({ callers: 50, recordsPerCall: 1 }, (index) => queue.add(pickOrder(index)))
 }

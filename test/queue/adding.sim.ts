@@ -8,7 +8,7 @@ const scenario = scenariosOn({ settings: { 'share.coordinator.state.topic.num.pa
 const JOBS = { type: 'TOPIC', name: 'mail.jobs' } as const
 const DELAYS = 'odradek.deliver.at.enable'
 const HOUR_MS = 3_600_000
-const [PRODUCE, LIST_OFFSETS, DESCRIBE_CONFIGS] = [0, 2, 32]
+const [PRODUCE, LIST_OFFSETS] = [0, 2]
 
 async function readSetting({ cluster }: Application, name: string) {
   const [{ entries }] = (await cluster.admin.describeConfigs([JOBS])).values()
@@ -69,6 +69,7 @@ scenario('a call that fails before its write neither blocks nor reorders the oth
 
 scenario('a sequential call with an id makes one request', async (application) => {
   const queue = await openQueue(application)
+  await queue.add('v', { id: 'later', delayMs: HOUR_MS })
   const requests = await listRequests(application, async () => {
     await queue.add('v', { id: 'a' })
     await queue.add('v', { id: 'b', at: application.machine.world.clock.now() + HOUR_MS, timeoutMs: 5000 })
@@ -80,16 +81,14 @@ scenario('a sequential call with an id makes one request', async (application) =
   await queue.cancel('b')
   assert.deepEqual(await listRequests(application, () => queue.cancel('a')), [PRODUCE, LIST_OFFSETS])
 
-  // A delay starts at the broker's time, which a test may have advanced.
-  const delayed = await listRequests(application, () => queue.add('v', { id: 'd', delayMs: HOUR_MS }))
-  assert.deepEqual(delayed, [DESCRIBE_CONFIGS, PRODUCE])
+  assert.deepEqual(await listRequests(application, () => queue.add('v', { id: 'd', delayMs: HOUR_MS })), [PRODUCE])
 })
 
-scenario('a delayed job needs one request before its write', async (application) => {
+scenario('a sequential delayed add makes one request', async (application) => {
   const queue = application.kafka.queue<string>('mail')
   const add = () => queue.add('v', { delayMs: HOUR_MS })
   await add()
-  assert.deepEqual(await listRequests(application, add), [DESCRIBE_CONFIGS, PRODUCE])
+  assert.deepEqual(await listRequests(application, add), [PRODUCE])
 })
 
 scenario("each delay starts at the broker's current time, even for a new queue", async (application) => {

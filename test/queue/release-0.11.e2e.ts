@@ -84,6 +84,23 @@ test('after a rollback to 0.11, stored jobs run once, and new ones are refused',
   assert.deepEqual(runs.sort(), VALUES.toSorted())
 })
 
+test('a broker of 0.11 holds a delayed job just after the topic is deleted or its clock jumps', options, async () => {
+  const HOUR_MS = 3_600_000
+  await using broker = await (await importOldRelease()).startKafka({ logLevel: 'ERROR' })
+  await using kafka = new current.Kafka({ brokers: broker.bootstrapServers, logger: {} })
+  const queue = kafka.queue<string>('imports')
+  for (const value of ['first', 'second']) await queue.add(value, { delayMs: HOUR_MS })
+
+  await kafka.admin().deleteTopics(['imports.jobs'])
+  await queue.add('recreated', { delayMs: 10 * HOUR_MS })
+  await broker.clock.advance(2 * HOUR_MS)
+  await queue.add('jumped', { delayMs: HOUR_MS })
+  assert.deepEqual(
+    (await queue.listDelayed()).map(({ value }) => value),
+    ['jumped', 'recreated']
+  )
+})
+
 test('a rollback to 0.11 loses no kept retry, and the rate still holds after the next upgrade', options, async () => {
   const old = await importOldRelease()
   await using folder = await mkdtempDisposable(join(tmpdir(), 'odradek-rollback-'))

@@ -95,7 +95,14 @@ export { listDeniedTopics, permissionDenied, requireTopicPermission } from './pe
 export { type CallPart, measureRecord, PLAN_CALL, type RawRecord, singleBatchBytes } from './producer/call-plan.ts'
 export { createRecordPreparer } from './producer/create-record-preparer.ts'
 export { Interceptors } from './producer/interceptors.ts'
-export { DELIVERIES, JOIN, type Joinable, type JoinedProducer } from './producer/joining.ts'
+export {
+  DELAY_CONDITION,
+  DELIVERIES,
+  type DelayCondition,
+  JOIN,
+  type Joinable,
+  type JoinedProducer
+} from './producer/joining.ts'
 export type { RecordPreparer } from './producer/prepared-record.ts'
 export { copyBytes, toHeaders } from './producer/prepared-record.ts'
 export type { ProducerBatch } from './producer/producer-batch.ts'

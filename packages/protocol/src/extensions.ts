@@ -214,7 +214,14 @@ export const ExtensionTag = {
    * Writer: the leader asks, and the share coordinator responds. Reader: the leader.
    * Without it: the leader stores the window in the format of release 0.11.
    */
-  QUEUE_RATE: 20_365
+  QUEUE_RATE: 20_365,
+  /**
+   * A partition of a Produce request: the batch needs delayed delivery. It is empty, or has the time that the producer
+   * expects on the leader's clock (int64, ms). In the response, empty: the leader has checked both.
+   * Writer: a producer asks, and the leader responds. Reader: the leader and the producer.
+   * Without it: a queue reads the leader's setting and clock before each batch with delayed jobs.
+   */
+  DELAY_CONDITION: 20_370
 } as const
 
 export type ExtensionTag = (typeof ExtensionTag)[keyof typeof ExtensionTag]

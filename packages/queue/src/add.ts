@@ -4,13 +4,13 @@ import { type CallOptions, KafkaError, type RecordMetadata, type Serializer } fr
 import {
   type Interceptors,
   invalidConfig,
+  isNotDone,
   type JoinedProducer,
   withOutcome,
   writeError
 } from '@odradek/client/internal'
 import { ErrorCode, TICKET_HEADER } from '@odradek/protocol'
 import { endsWithin, unlessAborted } from '@odradek/world'
-import { readClockLeadMs } from './broker-clock.ts'
 import { type AddProgress, type Command, type Turn, toAddCommand, withId } from './commands.ts'
 import { hasErrorCode, type QueueContext } from './context.ts'
 import { type JobRecord, toDueTime, toRecord, withDueTime } from './new-jobs.ts'
@@ -19,7 +19,7 @@ import { isOrdered } from './order/options.ts'
 import type { QueuePool } from './pool.ts'
 import type { Placement } from './results/records.ts'
 import { sendJobs } from './send-jobs.ts'
-import type { Setup } from './setup.ts'
+import type { Check, Setup } from './setup.ts'
 
 export interface AddHost<In> {
   readonly context: QueueContext
@@ -125,8 +125,10 @@ async function write<In>(
     serialized[0] = { ...serialized[0], headers: [header, ...(serialized[0].headers ?? [])] }
   }
 
-  const sending = { context, producer, isOwnProducer, signal, progress, fallbackPartitions: pool.fallbackPartitions }
-  const send = (clockLeadMs: number) => {
+  const isDelayed = dueTimes.some((due) => due !== undefined && due !== AT_ONCE)
+  const needsClock = dueTimes.some((due) => due?.isRelative)
+  const { fallbackPartitions } = pool
+  const send = ({ clockLeadMs }: Check, { isReused } = { isReused: false }) => {
     const records = serialized.map((record, at) => {
       const due = dueTimes[at]
       if (due === undefined) return record
@@ -134,18 +136,22 @@ async function write<In>(
       const id = pool.nextLineageId()
       return withDueTime(record, due, clockLeadMs, { id, addedMs: Math.floor(nowMs), manualRetries: 0 })
     })
+    const delay = isDelayed ? setup.createDelayCondition(isReused && needsClock ? clockLeadMs : undefined) : undefined
+    const sending = { context, producer, isOwnProducer, signal, progress, fallbackPartitions, delay }
     return sendJobs(sending, records, commands)
   }
 
+  const kind = hasIds ? heldKind : isDelayed ? 'delayed' : 'immediate'
+  const isOverlapping = turn?.previous !== undefined
+  const recent = isOwnProducer ? setup.findRecentCheck(kind, { isOverlapping, needsClock }) : undefined
   let written: Promise<RecordMetadata[]>
-  if (turn && setup.canSkipCheck(heldKind, { isOverlapping: turn.previous !== undefined }) && jobs.length === 1) {
-    const clockLeadMs = dueTimes[0]?.isRelative ? await unlessAborted(readClockLeadMs(context.cluster), signal) : 0
-    written = Promise.resolve(await sendUnchecked(host, heldKind, () => send(clockLeadMs), signal))
+  if (recent !== undefined && jobs.length === 1) {
+    const check = () => unlessAborted(setup.prepareAdding(kind), signal)
+    written = Promise.resolve(await sendUnchecked(host, send(recent, { isReused: true }), check, send))
   } else {
-    const kind = hasIds ? heldKind : dueTimes.some((due) => due !== undefined) ? 'delayed' : 'immediate'
-    const { clockLeadMs } = await unlessAborted(setup.prepareAdding(kind), signal)
+    const check = await unlessAborted(setup.prepareAdding(kind), signal)
     if (turn?.previous !== undefined) await unlessAborted(turn.previous, signal)
-    written = send(clockLeadMs)
+    written = send(check)
   }
   turn?.pass()
   const results = await written
@@ -161,23 +167,24 @@ async function write<In>(
   return results
 }
 
-/** Sends a command, and checks the topic only if the write is slow or rejected. The caller holds its turn throughout. */
+/** Checks the topic only if the write is slow or rejected. A caller with a turn holds it throughout. */
 async function sendUnchecked<In>(
   { context, setup }: AddHost<In>,
-  kind: 'identified' | 'ordered',
-  send: () => Promise<RecordMetadata[]>,
-  signal: AbortSignal | undefined
+  written: Promise<RecordMetadata[]>,
+  check: () => Promise<Check>,
+  resend: (check: Check) => Promise<RecordMetadata[]>
 ): Promise<RecordMetadata[]> {
-  const check = () => unlessAborted(setup.prepareAdding(kind), signal)
+  setup.uncheckedWrites++
   try {
-    const written = send()
     // Unless brokers create topics automatically, a write to a deleted topic waits until the check has created it.
     if (!(await endsWithin(context.cluster.world, written, SLOW_WRITE_MS))) await Promise.race([written, check()])
     return await written
   } catch (error) {
-    if (!hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION)) throw error
+    const hasClockChanged = hasErrorCode(error, ErrorCode.INVALID_TIMESTAMP) && isNotDone(error)
+    if (!hasClockChanged && !hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION)) throw error
+  } finally {
+    setup.uncheckedWrites--
   }
 
-  await check()
-  return send()
+  return resend(await check())
 }

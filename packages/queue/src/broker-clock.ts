@@ -2,56 +2,64 @@
 // its clock.
 
 import type { ConfigResource } from '@odradek/client'
-import { type Cluster, describeConfigsWith } from '@odradek/client/internal'
+import { type Cluster, DELAY_SETTING, describeConfigsWith } from '@odradek/client/internal'
 import {
   DescribeConfigsRequest,
   DescribeConfigsResponse,
   ExtensionTag,
   extensionField,
+  type Input,
   readExtension
 } from '@odradek/protocol'
 
 export interface ClockReading {
   /** The minimum by which the broker's clock is ahead, or behind if negative. 0 if it does not report its time. */
   clockLeadMs: number
+  /** The round trip of the request, which limits the precision. */
+  roundTripMs: number
 }
 
+const CONFIG_RESOURCE_TOPIC = 2
 const ASK_FOR_CLOCK = [extensionField(ExtensionTag.CLOCK)]
 
-export async function readClockLeadMs(cluster: Cluster): Promise<number> {
-  const { clock } = cluster.world
-  const body = { resources: [], unknownTaggedFields: ASK_FOR_CLOCK }
-
-  const sentMs = clock.now()
-  const response = await cluster.call({ anyNode: true }, DescribeConfigsRequest, DescribeConfigsResponse, body)
-  return toClockLeadMs(response, { sentMs, receivedMs: clock.now() })
+/** Asks one broker, without retries. Resolves to undefined for Apache Kafka, which does not report its time. */
+export async function readLeaderDelays(cluster: Cluster, node: number, topic: string) {
+  const resources = [{ resourceType: CONFIG_RESOURCE_TOPIC, resourceName: topic, configurationKeys: [DELAY_SETTING] }]
+  const { response, reading } = await askWithClock(cluster, { node }, { resources })
+  const setting = response.results[0]?.configs.find(({ name }) => name === DELAY_SETTING)
+  return reading && { clockLeadMs: reading.clockLeadMs, hasDelays: setting?.value?.toLowerCase() === 'true' }
 }
 
-/** Reads settings and the clock in one request. It updates `reading` even if the resource does not exist. */
+/** Reads settings and the clock in one request. It updates `result` even if the resource does not exist. */
 export function describeWithClock(
   cluster: Cluster,
   resource: ConfigResource,
   options: { readonly names: readonly string[] | undefined },
-  reading: ClockReading
+  result: ClockReading
 ): ReturnType<typeof describeConfigsWith> {
-  const { clock } = cluster.world
   return describeConfigsWith(cluster, [resource], options, async (target, request, signal) => {
-    const body = { ...request, unknownTaggedFields: ASK_FOR_CLOCK }
-    const sentMs = clock.now()
-    const response = await cluster.attempt(target, DescribeConfigsRequest, DescribeConfigsResponse, body, { signal })
-    reading.clockLeadMs = toClockLeadMs(response, { sentMs, receivedMs: clock.now() })
+    const { response, reading } = await askWithClock(cluster, target, request, signal)
+    Object.assign(result, reading)
     return response
   })
 }
 
-function toClockLeadMs(
-  response: DescribeConfigsResponse,
-  { sentMs, receivedMs }: { readonly sentMs: number; readonly receivedMs: number }
-): number {
+async function askWithClock(
+  cluster: Cluster,
+  target: Parameters<Cluster['attempt']>[0],
+  request: Input<DescribeConfigsRequest>,
+  signal?: AbortSignal
+): Promise<{ response: DescribeConfigsResponse; reading?: ClockReading }> {
+  const { clock } = cluster.world
+  const body = { ...request, unknownTaggedFields: ASK_FOR_CLOCK }
+  const sentMs = clock.now()
+  const response = await cluster.attempt(target, DescribeConfigsRequest, DescribeConfigsResponse, body, { signal })
+  const receivedMs = clock.now()
   const data = readExtension(response, ExtensionTag.CLOCK)
-  if (data?.length !== 8) return 0
+  if (data?.length !== 8) return { response }
 
   // Without skew, the broker's time lies between the request and its response.
   const brokerMs = Number(data.readBigInt64BE())
-  return brokerMs < sentMs ? brokerMs - sentMs : Math.max(0, brokerMs - receivedMs)
+  const clockLeadMs = brokerMs < sentMs ? brokerMs - sentMs : Math.max(0, brokerMs - receivedMs)
+  return { response, reading: { clockLeadMs, roundTripMs: receivedMs - sentMs } }
 }

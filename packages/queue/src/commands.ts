@@ -3,7 +3,9 @@
 
 import { KafkaError, type RecordMetadata } from '@odradek/client'
 import {
+  DELAY_CONDITION,
   DELIVERIES,
+  type DelayCondition,
   invalidConfig,
   isNotDone,
   type JoinedProducer,
@@ -53,6 +55,8 @@ export interface Writer {
   readonly context: QueueContext
   readonly producer: JoinedProducer
   readonly signal: AbortSignal | undefined
+  /** Set if the call has a delayed job. */
+  readonly delay: DelayCondition | undefined
 }
 
 const IF_PENDING: readonly unknown[] = ['keep', 'replace', 'update']
@@ -155,7 +159,7 @@ export async function sendCommands(
   writer: Writer,
   commands: readonly { readonly record: JobRecord; readonly command: Command }[]
 ): Promise<RecordMetadata[]> {
-  const { context, producer, signal, progress } = writer
+  const { context, producer, signal, progress, delay } = writer
   const records = commands.map(({ record: { key, value, headers = [] }, command }) => ({
     key,
     value,
@@ -167,7 +171,7 @@ export async function sendCommands(
   progress.writes++
   try {
     const topic = { name: context.layout.topic, key: raw, value: raw }
-    return await producer.sendBatch(topic, records, { signal, [DELIVERIES]: deliveries })
+    return await producer.sendBatch(topic, records, { signal, [DELIVERIES]: deliveries, [DELAY_CONDITION]: delay })
   } catch (error) {
     if (isNotDone(error)) progress.writes--
     if (!hasErrorCode(error, ErrorCode.INVALID_RECORD) || deliveries.length < records.length) throw error

@@ -5,7 +5,7 @@
 // transaction only the caller's next attempt can use another partition.
 
 import { KafkaError, type RecordMetadata } from '@odradek/client'
-import { DELIVERIES, describeTopics, isNotDone, isTooLarge, raw } from '@odradek/client/internal'
+import { DELAY_CONDITION, DELIVERIES, describeTopics, isNotDone, isTooLarge, raw } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import { type Command, sendCommands, type Writer } from './commands.ts'
 import { explainDenial, hasErrorCode, permissionError } from './context.ts'
@@ -74,7 +74,8 @@ async function sendWithFallback(
     // The raw serdes bypass the serializers of the transaction's producer.
     return await producer.sendBatch({ name: layout.topic, key: raw, value: raw }, routed, {
       signal,
-      [DELIVERIES]: deliveries
+      [DELIVERIES]: deliveries,
+      [DELAY_CONDITION]: sending.delay
     })
   } catch (error) {
     if (isNotDone(error)) sending.progress.writes--

@@ -4,8 +4,10 @@ import { setAsideTopic } from '@odradek/base'
 import { type ConfigEntry, type ConfigResource, KafkaError } from '@odradek/client'
 import {
   awaitConfigPropagation,
+  type Cluster,
   createTopics,
   DELAY_SETTING,
+  type DelayCondition,
   describeConfigs,
   describeTopics,
   findDifferences,
@@ -14,8 +16,8 @@ import {
   ownSettings,
   readPermissions
 } from '@odradek/client/internal'
-import { ErrorCode, isRestoreMark, REMOVED_LIMIT, resultsTopic } from '@odradek/protocol'
-import { type ClockReading, describeWithClock } from './broker-clock.ts'
+import { DELAY_CLOCK_TOLERANCE_MS, ErrorCode, isRestoreMark, REMOVED_LIMIT, resultsTopic } from '@odradek/protocol'
+import { type ClockReading, describeWithClock, readLeaderDelays } from './broker-clock.ts'
 import { explainDenial, hasErrorCode, permissionError, type QueueContext, REQUEST_BYTES_MAX, warn } from './context.ts'
 import { requireJobIds, requireJobOrder } from './id-support.ts'
 import { changeLimits } from './limits/calls.ts'
@@ -30,10 +32,8 @@ type Shape = Pick<QueueOptions, 'partitions' | 'replicationFactor' | 'failedRete
   readonly results?: { readonly retentionMs?: number }
 }
 
-interface Check {
-  /** How far the brokers' clock is ahead. It is only read for delayed jobs and those with ids. */
-  readonly clockLeadMs: number
-}
+/** The brokers' clock is only read for delayed jobs and those with ids. */
+export type Check = Readonly<ClockReading>
 
 interface Wanted {
   readonly required: Settings
@@ -50,10 +50,9 @@ const SIZE_SETTING = 'max.message.bytes'
 /** The space that a failed job needs for its error headers. */
 const ERROR_BYTES = 16 * 1024
 /**
- * How long a check of the topic stays valid, given that the topic may be altered or deleted. A delayed job always needs
- * a new check, because it would run immediately in an auto-created topic, before any later correction. The same
- * applies to a job with an id, except as in `canSkipCheck`. Retried and failed jobs also need one, because no further
- * check may follow.
+ * How long a check of the topic stays valid, given that the topic may be altered or deleted. A delayed job and a job
+ * with an id need a new check, which reads the clock, except as in `findRecentCheck`. Retried and failed jobs also need
+ * one, because no further check may follow.
  */
 const CHECK_VALID_MS = {
   immediate: 5000,
@@ -64,8 +63,10 @@ const CHECK_VALID_MS = {
   failed: 0,
   submitted: 5000
 }
-/** For this long after two calls with ids have overlapped, further overlaps are expected. */
+/** For this long after two calls have overlapped, further overlaps are expected. */
 const CONCURRENT_MS = 1000
+/** For this long after a leader's clock has contradicted a reading, each `delayMs` gets a new one. */
+const UNSTEADY_CLOCK_MS = 60_000
 
 const LIMIT_SETTING = 'share.delivery.count.limit'
 const DELIVERIES = 10
@@ -77,6 +78,8 @@ const GROUP: Wanted = {
 }
 
 export class Setup {
+  /** The running writes that rely on a recent check. */
+  uncheckedWrites = 0
   readonly #context: QueueContext
   readonly #shape: Shape
   readonly #limits: SettingChanges
@@ -90,7 +93,8 @@ export class Setup {
   #hasCheckedGroup = false
   #hasSetRetention = false
   #hasSetResultsRetention = false
-  readonly #guardedUntilMs = { identified: -Infinity, ordered: -Infinity }
+  readonly #guarded = new Map<JobKind, { readonly check: Check; readonly untilMs: number }>()
+  #unsteadyClockUntilMs = -Infinity
   #concurrentUntilMs = -Infinity
 
   constructor(context: QueueContext, shape: Shape) {
@@ -111,7 +115,7 @@ export class Setup {
     const last = this.#checks.get(kind)
     if (last !== undefined && clock.monotonicMs() < last.untilMs) return last.done
 
-    const reading = { clockLeadMs: 0 }
+    const reading = { clockLeadMs: 0, roundTripMs: Infinity }
     const needsClock = kind === 'delayed' || kind === 'identified' || kind === 'ordered'
     const done = this.#checkForAdding(kind, needsClock ? reading : undefined).then(() => reading)
     this.#checks.set(kind, { done, untilMs: Infinity })
@@ -123,13 +127,44 @@ export class Setup {
   }
 
   /**
-   * True if a call with an id may rely on a recent check, because the leader rejects its command if the topic no longer
-   * holds jobs. Later calls have to wait for that response, so concurrent calls share a check and a batch instead.
+   * Returns a check on which a delayed job or a command may rely, because the leader refuses it if the check is outdated.
+   * Such a write has its own request, so concurrent calls share a new check and a batch instead.
    */
-  canSkipCheck(kind: 'identified' | 'ordered', { isOverlapping }: { readonly isOverlapping: boolean }): boolean {
+  findRecentCheck(kind: JobKind, call: { isOverlapping: boolean; needsClock: boolean }): Check | undefined {
+    const recent = this.#guarded.get(kind)
+    if (recent === undefined) return undefined
+
     const nowMs = this.#context.cluster.world.clock.monotonicMs()
-    if (isOverlapping) this.#concurrentUntilMs = nowMs + CONCURRENT_MS
-    return nowMs < this.#guardedUntilMs[kind] && nowMs >= this.#concurrentUntilMs
+    if (call.isOverlapping || this.uncheckedWrites > 0) this.#concurrentUntilMs = nowMs + CONCURRENT_MS
+    if (nowMs >= recent.untilMs || nowMs < this.#concurrentUntilMs) return undefined
+
+    // Over a slow link, or with a clock that differs from the other brokers', the leader would refuse every job.
+    const isClockUsable = recent.check.roundTripMs < DELAY_CLOCK_TOLERANCE_MS && nowMs >= this.#unsteadyClockUntilMs
+    return isClockUsable || !call.needsClock ? recent.check : undefined
+  }
+
+  /** Pass `clockLeadMs` if the job's time relies on a reading from before the call. */
+  createDelayCondition(clockLeadMs: number | undefined): DelayCondition {
+    const { cluster } = this.#context
+    return { clockLeadMs, confirm: (leaderId, usedLeadMs) => this.#confirmDelays(cluster, leaderId, usedLeadMs) }
+  }
+
+  /** Corrects a topic without delays. The producer keeps the batch meanwhile, so that a transaction is not aborted. */
+  async #confirmDelays(cluster: Cluster, leaderId: number, usedLeadMs: number | undefined): Promise<void> {
+    const { name, topic } = this.#context.layout
+    const leader = await readLeaderDelays(cluster, leaderId, topic)
+    if (leader === undefined) throw noDelays()
+
+    if (usedLeadMs !== undefined && Math.abs(leader.clockLeadMs - usedLeadMs) > DELAY_CLOCK_TOLERANCE_MS) {
+      this.#unsteadyClockUntilMs = cluster.world.clock.monotonicMs() + UNSTEADY_CLOCK_MS
+      const message = `A clock has changed while a delayed job was added to the queue ${name}`
+      throw new KafkaError(ErrorCode.INVALID_TIMESTAMP, { message })
+    }
+    if (leader.hasDelays) return
+
+    await this.prepareAdding('delayed')
+    const message = `The leader of ${topic} does not have ${DELAY_SETTING}=true yet`
+    throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, { message })
   }
 
   /**
@@ -169,17 +204,14 @@ export class Setup {
       entries = await this.prepareAll()
     }
     await this.#compareShape()
-    if (kind !== 'identified' && kind !== 'ordered' && kind !== 'delayed') return
+    if (reading === undefined) return
 
     const { cluster } = this.#context
     if (kind === 'identified') await requireJobIds(cluster)
     if (kind === 'ordered') await requireJobOrder(cluster)
-    if (!entries.has(DELAY_SETTING)) {
-      const message = 'delayMs and at need brokers of Odradek: Apache Kafka would run the job at once'
-      throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message })
-    }
+    if (!entries.has(DELAY_SETTING)) throw noDelays()
     await this.#correct(this.#jobs, entries, { required: DELAYS, preferred: {} })
-    if (kind !== 'delayed') this.#guardedUntilMs[kind] = cluster.world.clock.monotonicMs() + CHECK_VALID_MS.immediate
+    this.#guarded.set(kind, { check: reading, untilMs: cluster.world.clock.monotonicMs() + CHECK_VALID_MS.immediate })
   }
 
   /**
@@ -459,6 +491,11 @@ function isEmpty(settings: Settings): boolean {
 
 function describe({ type, name }: ConfigResource): string {
   return `the ${type.toLowerCase()} ${name}`
+}
+
+function noDelays(): KafkaError {
+  const message = 'delayMs and at need brokers of Odradek: Apache Kafka would run the job at once'
+  return new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message })
 }
 
 function noShareGroups(): KafkaError {

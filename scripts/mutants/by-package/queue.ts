@@ -33,7 +33,7 @@ export const queueMutants: readonly Mutant[] = [
     breaks: 'the delay of a job',
     file: 'packages/queue/src/add.ts',
     edits: [[' && jobs.length === 1', '']],
-    killedBy: { file: 'test/queue/adding.sim.ts', title: 'a delayed job beside one with an id' }
+    killedBy: { file: 'test/queue/delay-conditions.sim.ts', title: 'each job of a list is added once' }
   },
   {
     name: 'adding: a call waits for a deleted topic',
@@ -237,21 +237,32 @@ export const queueMutants: readonly Mutant[] = [
     name: 'adding: each call with an id checks the topic',
     breaks: 'a sequential add makes one request',
     file: 'packages/queue/src/setup.ts',
-    edits: [["if (kind !== 'delayed') this", 'if (false) this']],
+    edits: [['this.#guarded.set(kind,', 'new Map().set(kind,']],
     killedBy: {
       file: 'test/queue/adding.sim.ts',
       title: 'a sequential call with an id makes one request'
     }
   },
   {
-    name: 'adding: a delayed job reuses a recent check',
+    name: 'delays: a leader stores a job that its topic does not hold',
     breaks: 'a delayed job never runs early',
-    file: 'packages/queue/src/setup.ts',
-    edits: [['delayed: 0,', 'delayed: 5000,']],
-    killedBy: {
-      file: 'test/queue/adding.sim.ts',
-      title: 'a delayed job is held just after the topic is'
-    }
+    file: 'packages/broker/src/produce/delay-conditions.ts',
+    edits: [['if (!deliversAtTime)', 'if (false)']],
+    killedBy: { file: 'packages/queue/test/model/model.sim.ts', title: 'no job runs early after its topic' }
+  },
+  {
+    name: 'delays: a leader accepts an outdated clock reading',
+    breaks: 'a delayed job never runs early',
+    file: 'packages/broker/src/produce/delay-conditions.ts',
+    edits: [['errorMs <= DELAY_CLOCK_TOLERANCE_MS', 'true']],
+    killedBy: { file: 'test/queue/delay-conditions.sim.ts', title: 'a delay stays the same after the clock' }
+  },
+  {
+    name: 'delays: an old leader is trusted to check',
+    breaks: 'a delayed job never runs early',
+    file: 'packages/client/src/producer/sender.ts',
+    edits: [[' && this.#node(nodeId).checksDelaysOn === connection', '']],
+    killedBy: { file: 'test/queue/delay-conditions.sim.ts', title: 'a job is held after the leadership has moved' }
   },
   {
     name: 'adding: the check of a delayed job omits the clock',

@@ -8,12 +8,15 @@
 import { pushed, type Uuid, ZERO_UUID } from '@odradek/base'
 import {
   ErrorCode,
+  ExtensionTag,
   ExtensionValue,
+  extensionField,
   type Input,
   ProduceRequest,
   ProduceResponse,
   RecordBatch,
-  type RestoringUser
+  type RestoringUser,
+  readExtension
 } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
 import { type AppendResult, RecordsLoan } from '@odradek/storage'
@@ -23,6 +26,7 @@ import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/curren
 import { isInternalTopic } from '../cluster/internal-topics.ts'
 import { missingPartitionCode, missingTopicCode } from '../cluster/topic-lookup.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
+import { checkDelayCondition } from '../produce/delay-conditions.ts'
 import { findOriginal } from '../produce/late-retries.ts'
 import { ProduceAcks } from '../produce/produce-acks.ts'
 import { isCheap, type ValidatedBatches, validateBatchesAhead } from '../produce/produce-ahead.ts'
@@ -67,6 +71,7 @@ const PRODUCER_STATE_ERRORS: ReadonlySet<number> = new Set([
 const LOCAL_WRITE_MS = 1_000
 /** Only Kafka's own admin client may write to internal topics. */
 const ADMIN_CLIENT_ID = '__admin_client'
+const DELAYS_CHECKED = [extensionField(ExtensionTag.DELAY_CONDITION)]
 const BEHIND_REFUSED_BATCH = 'An earlier batch of this producer was refused with this error, and must be retried first'
 
 export const produceHandler = defineHandler<BrokerContext, ProduceRequest, ProduceResponse>(
@@ -346,7 +351,10 @@ function appendPartition(broker: BrokerContext, appends: Appends, append: Partit
   if (request.acks === ExtensionValue.RESTORE_ACKS) return restorePartition(broker, appends, append)
 
   const sent = readSentBatch(topicData.name || topicData.topicId, index, data.records)
-  const refusal = refuse(appends, append, partition)
+  const condition = readExtension(data, ExtensionTag.DELAY_CONDITION)
+  const refusal: AppendError | undefined =
+    refuse(appends, append, partition) ??
+    (condition && partition && checkDelayCondition(condition, partition.log.config, append.now))
   let response: PartitionResponse
   if (refusal !== undefined) {
     response = { ...failed(index, refusal.errorCode, refusal.message), logStartOffset: refusal.logStartOffset ?? -1 }
@@ -361,6 +369,7 @@ function appendPartition(broker: BrokerContext, appends: Appends, append: Partit
   }
 
   if (response.errorCode !== ErrorCode.NONE) refusedBatches.add(context, sent, response.errorCode)
+  if (condition !== undefined) response.unknownTaggedFields = DELAYS_CHECKED
   return response
 }
 

@@ -268,7 +268,9 @@ export async function findDelayObstacle(
   const resource = { type: 'TOPIC', name: topic } as const
   const described = await describeConfigs(cluster, [resource], { ...options, names: [DELAY_SETTING] })
   const value = described.get(configResourceKey(resource))?.entries.get(DELAY_SETTING)?.value
-  if (value?.toLowerCase() === 'true') return undefined
+  return value?.toLowerCase() === 'true' ? undefined : describeDelayObstacle(topic)
+}
 
+export function describeDelayObstacle(topic: string): string {
   return `${topic} delivers records at once, ignoring their deliverAt. Delayed delivery needs ${DELAY_SETTING}=true on the topic, and Odradek brokers, not Apache Kafka`
 }

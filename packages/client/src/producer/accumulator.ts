@@ -177,6 +177,7 @@ export class Accumulator {
   replace(batch: ProducerBatch, parts: readonly ProducerBatch[]): void {
     for (const part of parts) {
       part.seal()
+      part.delay = batch.delay
       part.attempts = batch.attempts
       part.attemptsInDoubt = batch.attemptsInDoubt
       part.reservedBytes = batch.reservedBytes / parts.length

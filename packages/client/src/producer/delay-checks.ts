@@ -3,12 +3,14 @@
 // Such a record holds its topic: it waits until the topic's setting has been read, and so do later records, to keep
 // their order. A refusal is never reused for a later send, so a send succeeds as soon as the topic is corrected.
 // All records of a `sendBatch` with such a record wait and are refused together, so a refused list writes nothing.
+// The leader checks the setting too, because it can change, and the producer may lack the permission to read it.
 import { errorText } from '@odradek/base'
 import { DELIVER_AT_HEADER, JOB_GUARD, parseDeliverAt } from '@odradek/protocol'
 import { findDelayObstacle } from '../admin/configs.ts'
 import { KafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { invalidConfig } from '../options.ts'
+import type { DelayCondition } from './joining.ts'
 import { type PreparedRecord, toHeaders } from './prepared-record.ts'
 import type { Headers } from './types.ts'
 
@@ -21,7 +23,8 @@ interface TopicCheck {
   readonly expiresMs: number
   /** Why the topic ignores the header. Undefined if it delays records, or if that is unknown. */
   readonly obstacle?: string | undefined
-  readonly isUnknown?: boolean
+  /** Why the setting could not be read. */
+  readonly failure?: string
 }
 
 export class DelayChecks {
@@ -30,6 +33,8 @@ export class DelayChecks {
   readonly #isExempt: () => boolean
   readonly #topics = new Map<string, TopicCheck>()
   readonly #held = new Set<string>()
+  readonly #warned = new Set<string>()
+  readonly #condition: DelayCondition = { onIgnored: (topic) => this.#warnIfUnknown(topic) }
 
   constructor(cluster: Cluster, isExempt: () => boolean) {
     this.#cluster = cluster
@@ -68,31 +73,31 @@ export class DelayChecks {
 
   /** Reads the setting of a held topic, and releases it. Rejects only with an error that is worth a retry. */
   async check(topic: string, signal: AbortSignal): Promise<void> {
-    const { clock, logger } = this.#cluster.world
+    const { clock } = this.#cluster.world
     const expiresMs = clock.monotonicMs() + CHECK_INTERVAL_MS
     try {
       this.#topics.set(topic, { expiresMs, obstacle: await findDelayObstacle(this.#cluster, topic, { signal }) })
     } catch (error) {
       if (signal.aborted || this.#cluster.isClosed || !(error instanceof KafkaError) || error.retriable) throw error
-      const warning = `Whether ${topic} delays records until their deliverAt is unknown. DescribeConfigs: ${errorText(error)}`
-      if (!this.#topics.get(topic)?.isUnknown) logger.log('WARN', 'odradek.client.Producer', warning)
-      this.#topics.set(topic, { expiresMs, isUnknown: true })
+      this.#topics.set(topic, { expiresMs, failure: errorText(error) })
     }
     this.release(topic)
   }
 
   /**
-   * Throws for a record that would be delivered early. Returns 'alone' for a record that the broker may reject, which
-   * would also fail the other records in its batch.
+   * Throws for a record that would be delivered early. Returns 'invalid' for a record that the broker may reject, which
+   * would also fail the other records in its batch, and for a delayed record what the leader has to check.
    */
-  inspect(record: PreparedRecord): 'alone' | 'batched' {
+  inspect(record: PreparedRecord): 'invalid' | DelayCondition | undefined {
     const header = this.#classify(record.headers)
-    if (header === undefined && !record.isInDelayedList) return 'batched'
+    if (header === undefined && !record.isInDelayedList) return record.delay
 
     const obstacle = this.#topics.get(record.topic)?.obstacle
-    if ((header === 'future' || record.isInDelayedList) && obstacle !== undefined)
+    const isDelayed = header === 'future' || record.isInDelayedList
+    if (isDelayed && obstacle !== undefined)
       throw invalidConfig(`${obstacle}. If the header is only data for your application, rename it`)
-    return header === 'invalid' && obstacle === undefined ? 'alone' : 'batched'
+    if (header === 'invalid' && obstacle === undefined) return 'invalid'
+    return record.delay ?? (isDelayed ? this.#condition : undefined)
   }
 
   release(topic: string): void {
@@ -101,7 +106,17 @@ export class DelayChecks {
 
   forget(topic: string): void {
     this.#topics.delete(topic)
+    this.#warned.delete(topic)
     this.release(topic)
+  }
+
+  #warnIfUnknown(topic: string): void {
+    const failure = this.#topics.get(topic)?.failure
+    if (failure === undefined || this.#warned.has(topic)) return
+
+    this.#warned.add(topic)
+    const warning = `Whether ${topic} delays records until their deliverAt is unknown. DescribeConfigs: ${failure}`
+    this.#cluster.world.logger.log('WARN', 'odradek.client.Producer', warning)
   }
 
   /** Returns undefined if the topic's setting makes no difference to the record. */

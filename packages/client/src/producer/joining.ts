@@ -7,7 +7,23 @@ export const JOIN = Symbol.for('odradek.join')
 /** An internal option of `sendBatch`: an empty list that receives the result of each record. */
 export const DELIVERIES = Symbol.for('odradek.deliveries')
 
+/** An internal option of `sendBatch`: the records must not be stored by a leader that would deliver them early. */
+export const DELAY_CONDITION = Symbol.for('odradek.delayCondition')
+
+export interface DelayCondition {
+  /** Set if the record's time relies on an earlier reading of how far the leader's clock is ahead. */
+  readonly clockLeadMs?: number | undefined
+  /**
+   * Checks the condition for a leader that has refused it, or may ignore it. The batch is sent if this resolves.
+   * Without this function, a refusal fails the batch.
+   */
+  confirm?(leaderId: number, clockLeadMs: number | undefined): Promise<void>
+  /** Called if a leader has stored the batch without checking the condition. */
+  onIgnored?(topic: string): void
+}
+
 export interface BatchOptions extends SendOptions {
+  readonly [DELAY_CONDITION]?: DelayCondition | undefined
   readonly [DELIVERIES]?: Promise<RecordMetadata>[]
 }
 

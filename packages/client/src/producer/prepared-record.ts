@@ -10,6 +10,7 @@ import { describeType, invalidConfig, quoted } from '../options.ts'
 import { serializeValue } from '../serdes/json.ts'
 import type { Draft, Serialized, Serializer } from '../serdes/serde.ts'
 import { raw, type Topic, type TopicCreation } from '../topic.ts'
+import type { DelayCondition } from './joining.ts'
 import type { Bytes } from './producer-batch.ts'
 import { checkSerializer } from './settings.ts'
 import type { Headers, ProducerRecord, TopicLike } from './types.ts'
@@ -29,6 +30,7 @@ export interface PreparedRecord {
   readonly whenFinal: Promise<unknown> | undefined
   /** True if a record of the same `sendBatch` has a future `deliverAt` (delay-checks.ts). */
   readonly isInDelayedList?: boolean
+  readonly delay?: DelayCondition | undefined
   /** Key and value as passed to send, for a custom partitioner. */
   readonly given: { readonly key?: unknown; readonly value: unknown }
 }
@@ -37,6 +39,7 @@ export interface PreparedRecord {
 export interface ListInfo {
   readonly nowMs: number
   readonly isDelayed: boolean
+  readonly delay: DelayCondition | undefined
 }
 
 type AnyRecord = ProducerRecord<unknown, unknown>
@@ -106,6 +109,7 @@ export class RecordPreparer {
       sizeMax,
       whenFinal: isDraft(key) || isDraft(value) ? awaitDrafts([key, value]) : undefined,
       isInDelayedList: list?.isDelayed === true,
+      delay: list?.delay,
       given: record
     }
   }

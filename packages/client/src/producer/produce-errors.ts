@@ -70,6 +70,7 @@ const refusals: ReadonlySet<number> = new Set([
   ErrorCode.POLICY_VIOLATION,
   ErrorCode.PRODUCER_FENCED,
   ErrorCode.RECORD_LIST_TOO_LARGE,
+  ErrorCode.THROTTLING_QUOTA_EXCEEDED,
   ErrorCode.TOPIC_AUTHORIZATION_FAILED,
   ErrorCode.TRANSACTION_ABORTABLE,
   ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
@@ -81,6 +82,15 @@ const refusals: ReadonlySet<number> = new Set([
 /** True if a response with this error proves that its request stored nothing in the partition. */
 export function isRefusal(errorCode: number): boolean {
   return refusals.has(errorCode)
+}
+
+/**
+ * True if the batch's delay condition does not hold. A missing topic counts once, so that the confirmation can create it
+ * before a metadata request does so with the broker's defaults.
+ */
+export function isDelayRefusal(batch: ProducerBatch, errorCode: number, { isChecked }: { isChecked: boolean }): boolean {
+  if (errorCode === ErrorCode.UNKNOWN_TOPIC_ID) return batch.delay?.confirm !== undefined && batch.attempts === 0
+  return isChecked && errorCode === ErrorCode.THROTTLING_QUOTA_EXCEEDED
 }
 
 export interface ProduceFailure {

@@ -18,7 +18,9 @@ import {
   RecordBatchBuilder,
   type RecordInput
 } from '@odradek/protocol'
+import type { ClientConnection } from '@odradek/transport'
 import { KafkaError } from '../errors.ts'
+import type { DelayCondition } from './joining.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import type { RecordMetadata, SendCallback } from './types.ts'
 
@@ -69,6 +71,10 @@ export class ProducerBatch {
   indivisibleCount: number | undefined
   /** Can still be true after the batch is done, because a batch may expire while its request awaits a response. */
   isInFlight = false
+  /** Set if the batch has delayed records. */
+  delay: DelayCondition | undefined
+  /** The state of `delay` for the next attempt. A connection is the one for which it is confirmed. */
+  delayState: 'refused' | 'confirming' | ClientConnection | undefined
   error: KafkaError | undefined
   /** The errors of single records, by their index in the batch. */
   recordErrors: ReadonlyMap<number, KafkaError> | undefined

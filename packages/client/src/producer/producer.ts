@@ -31,7 +31,7 @@ import { DelayChecks } from './delay-checks.ts'
 import { Delivery, report, waitFor } from './delivery.ts'
 import { SequenceManager } from './identity.ts'
 import { Interceptors } from './interceptors.ts'
-import { type BatchOptions, DELIVERIES, JOIN, type Joinable, type JoinedWork } from './joining.ts'
+import { type BatchOptions, DELAY_CONDITION, DELIVERIES, JOIN, type Joinable, type JoinedWork } from './joining.ts'
 import { ListSender } from './list-sender.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { partitionForKey } from './partitioner.ts'
@@ -315,10 +315,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     const stalled = this.#waiting.findRefusal() ?? this.#waiting.findRefusal(topicName(target))
     if (stalled !== undefined) return this.#trackInTransaction(Promise.reject(stalled))
 
-    const { signal, [DELIVERIES]: deliveries }: BatchOptions = options
+    const { signal, [DELIVERIES]: deliveries, [DELAY_CONDITION]: delay }: BatchOptions = options
     // An interceptor may change the headers or the topic of each record.
     const isDelayed = this.#interceptors === undefined && this.#delays.isDelayedList(records as readonly AnyRecord[])
-    const list = { nowMs: this.#world.clock.now(), isDelayed }
+    const list = { nowMs: this.#world.clock.now(), isDelayed, delay }
 
     const send = (index: number) => {
       this.#accumulator.isInList = true
@@ -588,13 +588,15 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     const queue = state.queues[partition]
 
     // A record with an invalid deliverAt gets a separate batch, because the broker rejects the entire batch. A shared
-    // producer instead removes all such records after the rejection.
-    const isAlone = this.#delays.inspect(record) === 'alone' && !this[SHARING].separate
+    // producer instead removes all such records after the rejection. An outdated clock reading also fails its batch.
+    const delay = this.#delays.inspect(record)
+    const isAlone = delay === 'invalid' ? !this[SHARING].separate : delay?.clockLeadMs !== undefined
     const openBatch = isAlone ? undefined : this.#accumulator.findRoom(queue, record.sizeMax)
     const batch = openBatch ?? this.#accumulator.open(queue, this.#world.clock.monotonicMs(), record.sizeMax)
     if (batch === undefined) return undefined
 
     const index = batch.append(record.timestamp, record.key, record.value, record.headers)
+    if (typeof delay === 'object' && batch.delay?.confirm === undefined) batch.delay = delay
     if (isAlone) batch.seal()
     if (isSticky) state.sticky.appended(record.sizeMax, this.#accumulator.isFull(batch))
 

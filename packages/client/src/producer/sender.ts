@@ -6,9 +6,19 @@
 // error it is retried until delivery.timeout.ms. With idempotence, a partition's records keep their `send` order
 // through all failures (identity.ts). Without it, that requires a single request in flight.
 
-import { ErrorCode, ProduceRequest, ProduceResponse } from '@odradek/protocol'
+import {
+  ErrorCode,
+  ExtensionTag,
+  extensionField,
+  hasExtension,
+  ProduceRequest,
+  ProduceResponse,
+  timeField,
+  type UnknownTaggedField
+} from '@odradek/protocol'
 import type { ClientConnection } from '@odradek/transport'
 import type { TimerHandle, World } from '@odradek/world'
+import { describeDelayObstacle } from '../admin/configs.ts'
 import { describeProducers, type ProducerState } from '../admin/transactions.ts'
 import { nameWritePermission } from '../denials.ts'
 import { publish, trace } from '../diagnostics.ts'
@@ -16,12 +26,13 @@ import { KafkaError, toKafkaError, withOutcome } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { LeaderHint } from '../network/metadata.ts'
 import { backoffMs } from '../network/retry.ts'
+import { invalidConfig } from '../options.ts'
 import { isSecurityFailure } from '../security/security.ts'
 import { partitionKey } from '../types.ts'
 import type { Accumulator } from './accumulator.ts'
 import { isAfter, type SequenceManager } from './identity.ts'
 import type { PartitionQueue } from './partition-queue.ts'
-import { classifyProduceError, isMetadataError, isRefusal, toProduceError } from './produce-errors.ts'
+import { classifyProduceError, isDelayRefusal, isMetadataError, isRefusal, toProduceError } from './produce-errors.ts'
 import type { ProducerBatch } from './producer-batch.ts'
 import type { ProducerMetrics } from './producer-metrics.ts'
 import { sendsLargeBatchesInTurn } from './sharing.ts'
@@ -65,6 +76,8 @@ interface NodeState {
   connectAtMs: number
   /** The time since which the broker has not accepted ready batches. */
   blockedSinceMs: number | undefined
+  /** The last connection on which the broker has checked a delay condition. After a restart it may be an older one. */
+  checksDelaysOn?: ClientConnection
 }
 
 /** The number of retries without backoff after a leader change, in case brokers keep redirecting to each other. */
@@ -232,7 +245,7 @@ export class Sender {
     }
 
     while (node.inFlight < this.#options.inFlightMax) {
-      const batches = this.#drain(queues, now)
+      const batches = this.#drain(queues, now, nodeId, connection)
       if (batches.length === 0) break
       node.blockedSinceMs = undefined
       this.#request(connection, node, batches)
@@ -246,13 +259,18 @@ export class Sender {
    * Takes at most one batch of each queue. The first queue changes with each request, so that full requests do not
    * delay any queue forever.
    */
-  #drain(queues: readonly PartitionQueue[], now: number): ProducerBatch[] {
+  #drain(
+    queues: readonly PartitionQueue[],
+    now: number,
+    nodeId: number,
+    connection: ClientConnection
+  ): ProducerBatch[] {
     const batches: ProducerBatch[] = []
     const start = this.#rotation % queues.length
     let bytes = 0
     for (let i = 0; i < queues.length; i++) {
       const queue = queues[(start + i) % queues.length]
-      if (!this.#mayDrain(queue, now)) continue
+      if (!this.#mayDrain(queue, now) || !this.#ensureDelays(queue.batches[0], nodeId, connection)) continue
 
       const [first] = queue.batches
       const isRequestFull = batches.length > 0 && bytes + first.sizeInBytes > this.#options.requestBytesMax
@@ -264,6 +282,7 @@ export class Sender {
       this.#identity?.assign(queue, first)
       this.#accumulator.take(queue)
       first.isInFlight = true
+      first.delayState = undefined
       first.attemptsInDoubt++
       queue.inFlight++
       bytes += first.sizeInBytes
@@ -283,6 +302,32 @@ export class Sender {
     if (sendsOneByOne && queue.inFlight > 0) return false
     if (this.#identity !== undefined && !this.#identity.maySend(queue, queue.batches[0])) return false
     return this.#transactions?.maySend(queue) ?? true
+  }
+
+  /** Returns false, and has the batch's delay condition confirmed, if the leader has refused it or may ignore it. */
+  #ensureDelays(batch: ProducerBatch, nodeId: number, connection: ClientConnection): boolean {
+    const { delay, delayState } = batch
+    if (delay?.confirm === undefined || delayState === connection) return true
+    if (delayState === 'confirming') return false
+    if (delayState !== 'refused' && this.#node(nodeId).checksDelaysOn === connection) return true
+
+    const onConfirmed = (): void => {
+      batch.delay = { ...delay, clockLeadMs: undefined }
+      batch.delayState = connection
+    }
+    const onFailure = (error: KafkaError): void => {
+      if (batch.isDone) return
+      batch.delayState = delayState
+      this.#accumulator.remove(batch)
+      if (error.retriable) this.#onFailure([batch], error)
+      else this.#fail(batch, error, batch.attemptsInDoubt === 0)
+    }
+    batch.delayState = 'confirming'
+    void delay
+      .confirm(nodeId, delay.clockLeadMs)
+      .then(onConfirmed, (error) => onFailure(toKafkaError(error)))
+      .finally(() => this.wake())
+    return false
   }
 
   #request(connection: ClientConnection, node: NodeState, batches: readonly ProducerBatch[]): void {
@@ -312,7 +357,10 @@ export class Sender {
 
     const options = { maxVersion: max, timeoutMs: requestTimeoutMs, expectsResponse: acks !== 0 }
     connection.send<ProduceRequest, ProduceResponse>(ProduceRequest, ProduceResponse, body, options).then(
-      (response: ProduceResponse | undefined) => settled(() => this.#onResponse(batches, topicData, response)),
+      (response: ProduceResponse | undefined) =>
+        settled(() => {
+          if (this.#onResponse(batches, topicData, response)) node.checksDelaysOn = connection
+        }),
       (error) => settled(() => this.#onFailure(batches, toKafkaError(error)))
     )
   }
@@ -321,12 +369,19 @@ export class Sender {
     const byTopic = new Map<string, PartitionData[]>()
     for (const batch of batches) {
       const { topic, partition } = batch.queue
-      const data = { index: partition, records: batch.encode() }
+      const data = { index: partition, records: batch.encode(), unknownTaggedFields: this.#delayFields(batch) }
       const others = byTopic.get(topic)
       if (others === undefined) byTopic.set(topic, [data])
       else others.push(data)
     }
     return [...byTopic].map(([name, partitionData]) => ({ name, topicId: this.#cluster.topicId(name), partitionData }))
+  }
+
+  /** With acks=0, a refusal would lose the batch without an error. */
+  #delayFields({ delay }: ProducerBatch): UnknownTaggedField[] | undefined {
+    if (delay === undefined || this.#options.acks === 0) return undefined
+    if (delay.clockLeadMs === undefined) return [extensionField(ExtensionTag.DELAY_CONDITION)]
+    return [timeField(ExtensionTag.DELAY_CONDITION, this.#world.clock.now() + delay.clockLeadMs)]
   }
 
   /** Version 13 identifies topics by id. From version 12, the broker adds partitions to the transaction implicitly. */
@@ -339,15 +394,19 @@ export class Sender {
 
   /**
    * Settles each batch by its result. Topic ids are looked up in `asked`, because the cluster may have forgotten them.
+   * Returns true if the broker has checked a delay condition.
    */
   #onResponse(
     batches: readonly ProducerBatch[],
     asked: readonly TopicData[],
     response: ProduceResponse | undefined
-  ): void {
+  ): boolean {
     if (response === undefined) {
-      for (const batch of batches) this.#acknowledge(batch, -1, -1)
-      return
+      for (const batch of batches) {
+        batch.delay?.onIgnored?.(batch.queue.topic)
+        this.#acknowledge(batch, -1, -1)
+      }
+      return false
     }
 
     const byPartition = new Map<string, PartitionResponse>()
@@ -365,14 +424,20 @@ export class Sender {
 
     const moved = hints.length === 0 ? undefined : this.#learnLeaders(hints, response)
     const stale = new Set<string>()
+    let checksDelays = false
     for (const batch of batches) {
       const { topic, partition } = batch.queue
       const reply = byPartition.get(partitionKey(topic, partition))
+      const isChecked = reply !== undefined && hasExtension(reply, ExtensionTag.DELAY_CONDITION)
+      checksDelays ||= isChecked
       if (reply === undefined) {
         const message = `The broker's response has no result for ${topic}-${partition}`
         this.#onError(batch, new KafkaError(ErrorCode.NETWORK_EXCEPTION, { message }), undefined)
       } else if (reply.errorCode === ErrorCode.NONE) {
+        if (!isChecked) batch.delay?.onIgnored?.(topic)
         this.#acknowledge(batch, reply.baseOffset, reply.logAppendTimeMs)
+      } else if (isDelayRefusal(batch, reply.errorCode, { isChecked })) {
+        this.#onDelayRefused(batch, reply)
       } else {
         const error = toProduceError(reply.errorCode, reply.errorMessage, topic)
         if (isRefusal(reply.errorCode)) batch.attemptsInDoubt--
@@ -383,6 +448,18 @@ export class Sender {
     }
 
     if (stale.size > 0) this.#refreshMetadata(stale, this.#now())
+    return checksDelays
+  }
+
+  /** The retry needs no backoff, because it waits for the confirmation. */
+  #onDelayRefused(batch: ProducerBatch, reply: PartitionResponse): void {
+    const { topic } = batch.queue
+    const error = batch.delay?.confirm
+      ? toProduceError(reply.errorCode, reply.errorMessage, topic)
+      : invalidConfig(describeDelayObstacle(topic))
+    batch.attemptsInDoubt--
+    batch.delayState = 'refused'
+    this.#onError(batch, error, reply, true)
   }
 
   /**
@@ -409,7 +486,7 @@ export class Sender {
     batch: ProducerBatch,
     error: KafkaError,
     response: PartitionResponse | undefined,
-    isNewLeader = false
+    skipsBackoff = false
   ): void {
     if (batch.isDone) return
 
@@ -454,7 +531,7 @@ export class Sender {
     }
 
     if (verdict !== 'fail' && batch.attempts < this.#options.retries) {
-      const needsBackoff = !isNewLeader || batch.attempts >= IMMEDIATE_ATTEMPTS_MAX
+      const needsBackoff = !skipsBackoff || batch.attempts >= IMMEDIATE_ATTEMPTS_MAX
       const delayMs = needsBackoff ? backoffMs(this.#cluster.backoff, batch.attempts, this.#world) : 0
       const budgetEndMs = (batch.delayedSinceMs ?? this.#now()) + this.#cluster.retryBudgetMs
       batch.retryAtMs = Math.min(this.#now() + delayMs, budgetEndMs)
@@ -693,4 +770,5 @@ interface TopicData {
 interface PartitionData {
   readonly index: number
   readonly records: readonly Buffer[]
+  readonly unknownTaggedFields: UnknownTaggedField[] | undefined
 }

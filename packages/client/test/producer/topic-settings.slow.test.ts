@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { Kafka, startKafka, topic } from 'odradek'
+import { forCopies } from '../../src/producer/sharing.ts'
 
 const events = topic('events', { config: { numPartitions: 2, configs: { 'retention.ms': -1 } } })
 const later = { value: 'later', headers: { deliverAt: String(Date.UTC(2100, 0)) } }
@@ -99,18 +100,22 @@ test('a list with a refused deliverAt writes none of its records', async (t) => 
   assert.equal((await next).offset, 1)
 })
 
-test('without DescribeConfigs, a future deliverAt is sent with one warning', async (t) => {
-  const { broker, kafka, warnings } = await start(t)
+test('without DescribeConfigs, the leader rejects a future deliverAt until the topic delays records', async (t) => {
+  const { broker, kafka, warnings, set } = await start(t)
   broker.inject('DescribeConfigs', { ...DENIED })
   const producer = kafka.producer()
-  for (const offset of [0, 1]) assert.equal((await producer.send('plain', later)).offset, offset)
-  assert.equal(warnings.length, 1)
+  await assert.rejects(producer.send('plain', later), { ...REFUSED, message: /odradek.deliver.at.enable=true/ })
+  await assert.rejects(producer.sendBatch('plain', [{ value: 'now' }, later]), REFUSED)
+  assert.equal((await producer.send('plain', { value: 'now' })).offset, 0)
+
+  await set('plain', 'odradek.deliver.at.enable', 'true')
+  await producer.send('plain', later)
+  assert.deepEqual(warnings, [])
 })
 
 test('a dead letter keeps a future deliverAt', async (t) => {
-  const { broker, kafka } = await start(t)
-  broker.inject('DescribeConfigs', { ...DENIED, times: 1 })
-  await kafka.producer().send('plain', later)
+  const { kafka } = await start(t)
+  await forCopies(kafka.producer()).send('plain', later)
   await kafka.admin().createTopics(['failed'])
 
   const reading = { groupId: 'g', autoOffsetReset: 'earliest' } as const

@@ -1,6 +1,8 @@
 // The header that names a record's time of delivery. Brokers and the producer read it alike.
 
 export const DELIVER_AT_HEADER = 'deliverAt'
+/** How far a leader's clock may be from the time that a producer expects. It includes the request's time in transit. */
+export const DELAY_CLOCK_TOLERANCE_MS = 25
 
 /** A time before this one, in 1973, was probably given in seconds instead of milliseconds. */
 const MS_MIN = 100_000_000_000

@@ -36,6 +36,11 @@ sweepSeeds('an outage uses no attempt of a job', { seeds: 3, simulation }, (sim,
   runScenario(sim, 'queue', { isLong: seed % LONG_EVERY === 0, isRestricted: false, hasOutages: true })
 )
 
+sweepSeeds('no job runs early after its topic or a clock has changed', { seeds: 4, simulation }, (sim, seed) => {
+  const changes = seed % 2 === 0 ? 'old leaders' : 'current leaders'
+  return runScenario(sim, 'queue', { isLong: seed % LONG_EVERY === 0, isRestricted: false, changes })
+})
+
 async function runScenario(sim: Simulation, style: Style, setup: Setup): Promise<void> {
   const scenario = await Scenario.start(sim, style, setup)
   const stepCount = STEP_COUNTS[setup.isLong ? 'long' : 'short']
@@ -46,7 +51,7 @@ async function takeSteps(scenario: Scenario, count: number): Promise<void> {
   const { random, model } = scenario
   const { logger } = scenario.sim.node('admin').world
   const refusals: string[] = []
-  const opening = scenario.operator === undefined ? 'deploy during backoff' : 'pause the queue'
+  const opening = chooseOpening(scenario)
 
   for (let taken = 0; taken < count; taken++) {
     const possible = Object.keys(STEPS).filter((name) => STEPS[name].applies?.(scenario) ?? true)
@@ -69,6 +74,11 @@ async function takeSteps(scenario: Scenario, count: number): Promise<void> {
     await scenario.sleep(random.pick([0, 20, 300, 1500]))
   }
   assert.ok(refusals.length <= REFUSALS_MAX, `too many refusals: ${refusals.join('; ')}`)
+}
+
+function chooseOpening({ operator, changes }: Scenario): string {
+  if (changes !== undefined) return 'delay jobs after changes'
+  return operator === undefined ? 'deploy during backoff' : 'pause the queue'
 }
 
 async function endPause({ model, operator }: Scenario): Promise<void> {

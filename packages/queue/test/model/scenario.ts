@@ -6,7 +6,7 @@ import { Kafka, type Queue, type QueueOptions } from '@odradek/queue'
 import type { SimNode, Simulation } from '@odradek/world/sim'
 import { declareUser, Restrictions, restrictedOptions } from '../../../../test/cluster/restricted/restrictions.ts'
 import { hostOf, PORT, SimCluster } from '../../../../test/cluster/sim-cluster.ts'
-import { withoutWorkerExtensions } from '../../../../test/cluster/without-worker-extensions.ts'
+import { withoutDelayConditions, withoutWorkerExtensions } from '../../../../test/cluster/without-worker-extensions.ts'
 import { type KeptJob, Model } from './model.ts'
 import { DEAD_LETTERS, draw, GROUP, JOBS, PROGRAMS, QUEUE, type Style } from './programs.ts'
 
@@ -43,6 +43,8 @@ export interface Setup {
   readonly isOperated?: boolean
   /** Outages of the database are long, and workers wait for them. */
   readonly hasOutages?: boolean
+  /** The topic and the application's clock change between adds, under leaders of this release or of an older one. */
+  readonly changes?: 'current leaders' | 'old leaders'
 }
 
 export class Scenario {
@@ -52,6 +54,8 @@ export class Scenario {
   readonly random: Prng
   readonly model = new Model()
   readonly workers = new Set<Worker>()
+  readonly changes: Setup['changes']
+  readonly application: SimNode
   readonly kafka: Kafka
   readonly admin: Admin
   readonly producer: Producer
@@ -78,7 +82,7 @@ export class Scenario {
       ? await sim.complete(Restrictions.start({ sim, brokers: listAddresses(cluster) }, USERS))
       : undefined
 
-    const scenario = new Scenario(cluster, style, random, restrictions)
+    const scenario = new Scenario(cluster, style, random, restrictions, setup)
     scenario.model.waitsForDatabase = hasOutages
     if (isOperated) scenario.operator = scenario.connect('limiter').kafka.queue(QUEUE)
     await sim.complete(style === 'queue' ? scenario.#narrowWindow() : scenario.#setUpByHand())
@@ -86,7 +90,14 @@ export class Scenario {
     return scenario
   }
 
-  private constructor(cluster: SimCluster, style: Style, random: Prng, restrictions: Restrictions | undefined) {
+  private constructor(
+    cluster: SimCluster,
+    style: Style,
+    random: Prng,
+    restrictions: Restrictions | undefined,
+    { changes }: Setup
+  ) {
+    this.changes = changes
     this.#restrictions = restrictions
     this.sim = cluster.sim
     this.cluster = cluster
@@ -94,7 +105,9 @@ export class Scenario {
     this.random = random
     this.hasFaults = random.chance(0.5)
     this.isLikeApache = random.chance(0.4)
-    this.kafka = this.connect('application').kafka
+    const { kafka, node } = this.connect('application')
+    this.kafka = kafka
+    this.application = node
     this.admin = (restrictions === undefined ? this.kafka : this.connect('administrator').kafka).admin()
     this.producer = this.kafka.producer()
 
@@ -120,7 +133,8 @@ export class Scenario {
   /** A client on a new machine. */
   connect(role: string): { kafka: Kafka; node: SimNode } {
     const node = this.sim.node(`${role}${++this.#machines}`)
-    const world = this.isLikeApache && role !== 'limiter' ? withoutWorkerExtensions(node.world) : node.world
+    const own = this.changes === 'old leaders' ? withoutDelayConditions(node.world) : node.world
+    const world = this.isLikeApache && role !== 'limiter' ? withoutWorkerExtensions(own) : own
     const login =
       role === 'administrator' ? undefined : this.#restrictions?.login(role === 'worker' ? role : 'application', world)
     return { kafka: new Kafka(login ?? { brokers: listAddresses(this.cluster), world }), node }

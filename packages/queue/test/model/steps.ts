@@ -45,6 +45,7 @@ export const STEPS: Record<string, Step> = {
       )
   },
   'add in a transaction': { weight: 2, run: addInTransaction },
+  'delay jobs after changes': { weight: 4, applies: ({ changes }) => changes !== undefined, run: delayAfterChanges },
   'start a worker': {
     weight: 3,
     applies: (scenario) => scenario.workers.size < 3,
@@ -100,16 +101,18 @@ function drawKinds({ random, style }: Scenario): JobKind[] {
 
 interface Adding {
   readonly mayDelay?: boolean
+  readonly mustDelay?: boolean
   readonly transaction?: Transaction
 }
 
 export async function add(
   scenario: Scenario,
   kinds: JobKind[],
-  { mayDelay, transaction }: Adding = {}
+  { mayDelay, mustDelay, transaction }: Adding = {}
 ): Promise<ModelJob[]> {
   const { random, model, queue, nowMs } = scenario
-  const timing = mayDelay ? random.pick(['now', 'now', 'delayMs', 'at']) : 'now'
+  const timings = mustDelay ? ['delayMs', 'delayMs', 'at'] : ['now', 'now', 'delayMs', 'at']
+  const timing = mayDelay || mustDelay ? random.pick(timings) : 'now'
   const delayMs = timing === 'now' ? 0 : random.between(1, 12_000)
   const jobs = kinds.map((kind) => model.create(kind, nowMs + delayMs))
 
@@ -163,6 +166,41 @@ async function addInTransaction(scenario: Scenario): Promise<void> {
     setFate(committed, 'added')
   } catch (error) {
     if (error !== changeOfMind) throw error
+  }
+}
+
+/** Each change follows an add, whose check of the topic and the clock it outdates. */
+async function delayAfterChanges(scenario: Scenario): Promise<void> {
+  const { admin, application, model, random } = scenario
+  const addDelayed = (count: number, transaction?: Transaction) =>
+    add(scenario, repeat('quick', count), { mustDelay: true, transaction })
+
+  if (model.jobs.size === 0) {
+    setFate([...(await addDelayed(1)), ...(await addDelayed(1))], 'removed')
+    await admin.deleteTopics([JOBS.name])
+    await addDelayed(1)
+    scenario.startWorker(10)
+  }
+
+  await using producer = scenario.kafka.producer({ transactionalId: 'application' })
+  const ways = [
+    () => addDelayed(1),
+    () => addDelayed(3),
+    async () => setFate(await producer.transaction((transaction) => addDelayed(2, transaction)), 'added')
+  ]
+  const ops = [{ name: 'odradek.deliver.at.enable', value: 'false' }]
+  for (const change of random.shuffle(['setting', 'setting', 'clock'])) {
+    await scenario.sleep(1100)
+    await addDelayed(1)
+    if (change === 'clock') application.clockOffsetMs = -random.pick([200, 5000, 3_600_000])
+    else await admin.incrementalAlterConfigs([{ type: 'TOPIC', name: JOBS.name, ops }])
+
+    try {
+      await random.pick(change === 'clock' ? ways.slice(0, 1) : ways)()
+      await random.pick(ways)()
+    } finally {
+      application.clockOffsetMs = 0
+    }
   }
 }
 
