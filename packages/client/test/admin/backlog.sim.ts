@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import type { Admin, Backlog, Kafka } from '@odradek/client'
 import { type SimulatedKafka, simulateKafka } from '@odradek/embedded/simulate-kafka'
 import { testSeeds } from '@odradek/testkit'
+import { forCopies } from '../../src/producer/sharing.ts'
 
 const SETTING = 'odradek.deliver.at.enable'
 const topics = [{ name: 'jobs', partitions: 1, config: { [SETTING]: true, 'segment.ms': 4_000 } }]
@@ -97,7 +98,7 @@ test('a delayed record outlasts the removal of the setting, a lowered retention 
     }
 
     const { values, readFor } = follow(kafka, cluster)
-    await producer.send('jobs', at('at once', cluster.now() + 900_000))
+    await forCopies(producer).send('jobs', at('at once', cluster.now() + 900_000))
     await readFor(40_000)
     assert.deepEqual(values, ['at once', 'later'])
     assert.ok((await admin.describeBacklog('jobs')).partitions[0].logStartOffset > 0, 'retention has run')
