@@ -88,7 +88,11 @@ export function isRefusal(errorCode: number): boolean {
  * True if the batch's delay condition does not hold. A missing topic counts once, so that the confirmation can create it
  * before a metadata request does so with the broker's defaults.
  */
-export function isDelayRefusal(batch: ProducerBatch, errorCode: number, { isChecked }: { isChecked: boolean }): boolean {
+export function isDelayRefusal(
+  batch: ProducerBatch,
+  errorCode: number,
+  { isChecked }: { isChecked: boolean }
+): boolean {
   if (errorCode === ErrorCode.UNKNOWN_TOPIC_ID) return batch.delay?.confirm !== undefined && batch.attempts === 0
   return isChecked && errorCode === ErrorCode.THROTTLING_QUOTA_EXCEEDED
 }
