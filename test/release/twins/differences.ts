@@ -192,11 +192,20 @@ export const DIFFERENCES: readonly Entry[] = [
     example: generateScenario(137, 'recommended')
   },
   {
-    reason: 'A global table that has missed tombstones is rebuilt, where the old release joined with its deleted keys.',
+    reason: 'Joins with a global table depend on when each record is read, and every lookup was right at its time.',
     names: /^result: joins/,
-    applies: (_, outcome, old) =>
-      hasAmount(old, DEFERRED_REBUILD) && (outcome['result: joins'] ?? 0) < (old['result: joins'] ?? 0),
-    example: generateScenario(150, 'recommended')
+    applies: ({ program }, outcome) =>
+      program.kind === 'streams' && program.joins === 'globalTable' && isExact(outcome, 'observed right lookups'),
+    example: generateScenario(135, 'recommended')
+  },
+  {
+    reason: 'Streams has state to restore after a crash, where the old release was still reloading its global table.',
+    names: /^rebuilds of (?!ref)/,
+    applies: (scenario, outcome, old) =>
+      hasStep(scenario, 'crash', 'crashAndRestart') &&
+      hasAmount(old, DEFERRED_REBUILD) &&
+      (outcome['rebuilds of ref'] ?? 0) < (old['rebuilds of ref'] ?? 0),
+    example: generateScenario(191, 'same')
   },
   {
     reason: 'A static Streams member recovers from a missing input, so it runs where the old release kept failing.',

@@ -219,7 +219,8 @@ export const ACTIONS = table({
       await admin.deleteTopics([topic])
       for (const record of ledger.sent.values()) if (record.topic === topic) record.position = undefined
       ledger.lastOffsets.delete(topic)
-      if (topic === 'ref') ledger.table.clear()
+      if (topic === 'ref') for (const key of ledger.table.keys()) ledger.setRow(key, undefined, cluster.awakeMs)
+      ledger.recreatedAtMs.set(topic, cluster.awakeMs)
       await cluster.sleep(2 * SECOND)
       await traffic.createTopic(topic)
       await traffic.write(topic, `backlog${stepNumber}`, range(scenario.topics[topic].backlog ?? 0))

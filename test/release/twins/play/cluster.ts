@@ -129,11 +129,11 @@ export class Cluster {
     const isWarning = (level: string) => level === 'WARN' || level === 'ERROR' || level === 'FATAL'
     return {
       isEnabled: isWarning,
-      log: (level, _, message) => {
+      log: (level, _, message, error) => {
         if (!isWarning(level)) return
         this.#recorder.add(`warning of ${role}: ${toPattern(message)}`)
         this.#recorder.warnings.push(message)
-        this.#recorder.trace?.(`${role} logs: ${message}`)
+        this.#recorder.trace?.(`${role} logs: ${message}${error === undefined ? '' : ` (${error})`}`)
       }
     }
   }

@@ -1,9 +1,12 @@
 // Measures what a user or an operator would notice.
 import type { ConsumerRecord, TopicPartition } from '@odradek/client'
 import { parseId } from './ledger.ts'
+import { isRightLookup } from './lookups.ts'
 import type { Stage } from './stage.ts'
 
 const CALL = { timeoutMs: 5000 }
+/** The first record of a recreated topic comes within 10 s, and Streams may commit it 30 s later. */
+const FIRST_COMMIT_MS_MAX = 40_000
 
 async function listCommitted({ admin, groupId, ledger }: Stage) {
   const [{ offsets }] = (await admin.listConsumerGroupOffsets([groupId], CALL)).values()
@@ -43,14 +46,18 @@ export async function inspectCommits(stage: Stage): Promise<void> {
 
 /** Counts the partitions that have lost their committed offset. The longer one is absent, the more often it counts. */
 export async function inspectExpiry(stage: Stage): Promise<void> {
-  const { members, traffic, ledger, recorder } = stage
+  const { cluster, members, traffic, ledger, recorder } = stage
+  // The phase of the commit timer differs between releases, and is the same under every schedule.
+  const awaitsFirstCommit = (topic: string) =>
+    members.program.kind === 'streams' &&
+    cluster.awakeMs < (ledger.recreatedAtMs.get(topic) ?? Number.NEGATIVE_INFINITY) + FIRST_COMMIT_MS_MAX
   const findCommitted = await listCommitted(stage)
   for (const { topic, partition } of [...(members.program.reads ?? 'a')].flatMap((name) =>
     traffic.listPartitions(name)
   )) {
     const key = `${topic}-${partition}`
     if (findCommitted(key) >= 0) ledger.committedPartitions.add(key)
-    else if (ledger.committedPartitions.has(key)) recorder.add('missing committed offsets')
+    else if (ledger.committedPartitions.has(key) && !awaitsFirstCommit(topic)) recorder.add('missing committed offsets')
   }
 }
 
@@ -126,19 +133,23 @@ export async function inspectInputs(stage: Stage): Promise<void> {
 export async function inspectOutputs(stage: Stage): Promise<void> {
   const { ledger, recorder, scenario } = stage
   const partitions = ['out', 'dead'].map((topic) => ({ topic, partition: 0 }))
-  const [copies, deadLetters, results] = [new Set<string>(), new Set<string>(), new Map<string, number>()]
+  const [copies, deadLetters, results] = [new Map<string, string>(), new Set<string>(), new Map<string, number>()]
 
   for (const { topic, key, value } of await readAll(stage, partitions)) {
     if (value === null) continue
     if (topic === 'dead') deadLetters.add(parseId(value))
     else if (String(key).startsWith('result ')) results.set(String(key), Number(String(value)))
     else if (copies.has(parseId(value))) recorder.add('repeated outputs')
-    else copies.add(parseId(value))
+    else copies.set(parseId(value), String(key))
   }
 
   recorder.add('observed outputs', copies.size)
   recorder.add('result: dead letters', deadLetters.size)
   for (const [key, value] of results) recorder.add(`result: ${key.split(' ')[1]}`, value)
+  for (const [id, key] of scenario.program.kind === 'streams' && scenario.program.joins ? copies : []) {
+    const lookup = { atMs: ledger.handledAtMs.get(id) ?? 0, isPresent: results.has(`result joins ${id}`) }
+    if (isRightLookup(ledger.rowChanges.get(key) ?? [], lookup)) recorder.add('observed right lookups')
+  }
   if (copies.size === 0) return
   for (const [id, { topic }] of ledger.sent) {
     const isCopied = scenario.program.kind !== 'streams' || topic === 'a'

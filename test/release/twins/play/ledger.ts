@@ -1,5 +1,6 @@
 // What was sent and what was handled. Each record's value is an id that depends only on the scenario:
 // TOPIC/OCCASION/NUMBER.
+import type { RowChange } from './lookups.ts'
 
 export interface SentRecord {
   readonly topic: string
@@ -22,17 +23,30 @@ export class Ledger {
   /** The last offsets that the group was seen to have, by topic and partition, unless the topic was deleted since. */
   readonly lastOffsets = new Map<string, number[]>()
   readonly handledCounts = new Map<string, number>()
+  /** When each record was last handled. */
+  readonly handledAtMs = new Map<string, number>()
   readonly attemptCounts = new Map<string, number>()
   /** The tickets of jobs, by the id of their record. */
   readonly tickets = new Map<string, string>()
   /** The expected contents of the table `ref`. */
   readonly table = new Map<string, string>()
+  /** The history of each key of `table`. */
+  readonly rowChanges = new Map<string, RowChange[]>()
+  /** When each topic was last recreated. */
+  readonly recreatedAtMs = new Map<string, number>()
   /** The file that a source connector reads. */
   readonly sourceLines: string[] = []
   /** The next offset of each partition, for programs that store offsets outside Kafka. */
   readonly storedOffsets = new Map<string, number>()
   /** The last config that Connect has accepted. A deployment sends only a changed one. */
   connectorConfig: string | undefined
+
+  /** Without an id, the row is deleted. */
+  setRow(key: string, id: string | undefined, atMs: number): void {
+    if (id === undefined) this.table.delete(key)
+    else this.table.set(key, id)
+    this.rowChanges.set(key, [...(this.rowChanges.get(key) ?? []), { atMs, isPresent: id !== undefined }])
+  }
 
   listUnhandled(): [id: string, record: SentRecord][] {
     return [...this.sent].filter(([id, { isSuperseded }]) => !isSuperseded && !this.handledCounts.has(id))

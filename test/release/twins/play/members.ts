@@ -163,10 +163,11 @@ export class Members {
     }
 
     const sent = ledger.sent.get(id)
-    if (increment(ledger.handledCounts, id) > 1 || sent === undefined) return
-    const name = id.includes('/last/') ? 'ms until the last records' : 'ms of the longest delivery'
     // Virtual time stands still while handlers block, until the process returns to its event loop.
     const blockedMs = blockingMs === undefined ? 0 : Math.max(0, node.process.busyUntilMs - node.simulation.nowMs)
+    ledger.handledAtMs.set(id, cluster.awakeMs + blockedMs)
+    if (increment(ledger.handledCounts, id) > 1 || sent === undefined) return
+    const name = id.includes('/last/') ? 'ms until the last records' : 'ms of the longest delivery'
     recorder.raise(name, cluster.awakeMs + blockedMs - sent.sentAtMs)
   }
 }

@@ -82,8 +82,7 @@ export class Traffic {
       const positions = await this.#send(topic, inputs)
       recorder.raise('ms of the longest send', cluster.awakeMs - startMs)
       for (const [index, { id, record }] of inputs.entries()) {
-        if (topic === 'ref' && record.value === null) ledger.table.delete(record.key)
-        else if (topic === 'ref') ledger.table.set(record.key, id)
+        if (topic === 'ref') ledger.setRow(record.key, record.value === null ? undefined : id, cluster.awakeMs)
         else if (record.value !== null)
           ledger.sent.set(id, { topic, sentAtMs: cluster.awakeMs, position: positions[index] })
         if (positions[index] !== undefined && isCompacted(scenario, topic))
