@@ -12,7 +12,7 @@ const CLUSTER = {
   settings: { 'transaction.remove.expired.transaction.cleanup.interval.ms': '500', 'log.retention.ms': '-1' }
 }
 
-function createShop(cluster: SimulatedCluster, options: StreamsOptions = {}) {
+function createShop(cluster: SimulatedCluster, options: StreamsOptions = {}, machine = 'shop') {
   const seen: string[] = []
   const builder = new StreamsBuilder()
   builder
@@ -23,21 +23,15 @@ function createShop(cluster: SimulatedCluster, options: StreamsOptions = {}) {
     .toStream()
     .mapValues((_, count) => String(count))
     .to('totals', text)
-  const { world } = cluster.machine('shop')
+  const { world } = cluster.machine(machine)
   const own = { applicationId: 'shop', brokers: cluster.brokers, world }
-  return { seen, streams: new KafkaStreams(builder.build(), { ...own, ...options }) }
+  return { seen, node: cluster.sim.node(machine), streams: new KafkaStreams(builder.build(), { ...own, ...options }) }
 }
 
 async function sell(cluster: SimulatedCluster, value: string): Promise<void> {
   await using producer = cluster.kafka.producer()
   await producer.send('sales', { key: 'till', value })
   await cluster.sleep(3000)
-}
-
-async function readTotals(cluster: SimulatedCluster): Promise<string[]> {
-  await using consumer = cluster.kafka.consumer({ autoOffsetReset: 'earliest' })
-  consumer.assign([{ topic: 'totals', partition: 0 }])
-  return (await consumer.poll({ timeoutMs: 1000 })).toArray().map(({ value }) => String(value))
 }
 
 test('the first commit after the transactional id has expired repeats no record and restores no store', () =>
@@ -54,7 +48,7 @@ test('the first commit after the transactional id has expired repeats no record 
 
     assert.ok(registrations.count > 0, 'the id has expired')
     assert.deepEqual([seen, restoreCount], [['first', 'second'], 0])
-    assert.deepEqual(await readTotals(cluster), ['1', '2'])
+    assert.deepEqual(await cluster.values('totals'), ['1', '2'])
   }))
 
 test('a transaction is not repeated if its id expires after the commit was requested', () =>
@@ -71,8 +65,49 @@ test('a transaction is not repeated if its id expires after the commit was reque
     await sell(cluster, 'first')
     await sell(cluster, 'second')
     await streams.close()
-    assert.deepEqual(await readTotals(cluster), ['1', '2'])
+    assert.deepEqual(await cluster.values('totals'), ['1', '2'])
   }))
+
+for (const groupProtocol of ['classic', 'streams'] as const)
+  test(`an instance that is replaced while it renews its expired id commits nothing (${groupProtocol} protocol)`, () =>
+    withCluster(CLUSTER, async (cluster) => {
+      const zombie = createShop(cluster, { groupProtocol }, 'zombie')
+      const successor = createShop(cluster, { groupProtocol }, 'successor')
+      await zombie.streams.start()
+      await sell(cluster, 'first')
+      await cluster.sleep(5000)
+      // After a real expiry, a commit that only renews the offsets could register the id again first.
+      cluster.intercept = (request, handle) => {
+        if (request.apiKey !== ApiKey.TXN_OFFSET_COMMIT) return handle()
+        cluster.intercept = (_, next) => next()
+        return request.fail(ErrorCode.INVALID_PRODUCER_ID_MAPPING)
+      }
+
+      const replaced = cluster.before('InitProducerId', async () => {
+        zombie.node.suspend()
+        await successor.streams.start()
+        await cluster.until(() => successor.seen.includes('second'), 120_000)
+        await cluster.sleep(3000)
+        await sell(cluster, 'third')
+        // The zombie repeats its request, and its heartbeats can rejoin the group before the response.
+        void cluster.before('InitProducerId', () => cluster.sleep(6000))
+        zombie.node.resume()
+      })
+      await sell(cluster, 'second')
+      await cluster.until(() => successor.seen.length > 0, 120_000)
+      await replaced
+      await cluster.sleep(20_000)
+      await Promise.all([zombie.streams.close(), successor.streams.close()])
+
+      assert.deepEqual(
+        [zombie.seen.slice(0, 2), successor.seen],
+        [
+          ['first', 'second'],
+          ['second', 'third']
+        ]
+      )
+      assert.deepEqual(await cluster.values('totals'), ['1', '2', '3'])
+    }))
 
 test('a static member that has stopped for a missing input starts once the topic exists', () =>
   withCluster(CLUSTER, async (cluster) => {
