@@ -5,7 +5,7 @@
 import { longText } from './bytes.ts'
 import { type ChangeOrder, DiskBytes, type OuterChanges } from './disk/disk-bytes.ts'
 import { GroupFilter } from './disk/group-filter.ts'
-import type { JoinLog } from './join/join-log.ts'
+import type { JoinLog, RecordKeyRange } from './join/join-log.ts'
 import { KeyGroups } from './key-groups.ts'
 import { KeyTable } from './key-table.ts'
 import { type KeySchema, liveSegments, openLayout, SEGMENT_MS_MIN, segmentLength } from './segment-layout.ts'
@@ -239,28 +239,56 @@ export class Segments implements OuterChanges {
   }
 
   *entries(range: SegmentRange): IterableIterator<Entry> {
-    const first = this.#segmentNumber(range.fromTime)
-    const last = this.#segmentNumber(range.toTime)
-    const segments = this.#live.filter((segment) => segment >= first && segment <= last)
-    const { group } = range
-    for (const segment of range.reverse ? segments.reverse() : segments) {
+    for (const segment of this.#segmentsIn(range)) {
+      const log = this.#logWith(segment)
+      if (log === undefined) yield* this.#read(segment, range)
+      else yield* range.isUnordered ? log.inAnyOrder(segment) : log.inKeyOrder(segment, range)
+    }
+  }
+
+  /** For window stores: the times and values of one record key. */
+  ofRecordKey<V>(range: RecordKeyRange<V>): IterableIterator<[time: number, value: V]> {
+    const segments = range.toTime < range.fromTime ? [] : this.#segmentsIn(range)
+    const log = this.#map.joinLog
+    return log?.segmentCount === this.#live.length ? log.ofRecordKey(segments, range) : this.#ofKey(segments, range)
+  }
+
+  *#ofKey<V>(segments: readonly number[], range: RecordKeyRange<V>): Generator<[time: number, value: V]> {
+    const { recordKey: prefix, fromTime, toTime, reverse, decode } = range
+    const group = { prefix, suffixLength: this.#suffixLength ?? 0 }
+    const [from, to] = [prefix + longText(fromTime), `${prefix + longText(toTime)}\x80`]
+    for (const segment of segments) {
       const log = this.#logWith(segment)
       if (log !== undefined) {
-        if (group !== undefined) yield* log.ofRecordKey(segment, group.prefix, range)
-        else yield* range.isUnordered ? log.inAnyOrder(segment) : log.inKeyOrder(segment, range)
+        yield* log.ofRecordKey([segment], range)
         continue
       }
-
-      const copy = this.#cachedSegments.get(segment)
-      const filter = this.#filters.get(segment)
-      // Reads mostly find recent entries. A partial copy finds them without sorting its keys or reading the disk.
-      if (group !== undefined && copy === undefined && filter !== undefined)
-        this.#cachedSegments.set(segment, new CachedSegment({ isComplete: false }))
-
-      if (copy?.isComplete || (group !== undefined && filter?.mayHave(group.prefix) === false)) {
-        if (copy !== undefined) yield* copy.read(range)
-      } else yield* filter === undefined ? this.#readMap(segment, range) : this.#readBoth(segment, copy, range)
+      for (const [key, value] of this.#read(segment, { fromTime, toTime, from, to, reverse, group })) {
+        if (key.length !== prefix.length + group.suffixLength || !key.startsWith(prefix)) continue
+        const time = this.#schema.time(key)
+        if (time >= fromTime && time <= toTime) yield [time, decode(value)]
+      }
     }
+  }
+
+  #segmentsIn({ fromTime, toTime, reverse }: SegmentRange): number[] {
+    const first = this.#segmentNumber(fromTime)
+    const last = this.#segmentNumber(toTime)
+    const segments = this.#live.filter((segment) => segment >= first && segment <= last)
+    return reverse ? segments.reverse() : segments
+  }
+
+  #read(segment: number, range: SegmentRange): Iterable<Entry> {
+    const { group } = range
+    const copy = this.#cachedSegments.get(segment)
+    const filter = this.#filters.get(segment)
+    // Reads mostly find recent entries. A partial copy finds them without sorting its keys or reading the disk.
+    if (group !== undefined && copy === undefined && filter !== undefined)
+      this.#cachedSegments.set(segment, new CachedSegment({ isComplete: false }))
+
+    if (copy?.isComplete || (group !== undefined && filter?.mayHave(group.prefix) === false))
+      return copy?.read(range) ?? []
+    return filter === undefined ? this.#readMap(segment, range) : this.#readBoth(segment, copy, range)
   }
 
   *#readMap(segment: number, { from = '', to, reverse = false }: SegmentRange): Generator<Entry, undefined> {

@@ -65,6 +65,7 @@ export abstract class WindowBase<K, Raw, V>
   #byTime: SortedBytes | undefined
   #sequence = 0
   readonly #last = { recordKey: '', start: Number.NaN, sequence: 0, text: '' }
+  readonly #decode = (bytes: Buffer): V => this.decode(bytes)
 
   constructor(name: string, serdes: StoreSerdes<K, Raw>, options: WindowStoreOptions) {
     super(name, serdes)
@@ -155,7 +156,7 @@ export abstract class WindowBase<K, Raw, V>
 
   #within(args: WindowRange<K>, reverse: boolean): unknown {
     return args.length === 3
-      ? this.#ofKey(...args, reverse)
+      ? this.#ofKey(args[0], args[1], args[2], reverse)
       : this.#ofAll(args[2], args[3], reverse, this.keyRange(args[0], args[1]))
   }
 
@@ -243,24 +244,9 @@ export abstract class WindowBase<K, Raw, V>
     } else if (this.#segments.put(start, key, stored)) this.#byTime?.set(timeFirst, noBytes)
   }
 
-  *#ofKey(key: K, from: number, to: number, reverse: boolean): IterableIterator<[start: number, value: V]> {
-    const prefix = this.keyText(key)
+  #ofKey(key: K, from: number, toTime: number, reverse: boolean): IterableIterator<[start: number, value: V]> {
     const fromTime = Math.max(from, this.#oldest, 0)
-    if (to < fromTime) return
-    const group = { prefix, suffixLength: SUFFIX }
-    const range = {
-      fromTime,
-      toTime: to,
-      from: prefix + longText(fromTime),
-      to: `${prefix + longText(to) + intText(SEQUENCE_MAX)}\0`,
-      reverse,
-      group
-    }
-    for (const [entry, bytes] of this.#segments.entries(range)) {
-      if (entry.length !== prefix.length + SUFFIX || !entry.startsWith(prefix)) continue
-      const start = longIn(entry, prefix.length)
-      if (start >= fromTime && start <= to) yield [start, this.decode(bytes)]
-    }
+    return this.#segments.ofRecordKey({ recordKey: this.keyText(key), fromTime, toTime, reverse, decode: this.#decode })
   }
 
   *#byKey(fromTime: number, toTime: number, reverse: boolean, from?: string): IterableIterator<[string, Buffer]> {

@@ -30,8 +30,14 @@ type Read = (position: number, length: number) => Buffer
 /** The index of a file that still grows. It is entirely in memory. */
 export class OpenIndex {
   #rows = toView(Buffer.alloc(4 * ROW_BYTES))
-  /** The byte offsets of each hash's rows, by time and sequence. Many hashes have one row, which needs no array. */
-  readonly #byHash = new Map<number, number | number[]>()
+  /**
+   * A table with linear probing, which misses the CPU cache less often than a Map. A slot has a hash and a reference:
+   * 0 if it is free, the end of the hash's only row, or the negated number of its group.
+   */
+  #slots = new Int32Array(2 * 8)
+  #hashCount = 0
+  /** For each hash with several rows, their byte offsets by time and sequence. */
+  readonly #groups: number[][] = [[]]
   rowCount = 0
 
   add(hash: number, { time, sequence, position, length }: Row): void {
@@ -45,13 +51,43 @@ export class OpenIndex {
     rows.setUint32(at + LENGTH, length)
     this.rowCount++
 
-    const known = this.#byHash.get(hash)
-    if (known === undefined) return void this.#byHash.set(hash, at)
-    const group = typeof known === 'number' ? [known] : known
+    if (4 * this.#hashCount === this.#slots.length) this.#growSlots()
+    const slots = this.#slots
+    const slot = this.#findSlot(hash)
+    if (slots[slot + 1] === 0) {
+      slots[slot] = hash
+      slots[slot + 1] = at + ROW_BYTES
+      this.#hashCount++
+      return
+    }
+
+    const group = this.#group(slots[slot + 1])
+    if (slots[slot + 1] > 0) slots[slot + 1] = 1 - this.#groups.push(group)
     const query = { hash, fromTime: time, toTime: time, sequence }
     const after = countWhile(group.length, (index) => compare(rows, group[index], query) <= 0)
     group.splice(after, 0, at)
-    this.#byHash.set(hash, group)
+  }
+
+  #findSlot(hash: number): number {
+    const slots = this.#slots
+    let slot = (hash << 1) & (slots.length - 1)
+    while (slots[slot + 1] !== 0 && slots[slot] !== hash) slot = (slot + 2) & (slots.length - 1)
+    return slot
+  }
+
+  #growSlots(): void {
+    const old = this.#slots
+    this.#slots = new Int32Array(2 * old.length)
+    for (let from = 0; from < old.length; from += 2) {
+      if (old[from + 1] === 0) continue
+      const to = this.#findSlot(old[from])
+      this.#slots[to] = old[from]
+      this.#slots[to + 1] = old[from + 1]
+    }
+  }
+
+  #group(reference: number): number[] {
+    return reference > 0 ? [reference - ROW_BYTES] : this.#groups[-reference]
   }
 
   /** Adds rows in the format of `bytesFrom`. */
@@ -62,11 +98,10 @@ export class OpenIndex {
 
   /** Returns the matches by time and sequence, and then in the order in which they were added. */
   find(query: Query): Row[] | undefined {
-    const known = this.#byHash.get(query.hash)
-    if (known === undefined) return undefined
+    const reference = this.#slots[this.#findSlot(query.hash) + 1]
+    if (reference === 0) return undefined
     const rows = this.#rows
-    if (typeof known === 'number') return compare(rows, known, query) === 0 ? [readRow(rows, known)] : undefined
-
+    const known = this.#group(reference)
     const found: Row[] = []
     let index = countWhile(known.length, (each) => compare(rows, known[each], query) < 0)
     while (index < known.length && compare(rows, known[index], query) === 0) found.push(readRow(rows, known[index++]))
@@ -88,12 +123,17 @@ export class OpenIndex {
     const bytes = Buffer.alloc(rowBytes + fenceBytes + filterBytes)
     const [source, target, filter] = [this.#rows, toView(bytes), toView(bytes.subarray(-filterBytes))]
 
+    const slots = this.#slots
+    const hashes = new Int32Array(this.#hashCount)
+    for (let slot = 0, count = 0; slot < slots.length; slot += 2) {
+      if (slots[slot + 1] !== 0) hashes[count++] = slots[slot]
+    }
+
     let end = 0
-    for (const hash of new Int32Array(this.#byHash.keys()).sort()) {
+    for (const hash of hashes.sort()) {
       const word = filterWord(filter, hash)
       filter.setInt32(word, filter.getInt32(word) | wordBits(hash))
-      const known = this.#byHash.get(hash) as number | number[]
-      for (const at of typeof known === 'number' ? [known] : known) {
+      for (const at of this.#group(slots[this.#findSlot(hash) + 1])) {
         for (let field = 0; field < ROW_BYTES; field += 4) target.setInt32(end + field, source.getInt32(at + field))
         end += ROW_BYTES
       }

@@ -42,6 +42,11 @@ interface LogRange {
   readonly reverse?: boolean
 }
 
+export interface RecordKeyRange<V> extends LogRange {
+  readonly recordKey: string
+  readonly decode: (value: Buffer) => V
+}
+
 interface Segment {
   /** Oldest first. Only the last one takes entries. */
   readonly files: JoinFile[]
@@ -77,7 +82,15 @@ export class JoinLog {
   }
 
   get unwrittenBytes(): number {
-    return this.files().reduce((bytes, file) => bytes + file.unwrittenBytes, 0)
+    let bytes = 0
+    for (const { files } of this.#segments.values()) {
+      for (const file of files) bytes += file.unwrittenBytes
+    }
+    return bytes
+  }
+
+  get segmentCount(): number {
+    return this.#segments.size
   }
 
   segmentNumbers(): number[] {
@@ -155,9 +168,15 @@ export class JoinLog {
     return { seed: this.#seed, files: this.files().map((file) => file.checkpoint()) }
   }
 
-  /** The entries of one record key, by time and sequence number. */
-  *ofRecordKey(segment: number, recordKey: string, { fromTime, toTime, reverse }: LogRange): Generator<Entry> {
-    const matches = this.#find(segment, { hash: hashKey(recordKey, this.#seed), fromTime, toTime, sequence: undefined })
+  /** The times and values of one record key in these segments, by time and sequence number. */
+  *ofRecordKey<V>(segments: readonly number[], range: RecordKeyRange<V>): Generator<[time: number, value: V]> {
+    const { recordKey, fromTime, toTime, reverse, decode } = range
+    const matches = this.#find(segments, {
+      hash: hashKey(recordKey, this.#seed),
+      fromTime,
+      toTime,
+      sequence: undefined
+    })
     if (matches.length > 1) {
       const direction = reverse ? -1 : 1
       matches.sort((a, b) => direction * (a.row.time - b.row.time || a.row.sequence - b.row.sequence))
@@ -166,10 +185,9 @@ export class JoinLog {
     let previousKey = ''
     for (const { file, row } of matches) {
       const entry = file.entry(row)
-      if (entry === undefined || entry.key === previousKey) continue
-      if (entry.key.length !== recordKey.length + SUFFIX || !entry.key.startsWith(recordKey)) continue
+      if (entry === undefined || entry.key === previousKey || entry.key.slice(0, -SUFFIX) !== recordKey) continue
       previousKey = entry.key
-      if (entry.value !== null) yield [entry.key, entry.value]
+      if (entry.value !== null) yield [row.time, decode(entry.value)]
     }
   }
 
@@ -209,7 +227,7 @@ export class JoinLog {
 
   #latest(segment: number, key: string): (Match & LogEntry) | undefined {
     if (intIn(key, key.length - 4) > (this.#segments.get(segment)?.sequenceMax ?? -1)) return undefined
-    for (const match of this.#find(segment, this.#queryForKey(key))) {
+    for (const match of this.#find([segment], this.#queryForKey(key))) {
       const entry = match.file.entry(match.row)
       if (entry?.key === key) return { ...match, ...entry }
     }
@@ -217,13 +235,15 @@ export class JoinLog {
   }
 
   /** Of the matches with the same time and sequence number, the latest comes first. */
-  #find(segment: number, query: Query): Match[] {
+  #find(segments: readonly number[], query: Query): Match[] {
     const matches: Match[] = []
-    for (const file of this.#segments.get(segment)?.files ?? []) {
-      const rows = file.find(query)
-      if (rows !== undefined) for (const row of rows) matches.push({ file, row })
+    for (const segment of segments) {
+      for (const file of this.#segments.get(segment)?.files ?? []) {
+        const rows = file.find(query)
+        if (rows !== undefined) for (const row of rows) matches.push({ file, row })
+      }
     }
-    return matches.reverse()
+    return matches.length > 1 ? matches.reverse() : matches
   }
 
   #queryForKey(key: string): Query & { readonly sequence: number } {
