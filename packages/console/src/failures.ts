@@ -57,7 +57,6 @@ export function describeFailure(error: unknown, permission?: RoutePermission): F
 function withPermission({ code, message }: OdradekError, permission = ''): string {
   const [, operation, resource] = /^broker: (\w+) (.+)$/.exec(permission) ?? []
   if (code !== `${resource?.toUpperCase().replace(' ', '_')}_AUTHORIZATION_FAILED`) return message
-  if (message.includes(operation)) return message
   return `${message} (This needs at least the ${operation} permission on the ${resource}.)`
 }
 

@@ -58,7 +58,7 @@ const SLICE_MS = 20
 export async function readEvents(clients: EventClients, query: EventQuery, signal: AbortSignal): Promise<EventPage> {
   const { authorizedOperations } = await clients.admin.describeCluster({ includeAuthorizedOperations: true })
   if (!authorizedOperations?.includes('CLUSTER_ACTION')) {
-    const message = 'To see what has changed, the user needs the Describe and ClusterAction permissions on the cluster'
+    const message = 'To see what has changed, the user must be allowed to read the metadata log.'
     throw new KafkaError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, { message })
   }
 

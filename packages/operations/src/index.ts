@@ -1,6 +1,7 @@
 // Administrative operations on any Kafka cluster, through the client library. The commands and the console share them.
 export { explainIneffectiveAcl } from './access/ineffective-acls.ts'
 export { describeExistingUser, removeUser, setPassword } from './access/users.ts'
+export { BRIEFLY } from './briefly.ts'
 export { brokerFindings } from './checkup/brokers.ts'
 export { type Checkup, examineCluster } from './checkup/checkup.ts'
 export { type Finding, namedExamples } from './checkup/finding.ts'
@@ -36,9 +37,9 @@ export {
   sendCopy,
   sendRecord
 } from './cluster/actions.ts'
-export { type BalancePlan, planMoves } from './cluster/balance.ts'
+export { planMoves } from './cluster/balance.ts'
 export { Catalog } from './cluster/catalog.ts'
-export { BRIEFLY, type Clients, type Partition, type SchemaSource, type SchemaVersion } from './cluster/clients.ts'
+export type { Clients, Partition, SchemaSource, SchemaVersion } from './cluster/clients.ts'
 export {
   type BrokerRow,
   type BrokerView,
@@ -130,4 +131,5 @@ export { EXPORT_TYPES, exportRecords } from './records/transfer.ts'
 export { Refusal, type RefusalCode } from './refusal.ts'
 export { COMPATIBILITY_LEVELS, differenceLines, type ShownSchema, schemaLines } from './schema-difference.ts'
 export { isSecret, withoutLogin, withoutSecrets } from './secrets.ts'
+export type { BalancePlan } from './tasks/balance-plan.ts'
 export { parseSettingValue, parseTime, wholeNumber } from './typed-values.ts'

@@ -7,7 +7,7 @@ import { aclKey, findDifferences, ownSettings, quotaEntityKey } from '@odradek/c
 import { formatValue, topicConfigDefinitions } from '@odradek/config'
 import { PAUSE_SETTINGS } from '@odradek/protocol'
 import { Document, type Tags, visit } from 'yaml'
-import { BRIEFLY } from '../cluster/clients.ts'
+import { BRIEFLY } from '../briefly.ts'
 import { guardedContent } from '../cluster/topic-changes.ts'
 import { findSubjectGap, findTopicGap, listAllTopics } from '../cluster/whole-lists.ts'
 import { Refusal } from '../refusal.ts'

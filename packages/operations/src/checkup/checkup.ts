@@ -69,6 +69,7 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
   const unserved = partitions.filter((one) => !isServed(one))
   const down = nodes.map(({ id }) => id).filter((id) => !reachable.includes(id))
   const responding = { brokerIds: scope, unserved }
+  const topics = partitions.map(({ topic }) => topic)
 
   const checkup = await runChecks({
     connections: async () => [
@@ -79,12 +80,7 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
     brokers: () => brokerFindings(clients, nodes, unreachable),
     settings: (onUnchecked) => settingFindings(clients, reachable, onUnchecked),
     'the metadata quorum': () => quorumFindings(clients, down),
-    'some topics': reportGap(() =>
-      findTopicGap(
-        admin,
-        partitions.map(({ topic }) => topic)
-      )
-    ),
+    'some topics': reportGap(() => findTopicGap(admin, topics)),
     partitions: () => partitionFindings(clients, partitions),
     'machines and racks': () => spreadFindings(clients, partitions, nodes),
     'damaged records': (onUnchecked) => damageFindings(clients, reachable, onUnchecked),
@@ -92,16 +88,8 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
     certificates: (onUnchecked) => certificateFindings(clients, reachable, onUnchecked),
     services: (onUnchecked) => openServiceFindings(clients, reachable, onUnchecked),
     backups: async () => [...(await backupFindings(clients, reachable)), ...(await heldBackupFindings(clients))],
-    restores: () =>
-      restoreFindings(
-        clients,
-        partitions.map(({ topic }) => topic)
-      ),
-    queues: () =>
-      pauseFindings(
-        clients,
-        partitions.map(({ topic }) => topic)
-      ),
+    restores: () => restoreFindings(clients, topics),
+    queues: () => pauseFindings(clients, topics),
     transactions: (onUnchecked) =>
       transactionFindings(clients, partitions.filter(isServed), { ...responding, onUnchecked }),
     'some groups': reportGap(() => findGroupGap(admin)),
@@ -113,7 +101,6 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
   })
   if (unserved.length > 0 || unreachable.length > 0) return checkup
 
-  const topics = partitions.map(({ topic }) => topic)
   const notices = [
     ...(await findRoleAdministrators(clients)),
     ...(await findQueueNotices(clients, topics)),

@@ -9,6 +9,7 @@ import { findOverdue, listOpenTransactions } from '../cluster/transactions.ts'
 import type { RespondingPart } from './brokers.ts'
 import { findExpiringOffsets, formatTimeLeft } from './expiring-offsets.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
+import { isConsoleConsumer, subscribes } from './group-kinds.ts'
 import { findStalls, type Position, WAITING_MS, WATCH_MS, withOldTimestamps } from './progress.ts'
 import type { OnUnchecked } from './unchecked.ts'
 import { readUnread } from './unread.ts'
@@ -170,11 +171,6 @@ function transientFindings(
   ]
 }
 
-/** Clients with manual assignment only store offsets. */
-export const subscribes = ({ protocol, type = 'classic', isSimpleConsumerGroup }: GroupListing): boolean =>
-  (type !== 'classic' || protocol === 'consumer') && !isSimpleConsumerGroup
-/** They leave unused groups behind. */
-export const isConsoleConsumer = (groupId: string): boolean => /^console-(consumer-\d+|share-consumer)$/.test(groupId)
 const isEmpty = ({ groupState }: GroupListing): boolean => groupState === 'Empty'
 
 const describe = ({ listing, waiting }: GroupStatus): string =>

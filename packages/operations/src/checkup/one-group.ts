@@ -1,7 +1,8 @@
 // Explains the lag of one group. Besides the doctor's findings, it reports what is no fault of the cluster, such as a
 // queue's pause, and each partition that could not be checked.
 import { topicPartitionKey } from '@odradek/base'
-import { BRIEFLY, type Clients } from '../cluster/clients.ts'
+import { BRIEFLY } from '../briefly.ts'
+import type { Clients } from '../cluster/clients.ts'
 import { describeGroup, findUncommitted, type GroupPartition, groupPartitions } from '../cluster/groups.ts'
 import { describeRate } from '../queues/limits.ts'
 import { findQueueOfGroup } from '../queues/queue-names.ts'

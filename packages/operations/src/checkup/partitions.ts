@@ -3,7 +3,8 @@
 import { samplePartitions, topicPartitionKey } from '@odradek/base'
 import type { CallOptions, Node, PartitionInfo } from '@odradek/client'
 import { countMachines } from '@odradek/placement'
-import { BRIEFLY, type Clients } from '../cluster/clients.ts'
+import { BRIEFLY } from '../briefly.ts'
+import type { Clients } from '../cluster/clients.ts'
 import { counted, createFinding, EXAMPLES_MAX, type Finding, listed } from './finding.ts'
 
 const TOPICS_MAX = 500

@@ -1,6 +1,7 @@
 // Finds forgotten pauses.
 import { findActivePause, findQueueCandidate, QUEUE_SETTINGS, readQueueSettings } from '@odradek/protocol'
-import { BRIEFLY, type Clients } from '../cluster/clients.ts'
+import { BRIEFLY } from '../briefly.ts'
+import type { Clients } from '../cluster/clients.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
 
 const PAUSE_MS_MAX = 86_400_000

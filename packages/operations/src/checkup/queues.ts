@@ -1,6 +1,7 @@
 // Reports queues that have failed jobs.
 import { queueLayout } from '@odradek/queue/internal'
-import { BRIEFLY, type Clients } from '../cluster/clients.ts'
+import { BRIEFLY } from '../briefly.ts'
+import type { Clients } from '../cluster/clients.ts'
 import { identifyQueues } from '../queues/queue-names.ts'
 import { isUnsupported } from '../queues/share-progress.ts'
 import { counted, EXAMPLES_MAX, type Notice } from './finding.ts'

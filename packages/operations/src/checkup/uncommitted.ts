@@ -3,10 +3,11 @@
 // of the cluster, and the records do not count as lag.
 import { topicPartitionKey } from '@odradek/base'
 import type { GroupListing } from '@odradek/client'
-import { BRIEFLY, type Clients, type Partition } from '../cluster/clients.ts'
+import { BRIEFLY } from '../briefly.ts'
+import type { Clients, Partition } from '../cluster/clients.ts'
 import { findUncommittedOfGroups, firstCause, type Group, listGroupOffsets, readMembers } from '../cluster/groups.ts'
 import { counted, EXAMPLES_MAX, type Notice } from './finding.ts'
-import { isConsoleConsumer, subscribes } from './groups.ts'
+import { isConsoleConsumer, subscribes } from './group-kinds.ts'
 import { longWaiting } from './progress.ts'
 
 export interface Uncommitted extends Partition {

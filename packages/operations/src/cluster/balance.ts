@@ -2,19 +2,13 @@
 // do not report traffic per partition, so traffic is estimated from log growth between two measurements.
 import { OdradekError, topicPartitionKey } from '@odradek/base'
 import type { Admin, LogDirDescription } from '@odradek/client'
-import { type BalancedBroker, balanceSteps, type DiskMove, type Move, machineId, planDisks } from '@odradek/placement'
+import { type BalancedBroker, balanceSteps, machineId, planDisks } from '@odradek/placement'
 import { runInSlices, sleep, type World } from '@odradek/world'
+import { BRIEFLY } from '../briefly.ts'
 import { Refusal } from '../refusal.ts'
-import { BRIEFLY } from './clients.ts'
+import type { BalancePlan } from '../tasks/balance-plan.ts'
 import { firstCause } from './groups.ts'
 import { listAllTopics } from './whole-lists.ts'
-
-export interface BalancePlan {
-  readonly moves: readonly Move[]
-  /** Moves between log directories, for the replicas that stay on their brokers. */
-  readonly diskMoves: readonly (DiskMove & { readonly brokerId: number })[]
-  readonly hasSeveralDisks: boolean
-}
 
 export interface BalanceOptions {
   /** The brokers to drain. A node id includes all of the node's per-core brokers. */

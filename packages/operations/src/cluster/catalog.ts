@@ -3,9 +3,10 @@
 // the page has been sent.
 import { topicPartitionKey } from '@odradek/base'
 import type { PartitionInfo } from '@odradek/client'
+import { BRIEFLY } from '../briefly.ts'
 import { errorsFirst, type Finding } from '../checkup/finding.ts'
 import { availabilityFindings, replicaFindings } from '../checkup/partitions.ts'
-import { BRIEFLY, type Clients } from './clients.ts'
+import type { Clients } from './clients.ts'
 
 export interface TopicSummary {
   readonly name: string

@@ -85,6 +85,3 @@ export interface Partition {
   readonly topic: string
   readonly partition: number
 }
-
-/** A short timeout, for a call whose result is optional for a page. */
-export const BRIEFLY = { timeoutMs: 5000 }

@@ -9,20 +9,21 @@ import type {
   GroupListing,
   KeyedResult,
   ShareGroupDescription,
-  StreamsGroupDescription
+  StreamsGroupDescription,
+  TopicPartition
 } from '@odradek/client'
+import { BRIEFLY } from '../briefly.ts'
 import { readUnread } from '../checkup/unread.ts'
 import { checkShareMove, describeSkippedJobs, type Move } from '../queues/guards.ts'
 import { refineShareOffsets } from '../queues/share-progress.ts'
-import { BRIEFLY, type Partition } from './clients.ts'
 
 export interface GroupMember {
   /** `client@host` */
   readonly name: string
-  readonly partitions: readonly Partition[]
+  readonly partitions: readonly TopicPartition[]
 }
 
-export interface PartitionOffset extends Partition {
+export interface PartitionOffset extends TopicPartition {
   readonly offset: number
   /** The broker reports the lag of share groups; for other groups it is computed here. */
   readonly lag?: number
@@ -51,7 +52,7 @@ export interface Group {
   readonly offsets: readonly PartitionOffset[]
 }
 
-export interface GroupPartition extends Partition {
+export interface GroupPartition extends TopicPartition {
   readonly offset: number | undefined
   readonly end: number | undefined
   readonly lag: number | undefined
@@ -215,7 +216,7 @@ const asMember = ({
 }: {
   clientId: string
   host: string
-  assignment: readonly Partition[]
+  assignment: readonly TopicPartition[]
 }): GroupMember => ({
   name: memberName(clientId, host),
   partitions: assignment
@@ -229,7 +230,7 @@ export async function groupPartitions(
   { members, offsets }: Group,
   options: CallOptions = {}
 ): Promise<GroupPartition[]> {
-  const partitions = new Map<string, Partition>()
+  const partitions = new Map<string, TopicPartition>()
   const owners = new Map<string, string[]>()
   for (const { name, partitions: owned } of members) {
     for (const one of owned) {
@@ -321,7 +322,7 @@ export async function readMembers(
  */
 export async function readLags(
   admin: Admin,
-  offsets: readonly (Partition & { readonly offset?: number })[],
+  offsets: readonly (TopicPartition & { readonly offset?: number })[],
   options: CallOptions = {}
 ): Promise<{ ends: Map<string, number>; lagAt: (one: PartitionOffset) => number | undefined }> {
   const { ends, find } = await readUnread(admin, offsets, options)
@@ -337,11 +338,9 @@ export async function readLags(
  * Moves offsets below the log start to where the group will continue, and omits the partitions that have nothing left
  * to read. Deleted records count as lag, but they do not wait.
  */
-export async function skipDeleted<T extends Partition & { readonly offset: number; readonly end?: number | undefined }>(
-  admin: Admin,
-  positions: readonly T[],
-  options: CallOptions = {}
-): Promise<T[]> {
+export async function skipDeleted<
+  T extends TopicPartition & { readonly offset: number; readonly end?: number | undefined }
+>(admin: Admin, positions: readonly T[], options: CallOptions = {}): Promise<T[]> {
   const queries = new Map(
     positions.map(({ topic, partition }) => [
       topicPartitionKey({ topic, partition }),
@@ -354,12 +353,12 @@ export async function skipDeleted<T extends Partition & { readonly offset: numbe
     .filter(({ offset, end = Infinity }) => offset < end)
 }
 
-const byPartition = ([, a]: [string, Partition], [, b]: [string, Partition]): number =>
+const byPartition = ([, a]: [string, TopicPartition], [, b]: [string, TopicPartition]): number =>
   a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1
 
 export type ResetPosition = 'start' | 'end' | { readonly offset: number } | { readonly timestamp: number }
 
-export interface ResetTarget extends Partition {
+export interface ResetTarget extends TopicPartition {
   /** The nearest valid offset in the partition. */
   readonly offset: number
   readonly end: number
@@ -368,7 +367,7 @@ export interface ResetTarget extends Partition {
 /** The offsets after a reset, without changing anything. */
 export async function resetTargets(
   admin: Admin,
-  partitions: readonly Partition[],
+  partitions: readonly TopicPartition[],
   to: ResetPosition
 ): Promise<ResetTarget[]> {
   const at = async (spec: 'earliest' | 'latest' | { timestamp: number }) =>
@@ -400,7 +399,7 @@ export async function checkMove(admin: Admin, move: Move): Promise<string | unde
 export async function alterOffsets(
   admin: Admin,
   groupId: string,
-  offsets: readonly (Partition & { readonly offset: number })[]
+  offsets: readonly (TopicPartition & { readonly offset: number })[]
 ): Promise<void> {
   const type = await describeGroup(admin, groupId).then(
     (group) => group.type,

@@ -2,9 +2,10 @@
 // samples.
 import { topicPartitionKey } from '@odradek/base'
 import type { GroupListing } from '@odradek/client'
+import { BRIEFLY } from '../briefly.ts'
 import { findStalls, WATCH_MS } from '../checkup/progress.ts'
 import { listUncommitted, type Uncommitted } from '../checkup/uncommitted.ts'
-import { BRIEFLY, type Clients, type Partition } from './clients.ts'
+import type { Clients, Partition } from './clients.ts'
 import { listGroupOffsets, type OnOmitted, type PartitionOffset, readLags, skipDeleted } from './groups.ts'
 
 export interface GroupLag extends GroupListing {

@@ -2,8 +2,8 @@
 // and `odradek apply`.
 import { counted } from '@odradek/base'
 import type { Admin, ConfigResource, TopicDescription } from '@odradek/client'
+import { BRIEFLY } from '../briefly.ts'
 import { MIN_ISR } from '../tasks/layout.ts'
-import { BRIEFLY } from './clients.ts'
 import { valueAfter } from './topic-changes.ts'
 
 interface MinIsrRisk {

@@ -1,7 +1,8 @@
 // Running reassignments with their progress.
 import { topicPartitionKey } from '@odradek/base'
+import { BRIEFLY } from '../briefly.ts'
 import { Refusal } from '../refusal.ts'
-import { BRIEFLY, type Clients, type Partition } from './clients.ts'
+import type { Clients, Partition } from './clients.ts'
 
 export interface Reassignment extends Partition {
   readonly from: readonly number[]

@@ -1,10 +1,11 @@
 // Reads the paginated topic list, and the partitions and settings of one topic.
 import { topicPartitionKey } from '@odradek/base'
 import type { NewTopic } from '@odradek/client'
+import { BRIEFLY } from '../briefly.ts'
 import { type Paging, paginate, sorted } from '../paging.ts'
 import { readClusterMetric } from './broker-metrics.ts'
 import type { TopicSummary } from './catalog.ts'
-import { BRIEFLY, type Clients, type Partition } from './clients.ts'
+import type { Clients, Partition } from './clients.ts'
 import { listGroupOffsets, type OnOmitted, readLags } from './groups.ts'
 import { readPartitions, waitForTopicChange } from './partitions.ts'
 import { type Setting, toSettings } from './settings.ts'

@@ -1,8 +1,9 @@
 // Transactions of the cluster, open ones first, because they block read_committed consumers.
 import { OdradekError, TRANSACTION_STATE_TOPIC, topicPartitionKey } from '@odradek/base'
 import type { Admin, CallOptions, KeyedResult, ProducerState, TransactionDescription } from '@odradek/client'
+import { BRIEFLY } from '../briefly.ts'
 import { Refusal } from '../refusal.ts'
-import { BRIEFLY, type Clients, type Partition } from './clients.ts'
+import type { Clients, Partition } from './clients.ts'
 import { readPartitions } from './partitions.ts'
 import { seesAllTransactions } from './whole-lists.ts'
 

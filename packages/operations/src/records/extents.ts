@@ -1,7 +1,8 @@
 // Reads the offset ranges and sizes of a topic's partitions, for counting a loss. Ranges end at the log end offset:
 // while a follower is dead or slow, the high watermark stalls and hides the records that were sent with acks=1.
 import { topicPartitionKey } from '@odradek/base'
-import { BRIEFLY, type Clients } from '../cluster/clients.ts'
+import { BRIEFLY } from '../briefly.ts'
+import type { Clients } from '../cluster/clients.ts'
 
 /** Values that a partition does not report are undefined. */
 export interface Extent {

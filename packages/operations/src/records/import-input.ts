@@ -2,7 +2,8 @@
 //
 // Invariant: a record that the topic's retention would delete at once is returned only if the caller has asked for it.
 import { errorText } from '@odradek/base'
-import { BRIEFLY, type Clients, type Encoder } from '../cluster/clients.ts'
+import { BRIEFLY } from '../briefly.ts'
+import type { Clients, Encoder } from '../cluster/clients.ts'
 import { Refusal } from '../refusal.ts'
 import { parseTime } from '../typed-values.ts'
 import { INVALID_RANGES, isInRanges, parseRanges } from './line-ranges.ts'

@@ -1,8 +1,9 @@
 // Imports records. The records are sent in rounds of one batch per partition. With `stopsAtFailure`, the unsent
 // records of each partition therefore follow the sent ones, and importing them later keeps the order of the file.
 import { murmur2, OdradekError, toPositive } from '@odradek/base'
+import { BRIEFLY } from '../briefly.ts'
 import { createPartitioner } from '../cluster/actions.ts'
-import { BRIEFLY, type Clients } from '../cluster/clients.ts'
+import type { Clients } from '../cluster/clients.ts'
 import { noPartition, readPartitions } from '../cluster/partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { type ImportInput, type InputLine, readInput } from './import-input.ts'

@@ -2,7 +2,8 @@
 // so the offsets are read again at that level: a record that is missing there was aborted.
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer } from '@odradek/client'
-import { BRIEFLY, type Clients } from '../cluster/clients.ts'
+import { BRIEFLY } from '../briefly.ts'
+import type { Clients } from '../cluster/clients.ts'
 import type { RecordView } from './contents.ts'
 
 /** A poll that only skips aborted records does not return before its timeout. */

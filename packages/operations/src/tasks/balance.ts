@@ -1,8 +1,9 @@
 // A one-time rebalance: first between brokers, and then between each broker's disks.
 import { counted, topicPartitionKey } from '@odradek/base'
 import { sleep } from '@odradek/world'
-import { type BalanceOptions, type BalancePlan, isDrained, planMoves } from '../cluster/balance.ts'
+import { type BalanceOptions, isDrained, planMoves } from '../cluster/balance.ts'
 import { Refusal } from '../refusal.ts'
+import type { BalancePlan } from './balance-plan.ts'
 import { liftCordonCommand, planCordon } from './cordon.ts'
 import { type Layout, readLayout, withoutDeleted } from './layout.ts'
 import { moveSteps, POLL_MS, weigh, withRunningMoves } from './move-step.ts'

@@ -1,6 +1,6 @@
 // Prevents the controller from moving replicas back to brokers that a task drains. Continuous balancing would refill
 // any such broker, and healing would refill a broker that is the last one in its rack or machine.
-import { BRIEFLY } from '../cluster/clients.ts'
+import { BRIEFLY } from '../briefly.ts'
 import { Refusal } from '../refusal.ts'
 import { brokerOverrideValue, readBrokers, setOrDelete, withoutTimedOut } from './layout.ts'
 import { findCrowdedMoves, type Target } from './sharing.ts'

@@ -2,7 +2,7 @@
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin, ConfigEntry } from '@odradek/client'
 import type { BalancedBroker, BalancedPartition } from '@odradek/placement'
-import { BRIEFLY } from '../cluster/clients.ts'
+import { BRIEFLY } from '../briefly.ts'
 import { listAllTopics } from '../cluster/whole-lists.ts'
 import { Refusal } from '../refusal.ts'
 import { ignoring } from './task.ts'

@@ -1,7 +1,7 @@
 // Holds the single task that the console runs for a user, across the requests that display it.
 import { errorText } from '@odradek/base'
-import type { BalancePlan } from '../cluster/balance.ts'
 import { Refusal } from '../refusal.ts'
+import type { BalancePlan } from './balance-plan.ts'
 import { runTask, type Task, type TaskProgress } from './task.ts'
 
 interface TaskState {

@@ -6,7 +6,7 @@
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin } from '@odradek/client'
 import { CommandSetting } from '@odradek/protocol'
-import { BRIEFLY } from '../cluster/clients.ts'
+import { BRIEFLY } from '../briefly.ts'
 import { EXTENSIONS_ENTRY, parseExtensions } from '../cluster/extensions.ts'
 import { brokerOverrideValue, setOrDelete, withoutDeleted, withoutTimedOut } from './layout.ts'
 import type { Move } from './task.ts'
