@@ -105,6 +105,44 @@ scenario('a slow request is sent again without an error or a duplicate', async (
   assert.deepEqual(await listDelayed(queue), ['slow'])
 })
 
+scenario('a job whose response is lost is added once, although the next clock reading is slow', async (application) => {
+  const { cluster } = application
+  cluster.sim.node('application').clockOffsetMs = 2000
+  const queue = await openQueue(application)
+  cluster.inject('Produce', { close: 'after', times: 1 })
+  cluster.inject('DescribeConfigs', { delayMs: 100 })
+  await queue.add('lost', LATER)
+  assert.deepEqual(await listDelayed(queue), ['lost'])
+})
+
+scenario(
+  'a job is added once if its leader fails, and the clock of the next leader differs a little',
+  async (application) => {
+    const { cluster } = application
+    const queue = await openQueue(application)
+    void cluster.before('Produce', () => {
+      cluster.sim.node('broker-2').kill()
+      cluster.sim.node('broker-1').clockOffsetMs = 100
+    })
+    await queue.add('moved', LATER)
+    assert.deepEqual(await listDelayed(queue), ['moved'])
+  },
+  { brokerCount: 2, replicas: { [JOBS.name]: [[2, 1]] } }
+)
+
+for (const [machine, stepMs] of [
+  ['application', -100],
+  ['broker-1', HOUR_MS]
+] as const) {
+  scenario(`a lost request is not repeated after the clock of ${machine} has stepped`, async (application) => {
+    const queue = await openQueue(application)
+    application.cluster.sim.node(machine).clockOffsetMs = stepMs
+    application.cluster.inject('Produce', { close: 'before', times: 1 })
+    await assert.rejects(queue.add('early', { delayMs: 2 * HOUR_MS }), { code: 'INVALID_TIMESTAMP' })
+    assert.ok(!(await queue.listDelayed()).some(({ value }) => value === 'early'))
+  })
+}
+
 scenario(
   'a job is held after the leadership has moved to a broker that checks nothing',
   async (application) => {

@@ -128,15 +128,15 @@ async function write<In>(
   const isDelayed = dueTimes.some((due) => due !== undefined && due !== AT_ONCE)
   const needsClock = dueTimes.some((due) => due?.isRelative)
   const { fallbackPartitions } = pool
-  const send = ({ clockLeadMs }: Check, { isReused } = { isReused: false }) => {
+  const send = (check: Check, { isReused } = { isReused: false }) => {
     const records = serialized.map((record, at) => {
       const due = dueTimes[at]
       if (due === undefined) return record
 
       const id = pool.nextLineageId()
-      return withDueTime(record, due, clockLeadMs, { id, addedMs: Math.floor(nowMs), manualRetries: 0 })
+      return withDueTime(record, due, check.clockLeadMs, { id, addedMs: Math.floor(nowMs), manualRetries: 0 })
     })
-    const delay = isDelayed ? setup.createDelayCondition(isReused && needsClock ? clockLeadMs : undefined) : undefined
+    const delay = isDelayed ? setup.createDelayCondition(isReused && needsClock ? check : undefined) : undefined
     const sending = { context, producer, isOwnProducer, signal, progress, fallbackPartitions, delay }
     return sendJobs(sending, records, commands)
   }

@@ -17,10 +17,17 @@ export interface ClockReading {
   clockLeadMs: number
   /** The round trip of the request, which limits the precision. */
   roundTripMs: number
+  /** The result of `readClockOriginMs` at that time. */
+  originMs: number
 }
 
 const CONFIG_RESOURCE_TOPIC = 2
 const ASK_FOR_CLOCK = [extensionField(ExtensionTag.CLOCK)]
+
+/** The local time at which the monotonic clock was 0. It changes when the local clock steps. */
+export function readClockOriginMs({ world: { clock } }: Cluster): number {
+  return clock.now() - clock.monotonicMs()
+}
 
 /** Asks one broker, without retries. Resolves to undefined for Apache Kafka, which does not report its time. */
 export async function readLeaderDelays(cluster: Cluster, node: number, topic: string) {
@@ -61,5 +68,5 @@ async function askWithClock(
   // Without skew, the broker's time lies between the request and its response.
   const brokerMs = Number(data.readBigInt64BE())
   const clockLeadMs = brokerMs < sentMs ? brokerMs - sentMs : Math.max(0, brokerMs - receivedMs)
-  return { response, reading: { clockLeadMs, roundTripMs: receivedMs - sentMs } }
+  return { response, reading: { clockLeadMs, roundTripMs: receivedMs - sentMs, originMs: readClockOriginMs(cluster) } }
 }

@@ -4,7 +4,6 @@ import { setAsideTopic } from '@odradek/base'
 import { type ConfigEntry, type ConfigResource, KafkaError } from '@odradek/client'
 import {
   awaitConfigPropagation,
-  type Cluster,
   createTopics,
   DELAY_SETTING,
   type DelayCondition,
@@ -17,7 +16,7 @@ import {
   readPermissions
 } from '@odradek/client/internal'
 import { DELAY_CLOCK_TOLERANCE_MS, ErrorCode, isRestoreMark, REMOVED_LIMIT, resultsTopic } from '@odradek/protocol'
-import { type ClockReading, describeWithClock, readLeaderDelays } from './broker-clock.ts'
+import { type ClockReading, describeWithClock, readClockOriginMs, readLeaderDelays } from './broker-clock.ts'
 import { explainDenial, hasErrorCode, permissionError, type QueueContext, REQUEST_BYTES_MAX, warn } from './context.ts'
 import { requireJobIds, requireJobOrder } from './id-support.ts'
 import { changeLimits } from './limits/calls.ts'
@@ -67,6 +66,8 @@ const CHECK_VALID_MS = {
 const CONCURRENT_MS = 1000
 /** For this long after a leader's clock has contradicted a reading, each `delayMs` gets a new one. */
 const UNSTEADY_CLOCK_MS = 60_000
+/** A job that may be stored cannot get a new time. Its next leader's clock, or a slow reading, may differ by this much. */
+const IN_DOUBT_TOLERANCE_MS = 1000
 
 const LIMIT_SETTING = 'share.delivery.count.limit'
 const DELIVERIES = 10
@@ -115,7 +116,7 @@ export class Setup {
     const last = this.#checks.get(kind)
     if (last !== undefined && clock.monotonicMs() < last.untilMs) return last.done
 
-    const reading = { clockLeadMs: 0, roundTripMs: Infinity }
+    const reading = { clockLeadMs: 0, roundTripMs: Infinity, originMs: 0 }
     const needsClock = kind === 'delayed' || kind === 'identified' || kind === 'ordered'
     const done = this.#checkForAdding(kind, needsClock ? reading : undefined).then(() => reading)
     this.#checks.set(kind, { done, untilMs: Infinity })
@@ -143,22 +144,29 @@ export class Setup {
     return isClockUsable || !call.needsClock ? recent.check : undefined
   }
 
-  /** Pass `clockLeadMs` if the job's time relies on a reading from before the call. */
-  createDelayCondition(clockLeadMs: number | undefined): DelayCondition {
-    const { cluster } = this.#context
-    return { clockLeadMs, confirm: (leaderId, usedLeadMs) => this.#confirmDelays(cluster, leaderId, usedLeadMs) }
+  /** Pass `reused` if the job's time relies on a reading from before the call. */
+  createDelayCondition(reused: Check | undefined): DelayCondition {
+    return {
+      clockLeadMs: reused?.clockLeadMs,
+      confirm: (leaderId, usedLeadMs, isInDoubt) =>
+        this.#confirmDelays(leaderId, usedLeadMs === undefined ? undefined : reused, isInDoubt)
+    }
   }
 
   /** Corrects a topic without delays. The producer keeps the batch meanwhile, so that a transaction is not aborted. */
-  async #confirmDelays(cluster: Cluster, leaderId: number, usedLeadMs: number | undefined): Promise<void> {
+  async #confirmDelays(leaderId: number, used: Check | undefined, isInDoubt: boolean): Promise<void> {
+    const { cluster } = this.#context
     const { name, topic } = this.#context.layout
     const leader = await readLeaderDelays(cluster, leaderId, topic)
     if (leader === undefined) throw noDelays()
 
-    if (usedLeadMs !== undefined && Math.abs(leader.clockLeadMs - usedLeadMs) > DELAY_CLOCK_TOLERANCE_MS) {
+    if (used !== undefined && Math.abs(leader.clockLeadMs - used.clockLeadMs) > DELAY_CLOCK_TOLERANCE_MS) {
       this.#unsteadyClockUntilMs = cluster.world.clock.monotonicMs() + UNSTEADY_CLOCK_MS
+      const hasStepped =
+        Math.abs(readClockOriginMs(cluster) - used.originMs) > DELAY_CLOCK_TOLERANCE_MS ||
+        Math.abs(leader.clockLeadMs - used.clockLeadMs) > IN_DOUBT_TOLERANCE_MS
       const message = `A clock has changed while a delayed job was added to the queue ${name}`
-      throw new KafkaError(ErrorCode.INVALID_TIMESTAMP, { message })
+      if (hasStepped || !isInDoubt) throw new KafkaError(ErrorCode.INVALID_TIMESTAMP, { message })
     }
     if (leader.hasDelays) return
 

@@ -15,9 +15,9 @@ export interface DelayCondition {
   readonly clockLeadMs?: number | undefined
   /**
    * Checks the condition for a leader that has refused it, or may ignore it. The batch is sent if this resolves.
-   * Without this function, a refusal fails the batch.
+   * Without this function, a refusal fails the batch. `isInDoubt`: an earlier attempt may have been stored.
    */
-  confirm?(leaderId: number, clockLeadMs: number | undefined): Promise<void>
+  confirm?(leaderId: number, clockLeadMs: number | undefined, isInDoubt: boolean): Promise<void>
   /** Called if a leader has stored the batch without checking the condition. */
   onIgnored?(topic: string): void
 }

@@ -324,7 +324,7 @@ export class Sender {
     }
     batch.delayState = 'confirming'
     void delay
-      .confirm(nodeId, delay.clockLeadMs)
+      .confirm(nodeId, delay.clockLeadMs, batch.attemptsInDoubt > 0)
       .then(onConfirmed, (error) => onFailure(toKafkaError(error)))
       .finally(() => this.wake())
     return false
