@@ -298,6 +298,18 @@ test('with a short retention, expired files are dropped before their segment end
   assert.ok(subject.files().length <= 3)
 })
 
+test('with a short retention, a store in memory releases large entries soon after they expire', async () => {
+  const subject = new Subject({ retentionMs: 1000 })
+  const storage = new MemoryStorage()
+  await subject.open('join', storage)
+  const { joinLog } = storage.open(joinStore('s', { ...text, sizeMs: 1, retentionMs: 1000 }))
+  const value = 'x'.repeat(20_000)
+  for (let time = 0; time < 59_000; time += 100) subject.store.put(`${time}`, value, time)
+  subject.assertAll()
+  const keptBytes = joinLog?.unwrittenBytes ?? 0
+  assert.ok(keptBytes > 10 * value.length && keptBytes < 50 * value.length, `${keptBytes} bytes are kept`)
+})
+
 test('a hot key reads only its matches, other keys read nothing, and a repeated changelog adds nothing', async () => {
   const subject = await createFilled(10_000, { rowsMax: 4096 })
   const { reads } = subject.power

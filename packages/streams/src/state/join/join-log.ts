@@ -18,6 +18,8 @@ const FILE_ROWS_MAX = 131_072
 const FILE_BYTES_MAX = 2 ** 30
 /** A file with this share of the maximum rows is worth ending early. */
 const EARLY_END_SHARE = 1 / 16
+/** So is a file of this size, if that lets all older files go. Late records then cannot cause many small files. */
+const EARLY_END_BYTES = 65_536
 
 type Entry = [key: string, value: Buffer]
 
@@ -143,7 +145,10 @@ export class JoinLog {
     const last = files.at(-1)
     if (last !== undefined && !last.isSealed && last.rowCount < this.#rowsMax && last.size < FILE_BYTES_MAX) {
       // A segment can be much longer than the retention, and would then consist mostly of expired entries.
-      if (last.timeMin >= expiredBefore || !this.#canEndEarly(last)) return last
+      if (last.timeMin >= expiredBefore) return last
+      const isLarge =
+        last.size >= EARLY_END_BYTES && files.every((each) => each === last || each.timeMax < expiredBefore)
+      if (!isLarge && !this.#canEndEarly(last)) return last
     }
 
     // Only the oldest file is dropped, so that no entry outlives its deletion.
