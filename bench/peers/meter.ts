@@ -63,14 +63,16 @@ export async function measureCalls(
   report(...(await runPhase()))
 }
 
-/** Awaits one call after another. The first third is a warm-up, and the result includes the server. */
+/** Awaits one call after another. The result includes the server. V8 needs about 30,000 calls to finish compiling. */
 export async function measureCallsWithServer(serverPid: number, call: (index: number) => Promise<unknown>) {
   const { cpuSeconds } = await import('../support.ts')
-  const count = measureBacklog(() => readCpuSeconds() + cpuSeconds(serverPid))
-  for (let index = 0; ; index++) {
-    await call(index)
-    count()
-  }
+  const readSeconds = () => readCpuSeconds() + cpuSeconds(serverPid)
+  const records = Math.ceil(load.records / 3)
+  for (let index = 0; index < load.records; index++) await call(index)
+
+  const startSeconds = readSeconds()
+  for (let index = 0; index < records; index++) await call(load.records + index)
+  report(readSeconds() - startSeconds, records)
 }
 
 /** Adds a backlog, and returns `measureBacklog` for it. The result covers both phases, and includes the server. */
