@@ -72,10 +72,11 @@ export async function* objectLines(input: AsyncIterable<readonly Buffer[]>): Asy
       if (heldBytes > ROW_BYTES_MAX) throw invalid(`Record ${count + 1} has more than ${ROW_BYTES_MAX} bytes`)
     }
   })
-  const split = (line: Buffer): Buffer[] => {
-    const values = Array.from(splitter.read(Buffer.concat([line, LINE_END])), withoutWhitespace)
-    count += values.length
-    return values
+  function* split(lines: readonly Buffer[]): Generator<Buffer[]> {
+    for (const value of splitter.read(joinLines(lines))) {
+      count++
+      yield [withoutWhitespace(value)]
+    }
   }
   let isPretty = false
   let hasBegun = false
@@ -90,13 +91,24 @@ export async function* objectLines(input: AsyncIterable<readonly Buffer[]>): Asy
       isPretty = /^\s*(\[|\{|\[\s*\{|\[\s*\{.*\}\s*,)\s*$/s.test(first.toString())
     }
     if (isPretty) {
-      for (const line of lines) yield split(line)
+      yield* split(lines)
     } else {
       yield lines
     }
   }
-  for (const line of held) yield split(line)
+  yield* split(held)
   if (!splitter.isComplete) throw invalid(`The JSON ends within record ${count + 1}`)
+}
+
+function joinLines(lines: readonly Buffer[]): Buffer {
+  const size = lines.reduce((sum, line) => sum + line.length + LINE_END.length, 0)
+  const joined = Buffer.alloc(size, LINE_END)
+  let at = 0
+  for (const line of lines) {
+    joined.set(line, at)
+    at += line.length + LINE_END.length
+  }
+  return joined
 }
 
 /** Matches a string, the whitespace that keeps two numbers or words apart, or other whitespace. */
