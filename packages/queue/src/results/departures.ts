@@ -8,8 +8,8 @@ import { explainDenial, hasErrorCode, type QueueContext } from '../context.ts'
 import { readDeadLetters, readError } from '../failed/failed-log.ts'
 import { askForJob } from '../lookups.ts'
 import { readParkedJobs } from '../parked-jobs.ts'
-import { readBacklog, readLogRanges, readProgress } from '../progress.ts'
-import { batchCalls, findTickets, readTopicId, shareCalls } from './log.ts'
+import { readBacklog, readProgress } from '../progress.ts'
+import { batchCalls, findTickets, findTopic, shareCalls } from './log.ts'
 import { type Facts, hasFailedLast, type JobError, type Placement, readTicket, type Ticket } from './records.ts'
 
 /** `undecided` means that a leader cannot search by ticket, and its lists do not settle the question. */
@@ -112,21 +112,23 @@ export class Departures {
   async #readJobsTopic(): Promise<JobsTopic | undefined> {
     const { cluster, layout } = this.#context
     const options = { signal: this.#signal }
-    const topicId = await readTopicId(cluster, layout.topic)
-    if (topicId === undefined) return undefined
+    const found = await findTopic(cluster, layout.topic)
+    if (found === undefined) return undefined
 
+    const { topicId, partitions } = found
     const query = { groupId: layout.groupId, limit: 0, isQueue: true, findsTickets: true }
-    const asking = askLeaders(cluster, await this.#listPartitions(layout.topic), query, options)
+    const asking = askLeaders(cluster, partitions, query, options)
     const reports = await this.#explain(asking).catch((error) => {
       if (!hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION)) throw error
     })
-    const ranges = await readLogRanges(this.#context, layout.topic, options)
+    const latest = partitions.map((partition) => ({ ...partition, spec: 'latest' as const }))
+    const ends = await listOffsets(cluster, latest, options)
     return {
       topicId,
       starts: reports
         ? new Map(reports.values().map(({ partition, startOffset }) => [partition, startOffset]))
-        : await this.#readApacheStarts(ranges),
-      ends: new Map(ranges.map(({ partition, endOffset }) => [partition, endOffset]))
+        : await this.#readApacheStarts(partitions),
+      ends: new Map(ends.values().map(({ partition, offset }) => [partition, offset]))
     }
   }
 
@@ -174,9 +176,10 @@ export class Departures {
 
   async #readErrors(tickets: string[]): Promise<(JobError | undefined)[]> {
     const { cluster, layout } = this.#context
-    if ((await readTopicId(cluster, layout.failedTopic)) === undefined) return tickets.map(() => undefined)
+    const failed = await findTopic(cluster, layout.failedTopic)
+    if (failed === undefined) return tickets.map(() => undefined)
 
-    const finding = findTickets(cluster, await this.#listPartitions(layout.failedTopic), { groupId: '', tickets })
+    const finding = findTickets(cluster, failed.partitions, { groupId: '', tickets })
     const reports = await explainDenial(this.#context, `Read on the topic ${layout.failedTopic}`, finding)
     const errors = new Map<string | undefined, JobError | undefined>(tickets.map((ticket) => [ticket, undefined]))
     for (const { key, headers } of reports?.flatMap((report) => report.unfinishedRecords) ?? []) {

@@ -56,10 +56,10 @@ export async function readOffset(cluster: Cluster, topic: string, spec: 'earlies
 }
 
 /** Undefined if the topic does not exist. */
-export async function readTopicId(cluster: Cluster, topic: string): Promise<string | undefined> {
+export async function findTopic(cluster: Cluster, topic: string) {
   try {
-    const [{ topicId }] = (await describeTopics(cluster, [topic])).values()
-    return String(topicId)
+    const [{ topicId, partitions }] = (await describeTopics(cluster, [topic])).values()
+    return { topicId: String(topicId), partitions: partitions.map(({ partition }) => ({ topic, partition })) }
   } catch (error) {
     if (hasErrorCode(error, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) return undefined
     throw error
@@ -67,8 +67,8 @@ export async function readTopicId(cluster: Cluster, topic: string): Promise<stri
 }
 
 export async function readLogEnd(cluster: Cluster, topic: string): Promise<LogEnd | undefined> {
-  const topicId = await readTopicId(cluster, topic)
-  return topicId === undefined ? undefined : { topicId, offset: await readOffset(cluster, topic, 'latest') }
+  const found = await findTopic(cluster, topic)
+  return found && { topicId: found.topicId, offset: await readOffset(cluster, topic, 'latest') }
 }
 
 /** Undefined unless all leaders search by ticket. Apache Kafka and 0.11 do not, nor does a leader without its index. */
