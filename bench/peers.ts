@@ -36,7 +36,7 @@ const ROWS: Record<string, Row> = {
     target: { ratio: 1.2, party: 'Odradek', row: 'consume' }
   },
   window: { peers: ['Java'], prepare: prepareStreams('window', 300_000), target: { ratio: 0.8, party: 'Java' } },
-  join: { peers: ['Java'], prepare: prepareStreams('join', 300_000), target: { ratio: 1, party: 'Java' } },
+  join: { peers: ['Java'], prepare: prepareStreams('join', 300_000), target: { ratio: 0.7, party: 'Java' } },
   'join-small': { peers: [], prepare: prepareStreams('join', 120_000) },
   'join-large': {
     peers: [],

@@ -54,7 +54,11 @@ async function measureApplication(load: Load): Promise<number> {
   let startSeconds = Number.NaN
   for await (const line of createInterface(child.stdout)) {
     if (line === 'warm') startSeconds = readCpuSeconds(child)
-    if (line === 'done') return ((readCpuSeconds(child) - startSeconds) * 1e6) / Math.ceil((load.records * 2) / 3)
+    if (line !== 'done') continue
+
+    const peakKb = Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'))?.[1])
+    console.error(`${load.party.name} used at most ${Math.round(peakKb / 1024)} MB`)
+    return ((readCpuSeconds(child) - startSeconds) * 1e6) / Math.ceil((load.records * 2) / 3)
   }
   throw new Error(`${load.party.name} exited before the end of the backlog`)
 }

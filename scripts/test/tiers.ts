@@ -216,6 +216,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/streams/test/failures/rare-faults.sim.ts',
   'packages/streams/test/failures/waits.sim.ts',
   'packages/streams/test/instances.sim.ts',
+  'packages/streams/test/join/on-disk.sim.ts',
   'packages/streams/test/joins.sim.ts',
   'packages/streams/test/restore/bulk-restore.slow.test.ts',
   'packages/streams/test/retention/pauses.sim.ts',

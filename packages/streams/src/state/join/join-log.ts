@@ -245,7 +245,8 @@ export class JoinLog {
     for (const segment of segments) {
       for (const file of this.#segments.get(segment)?.files ?? []) {
         const rows = file.find(query)
-        if (rows !== undefined) for (const row of rows) matches.push({ file, row })
+        if (rows === undefined) continue
+        for (const row of rows) matches.push({ file, row })
       }
     }
     return matches.length > 1 ? matches.reverse() : matches
