@@ -28,6 +28,8 @@ const released: Released = JSON.parse(
   String(gunzipSync(readFileSync(join(import.meta.dirname, 'released-state.json.gz'))))
 )
 const bytes = (text: string): Buffer => Buffer.from(text, 'base64')
+/** Each result begins with its operator's name. Only the results of one operator have a defined order. */
+const byOperator = (results: readonly string[]) => Map.groupBy(results, (result) => result.split(' ')[0])
 
 /** Returns the number of records that were read from changelogs. */
 async function continueWith(storage: TaskStorage): Promise<number> {
@@ -47,8 +49,8 @@ async function continueWith(storage: TaskStorage): Promise<number> {
   await run.commit()
   const output = run.sent.filter(({ topic }) => topic === 'out')
   assert.deepEqual(
-    output.map(({ key, value, timestamp }) => `${key}=${value}@${timestamp}`),
-    released.laterOutput
+    byOperator(output.map(({ key, value, timestamp }) => `${key}=${value}@${timestamp}`)),
+    byOperator(released.laterOutput)
   )
   return restoredCount
 }
