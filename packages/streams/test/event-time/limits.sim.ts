@@ -5,6 +5,8 @@ import { JoinWindows, SessionWindows, SlidingWindows, StreamsBuilder, TopologyTe
 import { simulate } from '@odradek/testkit'
 import { CALM, withCluster } from '@odradek/testkit/cluster'
 import { type Program, SimulatedCluster, text } from '../simulated.ts'
+import { type Machine, play, topicCounts } from './play.ts'
+import type { Scenario } from './scenario.ts'
 
 type Input = readonly [topic: string, key: string, timestamp: number]
 
@@ -204,5 +206,37 @@ test('a join refuses a topic of a pattern that has another number of partitions'
         .join(builder.stream('payments', text), concat, new JoinWindows(1000))
         .to('out', text)
     await sim.complete(assert.rejects(cluster.instance('a', program).start(), { code: 'TOPOLOGY_INVALID' }))
+  })
+})
+
+test('results are complete after two kills in one rebalance, each of which costs a session timeout', async () => {
+  await simulate(CALM, async (sim) => {
+    const timestamp = sim.node('client').world.clock.now()
+    const row = { id: 0, key: 'a', via: 'b', target: 'c', partition: 0, timestamp, sentAt: timestamp }
+    const plain = { isExplicit: true, isPattern: false, slowPartition: 0, slowVia: '', slowMs: 0, unused: undefined }
+    const route = { ...plain, repartitions: 2, viaPartitions: 1 }
+    const kill = { action: 'kill', afterMs: 500, downMs: 0, instance: 0 } as const
+    const scenario: Scenario = {
+      query: { kind: 'tableAggregate', historyMs: 1000 },
+      graceMs: 0,
+      disorderMs: 0,
+      partitions: 1,
+      routes: { left: route, right: route },
+      events: [{ ...row, side: 'left', role: 'data' }],
+      backlog: 1,
+      instances: 1,
+      faults: [kill, kill],
+      options: {}
+    }
+
+    const { inputs, outputs } = topicCounts(scenario, 'app')
+    const cluster = await SimulatedCluster.start(sim, { ...inputs, ...outputs })
+    const sleep = (ms: number) => cluster.sleep(ms)
+    let machineCount = 0
+    const createMachine = (): Machine => {
+      const node = sim.node(`instance-${machineCount++}`)
+      return { options: cluster.login(node.world), sleep, kill: () => node.kill(), freeze: sleep }
+    }
+    await sim.complete(play(scenario, { name: 'app', kafka: cluster.kafka, sleep, createMachine }))
   })
 })

@@ -24,9 +24,19 @@ export interface Stage {
   createMachine(slot: number): Machine
 }
 
-/** After the last record and fault. It includes a session timeout of 45 s. */
-const COMPLETION_MS_MAX = 90_000
+/** The default of session.timeout.ms. */
+const SESSION_MS_MAX = 45_000
+const PROCESSING_MS_MAX = 45_000
 const POLL_MS = 200
+
+/**
+ * The time limit after the last record and fault. Session timeouts can add up: as in Apache Kafka, a member that is
+ * killed while it waits for a rebalance enters the next generation, and its session starts only then.
+ */
+function computeCompletionMs({ faults }: Scenario): number {
+  const killCount = faults.filter(({ action }) => action === 'kill').length
+  return Math.max(1, killCount) * SESSION_MS_MAX + PROCESSING_MS_MAX
+}
 
 export function topicCounts({ partitions }: Scenario, name: string) {
   return { inputs: { [`${name}.left`]: partitions, [`${name}.right`]: partitions }, outputs: { [`${name}.out`]: 1 } }
@@ -49,7 +59,7 @@ export async function play(scenario: Scenario, stage: Stage): Promise<void> {
 
   await using application = new Application(scenario, stage)
   await Promise.all([appendLive(producer, stage, events.slice(backlog)), application.runFaults()])
-  for (let waitedMs = 0; waitedMs < COMPLETION_MS_MAX && output.differences().length > 0; waitedMs += POLL_MS) {
+  for (let leftMs = computeCompletionMs(scenario); leftMs > 0 && output.differences().length > 0; leftMs -= POLL_MS) {
     if (application.errors.length > 0 || output.violations.length > 0) break
     await Promise.all([readOutput(), stage.sleep(POLL_MS)])
   }
