@@ -104,7 +104,7 @@ describe('the package odradek', () => {
       .flatMap((page) => [...readFileSync(join(repositoryRoot, page), 'utf8').matchAll(/^```ts\n([\s\S]*?)^```$/gm)])
       .map(([, code]) => code)
       .filter((code) => !code.includes('@odradek/schema-registry'))
-    assert.ok(programs.length > 10)
+    assert.ok(programs.length > 20)
     const files = programs.map((code, index) => {
       writeFileSync(file(`guide-${index}.mts`), code)
       return `guide-${index}.mts`
