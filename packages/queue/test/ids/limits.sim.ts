@@ -22,7 +22,7 @@ function scenario(
     const partition = broker.server?.replicas.get('sync.jobs', 0) ?? assert.fail()
     const original = partition.clientLog as unknown as Delivery
     original.close()
-    const delivery = new original.constructor(broker.node.world, partition, capacity)
+    const delivery = new original.constructor(broker.node.world, partition, { groupsMax: capacity })
     Object.assign(partition, { clientLog: delivery })
     await sim.complete(body(queue, delivery))
   })
