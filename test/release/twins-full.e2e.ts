@@ -2,7 +2,7 @@
 import { testExamples, testNoise, testSeeds } from './twins/check.ts'
 import { DIFFERENCES } from './twins/differences.ts'
 
-testSeeds('same', '6-250')
-testSeeds('recommended', '5-150')
+testSeeds('same', '3-250')
+testSeeds('recommended', '3-150')
 testExamples('differences.ts', DIFFERENCES)
 testNoise('1-50')

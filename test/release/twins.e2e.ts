@@ -2,6 +2,6 @@
 import { testExamples, testSeeds } from './twins/check.ts'
 import { KNOWN_FAILURES } from './twins/known-failures.ts'
 
-testSeeds('same', '1-5')
-testSeeds('recommended', '1-4')
+testSeeds('same', '1-2')
+testSeeds('recommended', '1-2')
 testExamples('known-failures.ts', KNOWN_FAILURES)

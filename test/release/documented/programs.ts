@@ -16,8 +16,9 @@ const list = (tier: Program['tier'], check: Program['check'], pages: readonly st
 export const PROGRAMS: readonly Program[] = [
   ...list('gate', 'snippets', ['README.md', 'docs/reference/client.md', 'docs/reference/queues.md']),
   ...list('gate', 'snippets', guides('client from-kafkajs streams')),
-  ...list('gate', 'commands', ['README.md', ...guides('groups-and-transactions queues apply event-sourcing erasure')]),
-  ...list('gate', 'commands', guides('connect connectors streams from-kafkajs commands http cluster testing')),
+  ...list('gate', 'commands', ['README.md', ...guides('groups-and-transactions queues')]),
+  ...list('gate', 'commands', guides('connect streams from-kafkajs commands')),
+  ...list('full', 'commands', guides('apply event-sourcing erasure connectors http cluster testing')),
   ...list('full', 'snippets', guides('testing')),
   ...list('full', 'commands', guides('schema-registry iceberg console live-page rest-proxy mirror tiered-storage')),
   ...list('full', 'commands', guides('zookeeper metrics install'))

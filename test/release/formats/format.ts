@@ -15,9 +15,12 @@ export interface StoredFormat {
   verify(folder: string, t: TestContext): Promise<void>
 }
 
-export function testFormats(formats: readonly StoredFormat[]): void {
+/** The gate verifies the oldest and the newest fixture of each format, and the full suite those between them. */
+export function testFormats(formats: readonly StoredFormat[], tier: 'gate' | 'full' = 'gate'): void {
   for (const { name, title, verify } of formats) {
-    for (const { commit } of releases.filter((release) => release.formats.includes(name)))
+    const recorded = releases.filter((release) => release.formats.includes(name))
+    const between = recorded.slice(1, -1)
+    for (const { commit } of tier === 'full' ? between : recorded.filter((release) => !between.includes(release)))
       test(`${name} of ${commit}: ${title}`, (t) => verify(fixtureFolder(commit), t))
   }
 }
