@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { type TestContext, test } from 'node:test'
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { createNodeWorld } from '@odradek/world/node'
 import { withTimeLimit } from '../../../src/failures/time-limit.ts'
 
@@ -134,6 +134,8 @@ test('the signal of the run aborts only its running attempts, which keep its rea
 
 test('a pending limit keeps the process alive, and finished attempts leave no timer or listener', async () => {
   const countTimers = () => process.getActiveResourcesInfo().filter((name) => name === 'Timeout').length
+  // The limits of earlier tests must not expire between the counts.
+  await sleep(3 * LIMIT_MS)
   const before = countTimers()
   const start = createAttempts(600_000)
   const { signal } = new AbortController()
