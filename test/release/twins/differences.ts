@@ -27,6 +27,9 @@ const hasWatermark = ({ program, steps }: Scenario): boolean =>
   program.repartitions === true &&
   (program.windows === true || steps.some(({ to }) => to === 'windows'))
 
+const sharesBusyProcess = ({ program }: Scenario): boolean =>
+  program.kind === 'consumer' && program.otherWork?.in === 'consumer' && program.blockingMs !== undefined
+
 const MISSING_INPUT = 'error of program: UNKNOWN_TOPIC_OR_PARTITION'
 const LATE_RECORD = /^warning of program: ID skips .* its window/
 const DEFERRED_REBUILD = /^warning of program: The brokers removed records of ref before they were read/
@@ -230,6 +233,28 @@ export const DIFFERENCES: readonly Entry[] = [
       steps: [{ do: 'recreateTopic' }, { do: 'age', ms: 8 * DAY }],
       brokerSettings: { 'auto.create.topics.enable': 'true' }
     }
+  },
+  {
+    reason: 'Two busy consumers share their process, so the one that starved the other takes longer for a backlog.',
+    names: /^ms of the longest delivery/,
+    applies: sharesBusyProcess,
+    example: generateScenario(652, 'recommended')
+  },
+  {
+    reason: 'A consumer that shares its process can still have a backlog when its topic is deleted.',
+    names: /^missing records of/,
+    applies: (scenario) =>
+      sharesBusyProcess(scenario) && hasStep(scenario, 'burst') && hasStep(scenario, 'recreateTopic'),
+    example: generateScenario(382, 'recommended')
+  },
+  {
+    reason: 'A consumer that keeps exiting closes sooner beside a busy one, so it runs more often and gets further.',
+    names: /^(repeated records|bytes received by program)/,
+    applies: (scenario, outcome, old) =>
+      sharesBusyProcess(scenario) &&
+      'exitsAfter' in scenario.program &&
+      (outcome['missing records of a'] ?? 0) < (old['missing records of a'] ?? 0),
+    example: generateScenario(618, 'recommended')
   },
   {
     reason: 'The kafkajs adapter waits for a running handler when it disconnects, as kafkajs does.',
