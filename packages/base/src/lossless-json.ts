@@ -78,10 +78,10 @@ function findLoss(given: unknown, key: string | number, depth: number, deeper: u
 
   for (const name in value) {
     const field = value[name]
-    if (isKeptPrimitive(field)) continue
+    if (isKeptPrimitive(field) || !Object.hasOwn(value, name)) continue
 
     const loss = findLoss(field, name, depth + 1, deeper)
-    if (loss !== undefined && Object.hasOwn(value, name)) return below(name, loss)
+    if (loss !== undefined) return below(name, loss)
   }
   return undefined
 }

@@ -102,3 +102,15 @@ test('an integer is read as a bigint only if a number would change its digits', 
   assert.deepEqual(parseLossless(JSON.stringify(numbers)), numbers)
   assert.deepEqual(parseLossless('[9007199254740993.0, 1.50, -0]'), [2 ** 53, 1.5, -0])
 })
+
+test('inherited fields are not inspected, because JSON omits them, and they may be circular', () => {
+  let visits = 0
+  const connection = {
+    get pool(): object {
+      assert.ok(++visits < 10_000, 'the inspection never ends')
+      return { connection }
+    }
+  }
+  const row = Object.assign(Object.create({ connection }), { id: 1 })
+  assert.equal(stringifyLossless(row), '{"id":1}')
+})
