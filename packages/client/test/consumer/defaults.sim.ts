@@ -194,6 +194,26 @@ for (const groupProtocol of ['classic', 'consumer'] as const)
     await assertRead(app, handled, ['a.replay v0'])
   })
 
+for (const [kind, to] of Object.entries({ RegExp: /^a/, regex: { regex: 'a.*' } }))
+  scenario(`a topic that a ${kind} matches is an ordinary one, even if its name ends in .replay`, async (app) => {
+    await app.cluster.admin.createTopics(['dlq'])
+    const handled: string[] = []
+    const start = () => {
+      const consumer = app.kafka.consumer({ groupId: 'g', groupProtocol: 'consumer' })
+      void consumer.run(to, ({ topic, value }) => handled.push(`${topic} ${value}`), { deadLetter: 'dlq' })
+      return consumer
+    }
+    start()
+    await app.cluster.sleep(8000)
+    const second = start()
+    await app.cluster.admin.createTopics([{ name: 'a.replay', numPartitions: 1 }])
+    await app.cluster.sleep(30_000)
+    await second.close()
+    await app.cluster.sleep(8000)
+    await app.fill({ topic: 'a.replay', partition: 0 }, 1)
+    await assertRead(app, handled, ['a.replay v0'])
+  })
+
 scenario('a replay to a stopped group sends nothing, and succeeds once the group runs', async (app) => {
   const { consumer, handled, start, replay } = await failOnce(app, {})
   await consumer.close()

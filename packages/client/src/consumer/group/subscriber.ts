@@ -110,6 +110,17 @@ export class Subscriber {
     return new Set(topics).difference(new Set(this.#included))
   }
 
+  /** True if the application's pattern selects the topic, or may do so. */
+  matchesPattern(topic: string): boolean {
+    try {
+      const pattern = this.#regex === undefined ? this.#pattern : new RegExp(`^(?:${this.#regex})$`)
+      return pattern !== undefined && topic.search(pattern) >= 0
+    } catch {
+      // The coordinator's RE2 has syntax that JavaScript lacks.
+      return true
+    }
+  }
+
   /** Subscribes to additional topics, which replace those from the previous call. */
   include(topics: readonly string[]): void {
     if (!this.isAutomatic || this.#leaving > 0 || this.#isClosed || topics.join() === this.#included.join()) return

@@ -91,6 +91,11 @@ async function findReplayTopics(watch: Watch, hidden: Set<string>, signal: Abort
   for (const origin of origins) {
     const described = values.get(replayTopicName(origin))
     if (described === undefined || described.authorizedOperations?.includes('READ') === false) continue
+    // The application has asked for such a topic, so its records must not be skipped as another group's replays.
+    if (subscriber.matchesPattern(described.name)) {
+      subscriber.refresh(described.name)
+      continue
+    }
     retries.addFormer(described.name, { origin, attempt: 0 })
     readable.add(described.name)
   }
