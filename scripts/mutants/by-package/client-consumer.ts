@@ -40,8 +40,18 @@ export const clientConsumerMutants: readonly Mutant[] = [
     name: 'defaults: a pipeline reads ahead without manual acks',
     breaks: 'a commit skips no unhandled record',
     file: 'packages/client/src/consumer/run/stream.ts',
-    edits: [["if (ack !== 'manual') Object", 'if (false) Object']],
+    edits: [["if (ack === 'manual') return", 'return']],
     killedBy: { file: 'packages/client/test/consumer/pipelines.sim.ts', title: 'a pipeline refuses the stream' }
+  },
+  {
+    name: 'defaults: a run skips the records of a matched topic as foreign replays',
+    breaks: 'a commit skips no unhandled record',
+    file: 'packages/client/src/consumer/run/former-retry-topics.ts',
+    edits: [['if (subscriber.matchesPattern(described.name))', 'if (false)']],
+    killedBy: {
+      file: 'packages/client/test/consumer/defaults.sim.ts',
+      title: 'matches is an ordinary one'
+    }
   },
   {
     name: 'offsets: a commit in a deleted topic counts for its successor',

@@ -1,7 +1,8 @@
 // The streams of both consumers as the source of pipelines, which ask for records before their sinks have written.
 import assert from 'node:assert/strict'
-import { Writable } from 'node:stream'
+import { Readable, Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
+import { ReadableStream } from 'node:stream/web'
 import { test } from 'node:test'
 import { type ConsumerRecord, type Kafka, simulateKafka } from 'odradek'
 
@@ -77,5 +78,25 @@ for (const [kind, create] of Object.entries(consumers))
     const stream = create(kafka).stream('orders')
     await assert.rejects(pipeline(stream, createSink()), refusal)
     await assert.rejects(pipeline(stream, passOn, createSink()), refusal)
-    assert.equal(String((await stream.next()).value?.value), '0')
+    assert.throws(() => Readable.from(stream), refusal)
+    assert.throws(() => ReadableStream.from(stream), refusal)
+    assert.equal(String((await stream[Symbol.asyncIterator]().next()).value?.value), '0')
   })
+
+scenario('a consumer without a group commits nothing, so its pipelines need no acks', async (kafka) => {
+  for (const wrap of [(source: Source) => source, Readable.from]) {
+    const consumer = kafka.consumer({ autoOffsetReset: 'earliest' })
+    consumer.assign([{ topic: 'orders', partition: 0 }])
+    const stop = new AbortController()
+    const written: string[] = []
+    const sink = new Writable({
+      objectMode: true,
+      write(record: ConsumerRecord, _, done) {
+        if (written.push(String(record.value)) === VALUES.length) stop.abort()
+        done()
+      }
+    })
+    await pipeline(wrap(consumer.stream(undefined, { signal: stop.signal })), sink)
+    assert.deepEqual(written, VALUES)
+  }
+})

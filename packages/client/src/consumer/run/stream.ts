@@ -19,8 +19,8 @@ export interface StreamOptions {
   /** Aborting this signal stops the loop without an error. */
   readonly signal?: AbortSignal
   /**
-   * With `manual`, only `record.ack()` marks a record as finished. `pipeline`, `toReadable()` and `toReadableStream()`
-   * require it, because Node and web streams read ahead.
+   * With `manual`, only `record.ack()` marks a record as finished. Node and web streams require it, because they read
+   * ahead.
    */
   readonly ack?: 'auto' | 'manual'
   /** Rebalance callbacks, as for `run`. */
@@ -34,6 +34,7 @@ interface Pulled<K, V> {
 }
 
 const POLL_MS = 60_000
+const STREAM_WRAPPER = /node:internal\/(streams\/from|webstreams\/)/
 
 export function requireTopicsFirst(to: object | string | undefined): void {
   const isOptions =
@@ -44,10 +45,22 @@ export function requireTopicsFirst(to: object | string | undefined): void {
 
 /**
  * Node's `pipeline`, `compose` and `Duplex.from` read the property `pipe` of their source, to tell streams from
- * iterables. They offer no other way to notice a reader that reads ahead.
+ * iterables. `Readable.from` and `ReadableStream.from` use it just as a loop does, so only the call stack shows them.
  */
-export function refusePipelines(source: object, { ack }: Pick<StreamOptions, 'ack'>): void {
-  if (ack !== 'manual') Object.defineProperty(source, 'pipe', { get: rejectReadAhead })
+export function refusePipelines(source: AsyncIterable<unknown>, { ack }: Pick<StreamOptions, 'ack'>): void {
+  if (ack === 'manual') return
+
+  const iterate = source[Symbol.asyncIterator]
+  const iterateUnlessWrapped = (): AsyncIterator<unknown> => {
+    const trace = { stack: '' }
+    Error.captureStackTrace(trace, iterateUnlessWrapped)
+    if (STREAM_WRAPPER.test(String(trace.stack).split('\n')[1] ?? '')) rejectReadAhead()
+    return iterate.call(source)
+  }
+  Object.defineProperties(source, {
+    pipe: { get: rejectReadAhead },
+    [Symbol.asyncIterator]: { value: iterateUnlessWrapped, writable: true, configurable: true }
+  })
 }
 
 function rejectReadAhead(): never {
@@ -103,7 +116,8 @@ export class RecordStream<K = Buffer, V = Buffer>
     this.#isManual = options.ack === 'manual'
     this.#ownsSubscription = ownsSubscription
     this.#pace = new PollPace(engine.world)
-    refusePipelines(this, options)
+    // Without a group, nothing is committed, so reading ahead loses nothing.
+    if (engine.groupId !== '') refusePipelines(this, options)
     this.#setDrain()
   }
 
