@@ -13,6 +13,11 @@ export function withoutDelayConditions(world: World, hosts?: readonly string[]):
   return withoutTags(world, [ApiKey.PRODUCE], [ExtensionTag.DELAY_CONDITION], hosts)
 }
 
+/** The brokers on these hosts do not report what they support. */
+export function withoutSupportReports(world: World, hosts: readonly string[]): World {
+  return withoutTags(world, [ApiKey.DESCRIBE_CONFIGS], [ExtensionTag.JOB_IDS], hosts)
+}
+
 function withoutTags(world: World, apis: readonly number[], tags: readonly number[], hosts?: readonly string[]): World {
   const encoded = tags.map((tag) => Buffer.from([(tag & 127) | 128, ((tag >> 7) & 127) | 128, tag >> 14]))
   const network: World['network'] = Object.create(world.network)

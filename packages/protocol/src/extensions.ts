@@ -148,8 +148,8 @@ export const ExtensionTag = {
   QUORUM_GENERATION: 20_330,
   /**
    * DescribeConfigs response, empty, together with JOB_IDS: the broker orders jobs by their priorities and groups.
-   * Writer: a broker. Reader: a queue.
-   * Without it: the queue refuses priorities and groups.
+   * Writer: a broker. Reader: a queue, and a share consumer with retry topics.
+   * Without it: the queue refuses priorities and groups, and retry topics need `share.auto.offset.reset` on the group.
    */
   JOB_ORDER: 20_335,
   /**

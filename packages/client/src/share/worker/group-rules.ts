@@ -1,4 +1,11 @@
 // The settings of a share group that decide what a worker may do with a job's deliveries.
+import {
+  DescribeConfigsRequest,
+  DescribeConfigsResponse,
+  ExtensionTag,
+  extensionField,
+  hasExtension
+} from '@odradek/protocol'
 import { describeConfigs } from '../../admin/configs.ts'
 import { toKafkaError } from '../../errors.ts'
 import type { Cluster } from '../../network/cluster.ts'
@@ -19,6 +26,8 @@ export interface GroupRules {
   readonly hasBrokerDeadLetters: boolean
   readonly canRenew: boolean
   readonly autoOffsetReset: string
+  /** True if the group is known not to set `share.auto.offset.reset`. */
+  readonly inheritsReset?: boolean
 }
 
 export const DEFAULT_RULES: GroupRules = {
@@ -56,12 +65,25 @@ export async function readGroupRules(cluster: Cluster, groupId: string, options:
       locksMax: Number(setting('share.partition.max.record.locks')) || DEFAULT_RULES.locksMax,
       hasBrokerDeadLetters: Boolean(setting('errors.deadletterqueue.topic.name')),
       canRenew: setting('share.renew.acknowledge.enable')?.toLowerCase() !== 'false',
-      autoOffsetReset: setting('share.auto.offset.reset') ?? DEFAULT_RULES.autoOffsetReset
+      autoOffsetReset: setting('share.auto.offset.reset') ?? DEFAULT_RULES.autoOffsetReset,
+      inheritsReset: entries.get('share.auto.offset.reset')?.source === 'DEFAULT_CONFIG'
     }
   } catch (error) {
     if (options.signal?.aborted || toKafkaError(error).retriable) throw error
     return DEFAULT_RULES
   }
+}
+
+/** True if every broker starts a worker at the oldest record by default. That came with JOB_ORDER, in release 0.12. */
+export function startsWorkersAtEarliest(cluster: Cluster, options: CallOptions): Promise<boolean> {
+  const body = { resources: [], unknownTaggedFields: [extensionField(ExtensionTag.JOB_IDS)] }
+  return cluster.retry('Checking the brokers', options, async (signal) => {
+    const { nodes } = await cluster.metadata([], { refresh: true, signal })
+    const asking = [...nodes.keys()].map((node) =>
+      cluster.attempt({ node }, DescribeConfigsRequest, DescribeConfigsResponse, body, { signal })
+    )
+    return (await Promise.all(asking)).every((response) => hasExtension(response, ExtensionTag.JOB_ORDER))
+  })
 }
 
 /** Apache Kafka 4.2 has the limit only as a setting of its brokers. Undefined without permission to read those. */

@@ -8,7 +8,7 @@ import { invalidConfig } from '../../options.ts'
 import type { ShareHandler, ShareHandlerContext, ShareVerdict } from '../options.ts'
 import type { AnyRecord } from '../share-partition.ts'
 import { type Cancellation, type Delivery, LOGGER } from './delivery.ts'
-import { type GroupRules, readGroupRules } from './group-rules.ts'
+import { type GroupRules, readGroupRules, startsWorkersAtEarliest } from './group-rules.ts'
 import { hasHandler } from './job.ts'
 import { GRACE_MS, type JobStore, type WorkerRunOptions } from './job-store.ts'
 import { type JobRunner, type Outcome, toWork } from './runner.ts'
@@ -132,8 +132,9 @@ export function checkRunOptions({ concurrency = 1, retry, deadLetter }: WorkerRu
 
 /** Rejects retry topics if the group would start reading at their end, and so skip the first retries. */
 export async function checkRetryTopics(cluster: Cluster, groupId: string, options: WorkerRunOptions): Promise<void> {
-  const { autoOffsetReset } = await readGroupRules(cluster, groupId, { signal: options.signal })
-  if (autoOffsetReset !== 'latest') return
+  const call = { signal: options.signal }
+  const { autoOffsetReset, inheritsReset } = await readGroupRules(cluster, groupId, call)
+  if (autoOffsetReset !== 'latest' || (inheritsReset && (await startsWorkersAtEarliest(cluster, call)))) return
 
   throw invalidConfig(
     `retryTopics needs share.auto.offset.reset=earliest for the group ${groupId}, and the permission DescribeConfigs on the group to verify that: set it, or use backoff(), whose retries do not block other jobs in a share group`

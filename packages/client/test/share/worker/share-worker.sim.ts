@@ -7,7 +7,10 @@ import { simulate, testSeeds } from '@odradek/testkit'
 import type { Logger } from '@odradek/world'
 import type { Simulation } from '@odradek/world/sim'
 import { PORT, SimCluster } from '../../../../../test/cluster/sim-cluster.ts'
-import { withoutWorkerExtensions } from '../../../../../test/cluster/without-worker-extensions.ts'
+import {
+  withoutSupportReports,
+  withoutWorkerExtensions
+} from '../../../../../test/cluster/without-worker-extensions.ts'
 import { type Environment, numbered, scenarios, Workplace } from './share-worker-scenarios.ts'
 
 const settings = {
@@ -16,7 +19,7 @@ const settings = {
   'share.coordinator.state.topic.num.partitions': '1'
 }
 
-function environment(sim: Simulation, cluster: SimCluster, isApache: boolean): Environment {
+function environment(sim: Simulation, cluster: SimCluster, isApache: boolean, oldHosts?: string[]): Environment {
   const brokers = cluster.brokers.map(({ node }) => `${node.name}:${PORT}`)
   let processes = 0
   return {
@@ -24,7 +27,8 @@ function environment(sim: Simulation, cluster: SimCluster, isApache: boolean): E
     spawn(warn) {
       const node = sim.node(`client-${++processes}`)
       const logger: Logger = { isEnabled: (level) => level === 'WARN', log: (_level, _name, message) => warn(message) }
-      const world = isApache ? withoutWorkerExtensions(node.world) : node.world
+      const own = oldHosts ? withoutSupportReports(node.world, oldHosts) : node.world
+      const world = isApache ? withoutWorkerExtensions(own) : own
       return {
         kafka: new Kafka({ brokers, world: { ...world, logger } }),
         kill: () => node.kill()
@@ -264,6 +268,30 @@ simulated('a deployment with fewer retry topics finishes the records that wait i
     .run(place.jobs, ({ value }) => values.push(value), withDelays(50))
   await place.until('it runs', () => values.length > 0)
   assert.deepEqual(values, ['job'], 'the record is read with the serde of its topic')
+})
+
+/** The group has no `share.auto.offset.reset`. */
+async function startWithRetryTopics(place: Workplace) {
+  await place.kafka.admin().createTopics([{ name: place.name, numPartitions: 1 }])
+  await place.add(['job'])
+  let calls = 0
+  const retry = retryTopics({ delaysMs: [50], create: true })
+  return place.work(() => ++calls === 1 && Promise.reject(new Error('a bug')), { retry })
+}
+
+simulated('retry topics need no setting of the group', async (place) => {
+  const { ended } = await startWithRetryTopics(place)
+  await Promise.race([ended, place.untilDone(['job'])])
+  assert.deepEqual(place.done, ['job'])
+})
+
+test('retry topics are refused for a group without a setting if one broker would start it at the end', async () => {
+  await simulate({ seed: 1 }, async (sim) => {
+    const cluster = await SimCluster.start(sim, { brokers: 3, settings })
+    const place = new Workplace(environment(sim, cluster, false, [cluster.brokers[2].node.name]), 'jobs')
+    const running = startWithRetryTopics(place).then(({ ended }) => Promise.race([ended, place.untilDone(['job'])]))
+    await sim.complete(assert.rejects(running, /share.auto.offset.reset=earliest/))
+  })
 })
 
 simulated('a retry topic keeps a record for longer than its delay, or the run ends', async (place) => {
