@@ -72,6 +72,18 @@ scenario('with a retention, a removal copies no job, which would then be kept lo
   assert.deepEqual(await readFailedTopic(kafka), ['older', 'removed'])
 })
 
+scenario('a removal warns if several partitions keep the job readable', async ({ kafka, queue, warnings }) => {
+  await queue.setUp()
+  await kafka.admin().createPartitions({ 'mail.jobs.failed': 2 })
+  await kafka.producer().sendBatch(
+    'mail.jobs.failed',
+    ['"older"', '"removed"'].map((value) => ({ partition: 0, value }))
+  )
+  assert.equal(await queue.removeFailed([(await queue.listFailed())[1].id]), 1)
+  assert.deepEqual(await readFailedTopic(kafka), ['older', 'removed'])
+  assert.equal(warnings.filter((text) => /stay on the disk.*several partitions/.test(text)).length, 1)
+})
+
 for (const { jobs, bytes, rate } of [
   { jobs: 100, bytes: 30_000, rate: 102_400 },
   { jobs: 100, bytes: 10_000, rate: 10_240 },

@@ -122,7 +122,9 @@ async function resolvePass(
     progress.wanted ??= new Set(failed.map(({ id }) => id))
     const { wanted } = progress
     const entries = failed.filter(({ id }) => wanted.has(id))
-    progress.canTrim ||= !failed.some(({ id, offset }) => !wanted.has(id) && offset === ranges[0].logStartOffset)
+    const isStartNeeded = failed.some(({ id, offset }) => !wanted.has(id) && offset === ranges[0].logStartOffset)
+    // With several partitions the trim fails, which warns that the resolved jobs stay readable.
+    progress.canTrim ||= !isStartNeeded || ranges.length > 1
     if (resolution.action === 'retry' && entries.length > 0) await resolution.prepareRetrying('retried')
 
     const measure = resolution.action === 'retry' ? measureRecord : () => OVERHEAD_BYTES
