@@ -5,23 +5,9 @@
 import { illegalState } from '@odradek/client/internal'
 import type { World } from '@odradek/world'
 import { type Query, toQuery } from './adapters.ts'
-import { COMMIT_DURABLY, type Queryable } from './database.ts'
+import { type Client, type ClientPool, COMMIT_DURABLY, type Emitter, type Queryable } from './database.ts'
 import { isDatabaseOutage } from './outages.ts'
-import { acquire, Watchdog, type WatchedPool } from './silence.ts'
-
-interface Emitter {
-  on(event: 'error', listener: () => void): unknown
-}
-
-interface Client extends Emitter {
-  query(text: string, values?: unknown[]): Promise<unknown>
-  release(destroy: boolean): void
-}
-
-export interface ClientPool extends Emitter, WatchedPool<Client> {
-  query(text: string): Promise<unknown>
-  on(event: 'error' | 'acquire', listener: (client: Client) => void): unknown
-}
+import { acquire, Watchdog } from './silence.ts'
 
 /** The type of a pool's clients. `pg` declares it in the callback of `connect`. */
 export type PoolClient<P> = 0 extends 1 & P

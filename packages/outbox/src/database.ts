@@ -18,8 +18,27 @@ export interface Pool {
   query(text: string): Promise<unknown>
 }
 
+export interface Emitter {
+  on(event: 'error', listener: () => void): unknown
+}
+
+export interface Client extends Emitter {
+  query(text: string, values?: unknown[]): Promise<unknown>
+  release(destroy: boolean): void
+}
+
+/** The members of that pool which the store uses. */
+export interface ClientPool extends Emitter, WatchedPool<Client> {
+  query(statement: string | { text: string; values: unknown[] | undefined; query_timeout: number }): Promise<unknown>
+  on(event: 'error' | 'acquire', listener: (client: Client) => void): unknown
+}
+
+export function isClientPool(pool: Pool): pool is ClientPool {
+  return 'idleCount' in pool
+}
+
 export interface Database {
-  readonly pool: Pool
+  readonly pool: ClientPool
   readonly world: World
   readonly tables: Tables
 }
@@ -54,9 +73,8 @@ export function queryPool(
   text: string,
   values?: unknown[]
 ): Promise<unknown> {
-  const timeoutMs = Object(pool).options?.query_timeout || TIMEOUT_MS
-  const running = pool.query({ text, values, query_timeout: timeoutMs } as never)
-  return watchLogins(pool as unknown as WatchedPool<unknown>, world, running)
+  const timeoutMs = pool.options?.query_timeout || TIMEOUT_MS
+  return watchLogins(pool, world, pool.query({ text, values, query_timeout: timeoutMs }))
 }
 
 /** Resolves to the rows of each statement whose first column is named `result`. */

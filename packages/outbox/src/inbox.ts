@@ -22,8 +22,8 @@ import {
   type TransactionSource,
   toTransactionSource
 } from './adapters.ts'
-import { type ClientPool, type Session, withTransaction } from './connection.ts'
-import { type Database, queryPool } from './database.ts'
+import { type Session, withTransaction } from './connection.ts'
+import { type ClientPool, type Database, queryPool } from './database.ts'
 import { findShortage, isFreeLoss, isLostConnection, isReportedOutage, markOutage, type Shortage } from './outages.ts'
 import { LOGGER } from './relay.ts'
 import { explainSchemaError } from './schema.ts'
@@ -103,7 +103,7 @@ export class InboxReader {
     }
 
     this.#world = database.world
-    this.#pool = database.pool as unknown as ClientPool
+    this.#pool = database.pool
     this.#tables = database.tables
     this.#name = name
     this.#handler = handler

@@ -23,7 +23,7 @@ interface Connection {
 /** A `Pool` of `pg`. */
 export interface WatchedPool<Client> {
   readonly ending?: boolean
-  readonly options: { readonly connectionTimeoutMillis?: number }
+  readonly options: { readonly connectionTimeoutMillis?: number; readonly query_timeout?: number }
   readonly Client: new (options: unknown) => Connection
   readonly _clients?: readonly Connection[]
   connect(): Promise<Client>

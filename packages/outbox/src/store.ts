@@ -17,8 +17,8 @@ import type { Kafka, Queue } from '@odradek/queue'
 import type { Message } from '@odradek/queue/internal'
 import type { Transaction } from './adapters.ts'
 import { Backlog } from './backlog.ts'
-import { type ClientPool, guardPool, type PlainClient, type PoolClient } from './connection.ts'
-import type { Database, Pool } from './database.ts'
+import { guardPool, type PlainClient, type PoolClient } from './connection.ts'
+import { type Database, isClientPool, type Pool } from './database.ts'
 import { History } from './history.ts'
 import { InboxReader, type OnceOptions } from './inbox.ts'
 import { MessageWriter, type OutboxJob, type OutboxJobOptions } from './messages.ts'
@@ -66,7 +66,7 @@ export class PostgresStore<Client = PlainClient> {
     if (typeof kafka?.admin !== 'function' || typeof pool?.query !== 'function') {
       throw invalidConfig('postgresStore() takes a Kafka object and a Pool of pg')
     }
-    if (!('idleCount' in pool)) {
+    if (!isClientPool(pool)) {
       throw invalidConfig(
         'postgresStore() takes a Pool of pg, not a single client, whose transactions the relay would commit'
       )
@@ -74,7 +74,7 @@ export class PostgresStore<Client = PlainClient> {
     requireNames('postgresStore()', options, { schema: true, producer: true, interceptorClasses: true, notify: true })
     const { schema, producer = {}, interceptorClasses, notify = true } = options
 
-    guardPool(pool as unknown as ClientPool)
+    guardPool(pool)
     this.#kafka = kafka
     this.#admin = kafka.admin({ defaultApiTimeoutMs: CALL_TIMEOUT_MS, requestTimeoutMs: CALL_TIMEOUT_MS })
     const client = findSupervision(this.#admin)

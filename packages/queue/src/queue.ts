@@ -108,15 +108,15 @@ import { Setup } from './setup.ts'
 import { runWorker } from './work.ts'
 import type { JobHandler, WorkOptions } from './work-options.ts'
 
-/** What `ResultQueue` needs from its base class. It has no type parameters, which would change the variance of `Queue`. */
-interface QueueInternals {
+/** What `ResultQueue` needs from its base class. Only `work` is typed, like the public one, to keep the variance of `Queue`. */
+interface QueueInternals<V> {
   readonly context: QueueContext
   readonly setup: Setup
   readonly closed: AbortSignal
   readonly connections: () => QueueConnections
   readonly producer: () => Producer
   add(options: AddManyOptions, readJobs: () => readonly NewJob<unknown>[], ticketing: Ticketing): Promise<void>
-  work(handler: JobHandler<unknown>, options: WorkOptions, further: never[], results: ResultWriter): Promise<void>
+  work(handler: JobHandler<V>, options: WorkOptions<V>, further: never[], results: ResultWriter): Promise<void>
   within<T>(what: string, options: CallOptions, work: (signal: AbortSignal) => Promise<T>): Promise<T>
 }
 
@@ -428,7 +428,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     return this.close()
   }
 
-  protected get [INTERNALS](): QueueInternals {
+  protected get [INTERNALS](): QueueInternals<V> {
     return {
       context: this.#context,
       setup: this.#setup,

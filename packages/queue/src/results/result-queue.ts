@@ -7,7 +7,7 @@ import type { QueueLayout } from '../layout.ts'
 import { type AddOptions, addNames, jobHints, requireNoThird, requireOptions } from '../options.ts'
 import type { QueuePool } from '../pool.ts'
 import { INTERNALS, Queue } from '../queue.ts'
-import type { WorkOptions } from '../work-options.ts'
+import type { JobHandler, WorkOptions } from '../work-options.ts'
 import { readEffect } from './effects.ts'
 import {
   checkResultsOptions,
@@ -70,7 +70,7 @@ export class ResultQueue<V = unknown, R = unknown, In = V, Out = R> extends Queu
 
   /** Like `work` of any queue. The handler can also report progress, and its return value is the job's result. */
   override work(handler: ResultHandler<V, Out>, options: WorkOptions<V> = {}, ...further: never[]): Promise<void> {
-    return this[INTERNALS].work(handler as never, options as never, further, this.#writer)
+    return this[INTERNALS].work(handler as JobHandler<V>, options, further, this.#writer)
   }
 
   /** Reports the state of a ticket's job, with its progress, result or error. Any other string is `unknown`. */
