@@ -27,14 +27,22 @@ export async function mayLackEntries(
   return !(await hasRecentRecord(host, [changelog], marginMs, options))
 }
 
-export async function hasRecentRecord(
-  { admin, world }: ExpiryHost,
+export function hasRecentRecord(
+  host: ExpiryHost,
   changelogs: readonly TopicPartition[],
   ageMsMax: number,
   options: CallOptions
 ): Promise<boolean> {
-  const spec = { timestamp: Math.max(0, Math.floor(world.clock.now() - ageMsMax)) }
-  const wanted = changelogs.map(({ topic, partition }) => ({ topic, partition, spec }))
+  return hasRecordSince(host, changelogs, Math.max(0, Math.floor(host.world.clock.now() - ageMsMax)), options)
+}
+
+export async function hasRecordSince(
+  { admin }: ExpiryHost,
+  changelogs: readonly TopicPartition[],
+  timestamp: number,
+  options: CallOptions
+): Promise<boolean> {
+  const wanted = changelogs.map(({ topic, partition }) => ({ topic, partition, spec: { timestamp } }))
   return [...(await admin.listOffsets(wanted, options)).values()].some(({ offset }) => offset >= 0)
 }
 

@@ -19,6 +19,8 @@ class Shop {
   readonly machine
   readonly seen: string[] = []
   total = 0
+  /** The name of the repartition topic, if there is one. */
+  repartition: string | undefined = 'all'
 
   constructor(cluster: SimulatedCluster) {
     this.cluster = cluster
@@ -27,10 +29,10 @@ class Shop {
 
   async start(options: StreamsOptions, offsetReset?: 'latest'): Promise<KafkaStreams> {
     const builder = new StreamsBuilder()
-    builder
-      .stream('sales', { ...text, offsetReset })
-      .peek((_, value) => void this.seen.push(value))
-      .groupBy(() => 'all', { name: 'all', ...text })
+    const sales = builder.stream('sales', { ...text, offsetReset }).peek((_, value) => void this.seen.push(value))
+    const name = this.repartition
+    const grouped = name === undefined ? sales.groupByKey() : sales.groupBy(() => 'all', { name, ...text })
+    grouped
       .count({ store: 'sold' })
       .toStream()
       .foreach((_, count) => void Object.assign(this, { total: count }))
@@ -54,6 +56,11 @@ class Shop {
   pass(days: number): Promise<void> {
     this.cluster.sim.jumpWallClocks(days * DAY_MS)
     return this.cluster.sleep(1100)
+  }
+
+  async recreateInput(): Promise<void> {
+    await this.cluster.admin.deleteTopics(['sales'])
+    await this.cluster.admin.createTopics([{ name: 'sales', numPartitions: 2 }])
   }
 
   async committed(key: string): Promise<number | undefined> {
@@ -198,6 +205,45 @@ scenario('the refusal lists the repartition topics, whose offsets must be set to
   await shop.sell()
   await shop.run(EXACT)
   assert.equal(shop.total, 2)
+})
+
+scenario('state that is older than a day continues with a renamed repartition topic', async (shop) => {
+  await shop.sell()
+  await shop.run({})
+  await shop.pass(1)
+  await shop.sell()
+  await shop.pass(2)
+  shop.repartition = 'everything'
+  const streams = await shop.start({})
+  await shop.cluster.sleep(3000)
+  assert.deepEqual([streams.state, shop.total], ['RUNNING', 2])
+  await streams.close()
+})
+
+scenario('state continues with a recreated input that is empty, or has only later records', async (shop) => {
+  shop.repartition = undefined
+  await shop.sell()
+  await shop.run({})
+  await shop.recreateInput()
+  await shop.run({})
+  await shop.pass(2)
+  await shop.sell()
+  await shop.run({})
+  assert.deepEqual([shop.total, shop.machine.warnings], [2, []])
+})
+
+scenario('a recreated input is refused if the state may contain its records', async (shop) => {
+  shop.repartition = undefined
+  const timestamp = shop.machine.world.clock.now()
+  await shop.sell()
+  await shop.run({})
+  await shop.recreateInput()
+  await shop.sell()
+  await assert.rejects(shop.start({ timestampExtractor: () => 1 }), { reason: 'STATE_WITHOUT_OFFSETS' })
+
+  await using producer = shop.cluster.kafka.producer()
+  await producer.send('sales', { partition: 1, key: 'till', value: 'restored', timestamp })
+  await assert.rejects(shop.start({}), { reason: 'STATE_WITHOUT_OFFSETS' })
 })
 
 scenario('an idle member of a streams group commits its offsets again every hour', async (shop) => {
