@@ -144,7 +144,7 @@ function requireTasks({ errorCode }: AssignmentInfo): void {
   throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { message: `The group assigned no tasks: error ${errorCode}` })
 }
 
-export function missingTopics(what: string): KafkaError {
+function missingTopics(what: string): KafkaError {
   return new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, {
     message: `${what} is missing: create it, then start again`,
     retriable: false

@@ -7,10 +7,12 @@ import { simulate } from '@odradek/testkit'
 import type { KafkaStreams } from '../../src/runtime/kafka-streams.ts'
 import { atLeastOnce, exactlyOnce, type Program, SimulatedCluster, text } from '../simulated.ts'
 
-function scenario(name: string, run: (cluster: SimulatedCluster) => Promise<void>): void {
+function scenario(name: string, run: (cluster: SimulatedCluster) => Promise<void>, settings = {}): void {
   test(name, async () => {
     await simulate({ seed: 1, network: { slowChance: 0 } }, async (sim) => {
-      await sim.complete(run(await SimulatedCluster.start(sim, { in: 1, in2: 1, out: 1 })), { maxVirtualMs: 600_000 })
+      await sim.complete(run(await SimulatedCluster.start(sim, { in: 1, in2: 1, out: 1 }, 1, settings)), {
+        maxVirtualMs: 600_000
+      })
       await sim.advance(1500)
       assert.equal(sim.node('a').host.sockets.size, 0, 'the application has closed its clients')
     })
@@ -19,6 +21,10 @@ function scenario(name: string, run: (cluster: SimulatedCluster) => Promise<void
 
 const fail = (): never => {
   throw new Error('a bug')
+}
+const DEFAULT_HEARTBEATS = {
+  'group.streams.heartbeat.interval.ms': '5000',
+  'group.streams.session.timeout.ms': '45000'
 }
 const ONE = [['k', 'v']] as const
 const counting: Program = (builder) =>
@@ -154,6 +160,35 @@ for (const source of [['in', 'in2'], /in2?/])
       await streams.close()
       assert.equal(streams.error, undefined)
     })
+
+for (const processingGuarantee of ['at_least_once', 'exactly_once_v2'] as const)
+  scenario(
+    `a streams group survives an input that is missing for a moment, with ${processingGuarantee}`,
+    async (cluster) => {
+      const seen = new Set<string>()
+      await cluster.send('in', ONE)
+      const streams = cluster.instance(
+        'a',
+        (builder) =>
+          builder
+            .stream('in', text)
+            .peek((_, value) => void seen.add(value))
+            .to('out', text),
+        { processingGuarantee, commitIntervalMs: 1000, groupProtocol: 'streams' }
+      )
+      await streams.start()
+      await cluster.until(() => seen.size === 1)
+      const admin = cluster.kafka.admin()
+      await admin.deleteTopics(['in'])
+      await cluster.sleep(2500)
+      await admin.createTopics([{ name: 'in', numPartitions: 1 }])
+      await cluster.send('in', [['k', 'later']])
+      await cluster.until(() => seen.has('later') || streams.error !== undefined, 30_000)
+      await streams.close()
+      assert.equal(streams.error, undefined)
+    },
+    DEFAULT_HEARTBEATS
+  )
 
 scenario('an unreadable record of a global table stops the application, unless it is skipped', async (cluster) => {
   const value = { ...text.value, deserialize: fail }
