@@ -63,7 +63,7 @@ export interface ErrorReasons {
   /** The signature of a JSON Web Token does not match the key. */
   TOKEN_SIGNATURE_INVALID: Record<never, never>
   /**
-   * The brokers have deleted internal records that a Streams application still needs. Each of its `problems` has an
+   * The brokers have deleted records that a Streams application still needs. Each of its `problems` has an
    * `id` for `acceptStateLoss`.
    */
   STATE_RECORDS_DELETED: { readonly problems: readonly { readonly id: string; readonly message: string }[] }

@@ -53,6 +53,16 @@ export const streamsThreadMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'a table forgets how far its topic was compacted',
+    breaks: 'A table has no deleted rows',
+    file: 'packages/streams/src/thread/missed-tombstones.ts',
+    edits: [['(isNew ? undefined : task.metadata.get(key)) ?? ', '']],
+    killedBy: {
+      file: 'packages/streams/test/thread/missed-tombstones.sim.ts',
+      title: 'a tombstone that was removed during a stop'
+    }
+  },
+  {
     name: 'an expired transactional id is reported as a fault',
     breaks: 'Streams state survives a pause',
     file: 'packages/streams/src/thread/record-collector.ts',

@@ -81,7 +81,7 @@ export function topologyIncompatible(
   )
 }
 
-/** Records of an internal topic that the brokers have deleted although a task needed them. */
+/** Records of an internal topic or a table that the brokers have deleted although a task needed them. */
 export interface DeletedRecords {
   /** The full name. */
   readonly topic: string
