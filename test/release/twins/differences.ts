@@ -4,6 +4,7 @@ import type { Entry } from './entry.ts'
 import { generateScenario } from './generate.ts'
 import { isStateful } from './programs/streams.ts'
 import { DAY, hasStep, hasTransactions, type Outcome, type Scenario, SECOND } from './scenario.ts'
+import { EAGER_CLEANING } from './settings.ts'
 
 /** Whether the program leaves the setting to the default on both sides. */
 const usesDefault = ({ mode, program }: Scenario, name: string): boolean =>
@@ -30,6 +31,19 @@ const hasWatermark = ({ program, steps }: Scenario): boolean =>
 const sharesBusyProcess = ({ program }: Scenario): boolean =>
   program.kind === 'consumer' && program.otherWork?.in === 'consumer' && program.blockingMs !== undefined
 
+/** Such records are older than a state, which may therefore contain them. */
+const refillsWithOldRecords = ({ steps, topics }: Scenario): boolean =>
+  steps.some((step) => step.do === 'recreateTopic' && topics[step.topic ?? 'a']?.ageMs !== undefined)
+
+/** The supervisor's longest delay, and a startup. */
+const RESTART_MS = 70 * SECOND
+const waitsOnlyForRestarts = (outcome: Outcome, old: Outcome): boolean =>
+  Object.entries(outcome).every(
+    ([name, ms = 0]) =>
+      !name.startsWith('ms ') || ms <= (old[name] ?? 0) + (outcome['observed refusals'] ?? 0) * RESTART_MS
+  )
+
+const EAGER_TABLE = { ...EAGER_CLEANING, 'cleanup.policy': 'compact' }
 const MISSING_INPUT = 'error of program: UNKNOWN_TOPIC_OR_PARTITION'
 const LATE_RECORD = /^warning of program: ID skips .* its window/
 const DEFERRED_REBUILD = /^warning of program: The brokers removed records of ref before they were read/
@@ -136,8 +150,10 @@ export const DIFFERENCES: readonly Entry[] = [
   {
     reason: 'A Streams transaction that times out under a quota is repeated, from restored stores.',
     names: /^(repeated records|rebuilds|restored records|warning of program: ID Uncommitted records)/,
-    applies: (scenario) =>
-      becomesExactlyOnce(scenario) && scenario.steps.some((step) => step.do === 'setQuota' && step.to === 'producer'),
+    applies: (scenario, outcome) =>
+      becomesExactlyOnce(scenario) &&
+      scenario.steps.some((step) => step.do === 'setQuota' && step.to === 'producer') &&
+      hasAmount(outcome, /^warning of program: ID Uncommitted records/),
     remedy: { processingGuarantee: 'at_least_once' },
     example: {
       program: { kind: 'streams', counts: true },
@@ -146,21 +162,31 @@ export const DIFFERENCES: readonly Entry[] = [
     }
   },
   {
-    reason: 'A Streams application commits more often, so it notices an input that is deleted for a moment, and stops.',
-    names: /^(error of program: UNKNOWN_TOPIC_OR_PARTITION|warning of program: The application app stops)/,
-    applies: (scenario) => becomesExactlyOnce(scenario) && hasStep(scenario, 'recreateTopic'),
-    remedy: { processingGuarantee: 'at_least_once' },
-    example: generateScenario(122, 'same')
-  },
-  {
     reason: 'Streams refuses to start with state but without offsets, until the operator has set them.',
     names: /^(error of program: ILLEGAL_STATE|warning of program: The application app stops|ms |missing committed)/,
-    applies: (scenario, outcome) =>
-      hasAmount(outcome, /^observed refusals/) && hasStep(scenario, 'deleteGroup', 'deleteOffsets', 'recreateTopic'),
+    applies: (scenario, outcome, old) =>
+      hasAmount(outcome, /^observed refusals/) &&
+      (hasStep(scenario, 'deleteGroup', 'deleteOffsets') || refillsWithOldRecords(scenario)) &&
+      waitsOnlyForRestarts(outcome, old),
     example: {
       program: { kind: 'streams', counts: true },
       topics: { a: { backlog: 10 } },
       steps: [{ do: 'stop' }, { do: 'deleteGroup' }, { do: 'start' }]
+    }
+  },
+  {
+    reason: 'A Streams table stops its application if compaction has removed a tombstone that it had not read.',
+    names: /./,
+    applies: ({ program }, outcome) =>
+      program.kind === 'streams' &&
+      program.joins === 'table' &&
+      hasAmount(outcome, /^error of program: STATE_STORE_FAILED/),
+    remedy: { acceptStateLoss: ['ref:deleted-records'] },
+    example: {
+      program: { kind: 'streams', joins: 'table' },
+      topics: { a: {}, ref: { backlog: 10, recordsPerStep: 10, hasTombstones: true, keys: 10, configs: EAGER_TABLE } },
+      steps: [{ do: 'stop' }, { do: 'wait' }, { do: 'wait' }, { do: 'wait' }, { do: 'start' }],
+      brokerSettings: { 'log.cleaner.backoff.ms': 1000 }
     }
   },
   {
