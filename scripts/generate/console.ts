@@ -2,6 +2,7 @@
 // serve them without a build step or a file of their own.
 //
 //   node scripts/generate/console.ts [--check]
+import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { build } from 'rolldown'
@@ -15,6 +16,8 @@ const { output } = await build({
   cwd: folder,
   platform: 'browser',
   write: false,
+  // A warning usually means that the script imports one of Node's modules, which a browser lacks.
+  onwarn: (warning) => assert.fail(warning.message),
   output: { format: 'iife', minify: true, comments: false }
 })
 const assets = {

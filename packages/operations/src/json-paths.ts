@@ -1,5 +1,5 @@
 // Paths into the JSON of records, for filters and for the console's columns.
-import { isExactNumber } from '@odradek/base'
+import { isExactNumber } from '@odradek/base/exact-json'
 
 /** `value.lines[0]["unit price"]` has the steps value, lines, 0 and unit price. */
 export const parsePath = (field: string): string[] =>

@@ -1,6 +1,6 @@
 // One row of the record list. The browser also uses this file, for records that arrive live.
 
-import { parseExactly } from '@odradek/base'
+import { parseExactly } from '@odradek/base/exact-json'
 import type { Content, RecordView } from '@odradek/operations/contents'
 import { readDeadLetter } from '@odradek/operations/dead-letter'
 import { fieldsAt, parsePath } from '@odradek/operations/json-paths'
