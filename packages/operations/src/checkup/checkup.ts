@@ -25,7 +25,6 @@ import { spreadFindings } from './spread.ts'
 import { tierFindings } from './tiers.ts'
 import { transactionFindings } from './transactions.ts'
 import type { OnUnchecked } from './unchecked.ts'
-import { uncommittedNotices } from './uncommitted.ts'
 
 export interface Checkup {
   /** Errors first. */
@@ -104,7 +103,6 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
   const notices = [
     ...(await findRoleAdministrators(clients)),
     ...(await findQueueNotices(clients, topics)),
-    ...(await uncommittedNotices(clients)),
     ...(await passwordHashNotices(clients, topics))
   ]
   return notices.length === 0 ? checkup : { ...checkup, notices }

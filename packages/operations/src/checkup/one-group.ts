@@ -3,12 +3,11 @@
 import { topicPartitionKey } from '@odradek/base'
 import { BRIEFLY } from '../briefly.ts'
 import type { Clients } from '../cluster/clients.ts'
-import { describeGroup, findUncommitted, type GroupPartition, groupPartitions } from '../cluster/groups.ts'
+import { describeGroup, type GroupPartition, groupPartitions } from '../cluster/groups.ts'
 import { describeRate } from '../queues/limits.ts'
 import { findQueueOfGroup } from '../queues/queue-names.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
 import { groupFindings } from './groups.ts'
-import { longWaiting } from './progress.ts'
 import { readUnread } from './unread.ts'
 
 /** Fails for a group that does not exist, which would otherwise look healthy. */
@@ -19,24 +18,12 @@ export async function examineGroup(clients: Clients, groupId: string): Promise<F
   const beyond = partitions.filter(({ offset = 0, end = offset }) => offset > end)
   const served = partitions.filter(({ end }) => end !== undefined)
 
-  // A healthy consumer has no offset either, until its first commit.
-  const withoutOffset = (await findUncommitted(clients.admin, group)).map((one) => ({
-    ...one,
-    offset: one.offset ?? 0
-  }))
-  const uncommitted = await longWaiting(clients, withoutOffset, BRIEFLY)
-
   const problems: string[] = []
   const findings = await groupFindings(clients, groupId, { unserved, onUnchecked: (why) => problems.push(why) })
 
   return [
     ...(group.type === 'share' ? await holdFindings(clients, groupId, served) : []),
     ...findings,
-    ...createFinding('groups-uncommitted', 'warning', uncommitted.map(topicPartitionKey), () => ({
-      what: `The group has no committed offset in ${counted(uncommitted.length, 'partition', 'partitions')} with records that have waited for more than 5 minutes`,
-      advice:
-        'A consumer may be stuck at the first record: look at its log. Otherwise, let it commit its position, or after a restart it skips or repeats records as auto.offset.reset says.'
-    })),
     ...createFinding('groups-beyond-end', 'warning', beyond.map(formatBeyond), () => ({
       what: `The committed offset is beyond the end of ${counted(beyond.length, 'partition', 'partitions')}`,
       advice:

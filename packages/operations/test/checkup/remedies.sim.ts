@@ -280,7 +280,7 @@ scenario('the remedies for one group', ONE, async (site) => {
   await assertHealthy(site)
 })
 
-scenario('the remedies for a group without an offset, and with a deleted one', ONE, async (site) => {
+scenario('a group without an offset is healthy, and one with a deleted offset has a remedy', ONE, async (site) => {
   const { kafka, clients } = site
   const group = examinedBy(site, () => examineGroup(clients, 'billing'))
   const work = async (member: ReturnType<typeof kafka.consumer>) => {
@@ -296,7 +296,9 @@ scenario('the remedies for a group without an offset, and with a deleted one', O
   const first = await join()
   assert.deepEqual(await examineGroup(clients, 'billing'), [])
   await site.pass(6 * 60_000)
-  await follow(group, 'groups-uncommitted', /let it commit/, () => first.commitSync())
+  assert.deepEqual(await examineGroup(clients, 'billing'), [])
+  assert.equal((await examineCluster(clients)).notices, undefined)
+  await first.commitSync()
   await first.close()
 
   await clients.admin.alterConsumerGroupOffsets('billing', [START])

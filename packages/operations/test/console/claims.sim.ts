@@ -74,14 +74,10 @@ scenario('a partition without a committed offset is not reported as read', ONE, 
       await read(site, '/groups/billing'),
       /no committed offset in orders-0, where up to 3 records.* orders 0 none 3 /
     )
-    assert.match(await read(site, '/groups/billing/checkup'), /in 1 partition with records.*at offset 0 .* v0/)
+    assert.match(await read(site, '/groups/billing/checkup'), /Records are waiting.*at offset 0 .* v0/)
     for (const path of ['/', '/groups', '/groups?state=behind'])
       assert.match(await read(site, path), /billing .* 0 up to 3 records in 1 partition without an offset/)
-    const { notices } = await examineCluster(clients)
-    assert.deepEqual(
-      notices?.map(({ check, examples }) => [check, ...examples]),
-      [['groups-uncommitted', 'billing: orders-0']]
-    )
+    assert.equal((await examineCluster(clients)).notices, undefined)
   }
 
   await site.pass(6 * 60_000)
