@@ -17,8 +17,14 @@ export const isSecret = (name: string, value = ''): boolean =>
 
 export const withoutLogin = (text: string): string => text.replace(/:\/\/[^/\s]*@/g, '://')
 
-/** Redacts secrets from errors and stack traces, which may quote settings. */
-export function withoutSecrets(text: string, config: Readonly<Record<string, string>>): string {
-  const secrets = Object.entries(config).filter(([name, value]) => value.length > 3 && isSecret(name, value))
+/** Redacts secrets from errors and stack traces, which may quote settings. `passwords` names further secret settings. */
+export function withoutSecrets(
+  text: string,
+  config: Readonly<Record<string, string>>,
+  passwords?: ReadonlySet<string>
+): string {
+  const secrets = Object.entries(config).filter(
+    ([name, value]) => value.length > 3 && (passwords?.has(name) || isSecret(name, value))
+  )
   return withoutLogin(secrets.reduce((left, [, value]) => left.replaceAll(value, '(hidden)'), text))
 }

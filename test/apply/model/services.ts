@@ -54,9 +54,20 @@ export class Services {
       type: 'source',
       name: 'idle',
       version: '1',
-      check: ({ rate }) => assert.notEqual(rate, 'fast', 'rate must be a number'),
+      settings: { webhook: { type: 'PASSWORD' } },
+      check({ rate, webhook }) {
+        assert.notEqual(rate, 'fast', 'rate must be a number')
+        assert.ok(webhook?.includes(':') ?? true, `${webhook} is not a URL`)
+      },
       tasks: () => [],
       async *read() {}
+    })
+    plugins.add({
+      type: 'transformation',
+      name: 'Seal',
+      version: '1',
+      settings: { pin: { type: 'PASSWORD' } },
+      create: () => (record) => record
     })
     const offsets = new OffsetStore({ load: async () => new Map(), write: async () => {} })
     const worker = { 'key.converter': 'StringConverter', 'value.converter': 'StringConverter' }

@@ -361,8 +361,9 @@ async function exportConnectors({
     const { name: _, 'connector.class': className, ...configs } = connector.configs
     const tasksMax = /^[1-9]\d*$/.test(configs['tasks.max'] ?? '') ? Number(configs['tasks.max']) : undefined
     const settings = Object.entries(configs).filter(([setting, value]) => {
-      if (isHidden(setting, value)) omissions.push(`${setting} of the connector ${name}, which is a secret`)
-      return !isHidden(setting, value) && (setting !== 'tasks.max' || tasksMax === undefined)
+      const isSecret = isHidden(setting, value, connector.passwords)
+      if (isSecret) omissions.push(`${setting} of the connector ${name}, which is a secret`)
+      return !isSecret && (setting !== 'tasks.max' || tasksMax === undefined)
     })
 
     const state = ['paused', 'stopped'].includes(connector.state) ? connector.state : undefined

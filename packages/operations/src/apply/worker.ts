@@ -9,6 +9,8 @@ type Configs = Readonly<Record<string, string>>
 
 export interface Connector {
   readonly configs: Configs
+  /** See `Worker.findPasswords`. */
+  readonly passwords: ReadonlySet<string>
   /** As the worker reports it, in lower case: `running`, `paused`, `stopped`, `failed` or `unassigned`. */
   readonly state: string
   /** The failures of the connector and its tasks, each with the first line of its stack trace. */
@@ -32,12 +34,18 @@ const BODY_BYTES_MAX = 64 * 2 ** 20
 /** A worker responds with 409 during a rebalance, and each new connector triggers a rebalance. */
 const ATTEMPTS_MAX = 60
 const PAUSE_MS = 500
+/** Matches a setting that names a plugin. The group begins the names of that plugin's settings. */
+const PLUGIN_SETTING = /^(?:connector\.class|(\w+\.converter)|((?:transforms|predicates)\..+)\.type)$/
+/** Such a URL has the type PASSWORD only because it can contain one, which `isSecret` detects. */
+const POSTGRES_URL = /^(jdbc:)?postgres(ql)?:/
 
 export const connectorPath = (name: string, rest = ''): string => `/connectors/${encodeURIComponent(name)}${rest}`
+const pluginPath = (name: string): string => `/connector-plugins/${encodeURIComponent(name)}`
 
 export class Worker {
   readonly #url: string
   readonly #world: TaskClients['world']
+  readonly #passwordsByPlugin = new Map<string, readonly string[]>()
 
   constructor(url: string, world: TaskClients['world']) {
     this.#url = url.replace(/\/$/, '')
@@ -58,14 +66,40 @@ export class Worker {
 
     const status = await this.call('GET', connectorPath(name, '/status')).catch(unlessMissing)
     const { connector = {}, tasks = [] } = (status ?? {}) as { connector?: Status; tasks?: readonly Status[] }
+    const passwords = await this.findPasswords(configs)
     const failures = [connector, ...tasks]
       .filter(({ state }) => state === 'FAILED')
       .map(({ id, trace = 'no cause is given' }) => {
-        const [cause] = withoutSecrets(trace, configs).split('\n')
+        const [cause] = withoutSecrets(trace, configs, passwords).split('\n')
         return `${id === undefined ? '' : `task ${id} of `}the connector ${name} has failed: ${cause}`
       })
     const hasLiveTask = tasks.some(({ state }) => state === 'RUNNING' || state === 'PAUSED')
-    return { configs, state: connector.state?.toLowerCase() ?? 'unassigned', failures, hasLiveTask }
+    return { configs, passwords, state: connector.state?.toLowerCase() ?? 'unassigned', failures, hasLiveTask }
+  }
+
+  /** The names of the settings that the connector's plugins define with the type PASSWORD. */
+  async findPasswords(configs: Configs): Promise<Set<string>> {
+    const names: string[] = []
+    for (const [setting, plugin] of Object.entries(configs)) {
+      const match = PLUGIN_SETTING.exec(setting)
+      if (match === null || plugin.trim() === '') continue
+
+      const prefix = match[1] ?? match[2]
+      for (const name of await this.#listPasswords(plugin.trim())) names.push(prefix ? `${prefix}.${name}` : name)
+    }
+    return new Set(names.filter((name) => !POSTGRES_URL.test(configs[name] ?? '')))
+  }
+
+  /** Empty for a plugin that is not installed, and before Kafka Connect 3.2. */
+  async #listPasswords(plugin: string): Promise<readonly string[]> {
+    const known = this.#passwordsByPlugin.get(plugin)
+    if (known !== undefined) return known
+
+    const response = await this.call('GET', `${pluginPath(plugin)}/config`).catch(unlessMissing)
+    const definitions = (response ?? []) as readonly { readonly name: string; readonly type: string }[]
+    const names = definitions.filter(({ type }) => type === 'PASSWORD').map(({ name }) => name)
+    this.#passwordsByPlugin.set(plugin, names)
+    return names
   }
 
   /** The tasks of a stopped connector are shut down in the next rebalance. */
@@ -87,11 +121,15 @@ export class Worker {
 
   /** The errors, each with the name of its setting. */
   async validate(configs: Configs): Promise<{ name: string; error: string }[]> {
-    const path = `/connector-plugins/${encodeURIComponent(configs['connector.class'])}/config/validate`
+    const path = `${pluginPath(configs['connector.class'])}/config/validate`
     const validation = (await this.call('PUT', path, configs)) as Validation
+    const passwords = await this.findPasswords(configs)
 
     return validation.configs.flatMap(({ value }) =>
-      (value?.errors ?? []).map((error) => ({ name: value?.name ?? '', error: withoutSecrets(error, configs) }))
+      (value?.errors ?? []).map((error) => ({
+        name: value?.name ?? '',
+        error: withoutSecrets(error, configs, passwords)
+      }))
     )
   }
 
@@ -108,7 +146,8 @@ export class Worker {
 
       const message = withoutSecrets(
         String((json as { message?: string })?.message ?? `status ${status}`),
-        configs ?? {}
+        configs ?? {},
+        configs && (await this.findPasswords(configs))
       )
       // Foreign text: Apache Kafka's Connect API returns 409 for both a rebalance and a duplicate name.
       const isRebalancing = status === 409 && !/already exists/i.test(message)

@@ -15,8 +15,9 @@ const TOPIC_SETTING = /(^|\.)topics?(\.name)?$/
 const ALIAS = /^(transforms|predicates|topic\.creation)\.[^.]+\.(?!.*(value|key|salt|replacement))/
 
 /** A config provider reference is not a secret, because the worker resolves it. */
-export function isHidden(name: string, value: string): boolean {
-  return isSecret(name.replace(ALIAS, ''), value) && !/^(\$\{[^}]+\}|true|false)$/.test(value)
+export function isHidden(name: string, value: string, passwords: Connector['passwords']): boolean {
+  const mayBeSecret = passwords.has(name) || isSecret(name.replace(ALIAS, ''), value)
+  return mayBeSecret && !/^(\$\{[^}]+\}|true|false)$/.test(value)
 }
 
 export async function planConnectors(draft: Draft, connectors: readonly DeclaredConnector[]): Promise<void> {
@@ -97,9 +98,10 @@ function mentionsTopic({ configs }: DeclaredConnector, topic: string): boolean {
 }
 
 /** Returns the connector's new settings, the names of the retained secrets, and the changed settings. */
-function mergeConfigs(connector: DeclaredConnector, before: Connector['configs']) {
+function mergeConfigs(connector: DeclaredConnector, present: Connector | undefined) {
+  const { configs: before = {}, passwords = new Set<string>() } = present ?? {}
   const unnamed = Object.entries(before).filter(([setting]) => !Object.hasOwn(connector.configs, setting))
-  const kept = unnamed.filter(([setting, value]) => isHidden(setting, value))
+  const kept = unnamed.filter(([setting, value]) => isHidden(setting, value, passwords))
 
   const wanted = {
     ...Object.fromEntries(unnamed.map(([setting]) => [setting, null])),
@@ -124,7 +126,8 @@ async function planConnector(
   const note = (text: string) => draft.notes.push({ kind: 'connector', name, text })
 
   const before = present?.configs ?? {}
-  const { configs, secrets, changed } = mergeConfigs(connector, before)
+  const { configs, secrets, changed } = mergeConfigs(connector, present)
+  const passwords = (await worker.findPasswords(configs)).union(present?.passwords ?? new Set<string>())
   if (secrets.length > 0) note(`keeps ${secrets.join(', ')}, which no file declares; null removes a secret`)
 
   const presentState = toTargetState(present)
@@ -137,7 +140,7 @@ async function planConnector(
   draft.connectors.push({ name, configs, secrets, startsTasks: changed.length > 0 || leavesStop })
 
   const show = (setting: string, value: string | null | undefined) =>
-    value == null ? 'none' : isHidden(setting, value) ? '(hidden)' : value
+    value == null ? 'none' : isHidden(setting, value, passwords) ? '(hidden)' : value
   const details = changed
     .filter(([setting]) => setting !== 'name' || present !== undefined)
     .map(([key, value]) => `${key}: ${present ? `${show(key, before[key])} -> ` : ''}${show(key, value)}`)
@@ -147,7 +150,7 @@ async function planConnector(
 
   // An export omits secrets, so the worker may have the only copy.
   const losses = changed
-    .filter(([setting, value]) => draft.isComplete && value === null && isHidden(setting, before[setting]))
+    .filter(([setting, value]) => draft.isComplete && value === null && isHidden(setting, before[setting], passwords))
     .map(([setting]) => `the secret ${setting} is removed`)
   if (details.length === 0 || !draft.add({ action, kind: 'connector', details, losses }, connector)) return
 
@@ -189,7 +192,7 @@ async function changeConnector(
   const to = connector.state ?? from
   if (!hasNewSettings) return await setState(to)
 
-  const { configs } = mergeConfigs(connector, current.configs)
+  const { configs } = mergeConfigs(connector, current)
   const save = () => worker.call('PUT', connectorPath(name, '/config'), configs)
   if (from === 'running' && to === 'running') return await attempt(`change the connector ${name}`, save)
 
