@@ -228,6 +228,9 @@ registerHooks({ resolve: (name, context, next) => (console.log('imports', name),
     await serve('--secure')
     assertRefused()
 
+    // Passwords without ACLs are an explicit choice, and --insecure cannot be combined with --secure.
+    await serve('--secure', '--override', 'authorizer.class.name=')
+
     // New data is not secured by the credentials that are left beside it.
     rmSync(data, { recursive: true })
     await serve()

@@ -38,7 +38,8 @@ export async function startBroker(options: StartBrokerOptions): Promise<number> 
     isDevelopment: options.config === undefined && options.join === undefined && !options.isVoter,
     disk: isEphemeral ? createMemoryDisk() : undefined,
     prepare: async (world, config) => {
-      if (!isEphemeral && !options.isInsecure) await checkSecurity(config)
+      // With --secure, only an explicit override removes the authorizer.
+      if (!isEphemeral && !options.isInsecure && !options.isSecure) await checkSecurity(config)
       if (!isEphemeral) await checkRetention(config)
       if (options.join === undefined)
         await formatNewDirectories(world, config, newClusterIdFor(config, options.config, properties))
