@@ -135,7 +135,8 @@ export async function runServer(options: RunServerOptions): Promise<number> {
   const consoleError = checkServices(config)
   if (consoleError !== undefined) logger.log('ERROR', 'kafka.server.Console', consoleError)
 
-  const declared = options.console === false ? undefined : await readDeclared(config, options)
+  const isPersistent = options.disk === undefined
+  const declared = options.console === false ? undefined : await readDeclared(config, { ...options, isPersistent })
   const declaredTopics = declared?.forBrokers ?? options.declaredTopics
   if (config.httpListener !== undefined && options.supervision === undefined)
     await (await import('./rest/node-rest.ts')).checkNodeRest(config, config.httpListener, logger)

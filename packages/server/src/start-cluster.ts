@@ -114,13 +114,14 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
 }
 
 /** Without declarations, the settings are not loaded here, and each broker reports invalid settings itself. */
-async function readClusterDeclarations({ properties, overrides, brokers }: NodeTask): Promise<Declared | undefined> {
+async function readClusterDeclarations(task: NodeTask): Promise<Declared | undefined> {
+  const { properties, overrides, brokers, isEphemeral } = task
   const given = new Map([...settingsFromEnvironment(process.env), ...overrides])
   if (!given.has('odradek.apply.files') && !given.has('odradek.apply.topics')) return undefined
 
   const sources = { properties, env: process.env, overrides: new Map(overrides) }
   const { config } = loadBrokerConfig({ ...sources, providers: createNodeProviderSources() })
-  return readDeclared(config, { nodes: brokers, isDevelopment: true })
+  return readDeclared(config, { nodes: brokers, isDevelopment: true, isPersistent: !isEphemeral })
 }
 
 /**

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, type TestContext, test } from 'node:test'
@@ -115,4 +115,26 @@ test('the brokers of --brokers share the partitions', { timeout }, async (t) => 
   await start(t, ['--brokers', 2, '--ephemeral', '--port', port, '--apply', 'two.yaml']).printed(READY)
   await sending
   assert.deepEqual(await shapeOf(kafka.admin(), 'orders'), { partitions: 4, replicas: 1, leaders: 2, configs: COMPACT })
+})
+
+test('a restart does not recreate a deleted user, and still creates a new one', { timeout }, async (t) => {
+  const port = await freePort('127.0.0.1', 3)
+  const args = ['--port', port, '--data', 'deleted-user', '--apply', 'users.yaml']
+  await using kafka = new Kafka({ brokers: `127.0.0.1:${port}`, ...RACING })
+  const listUsers = async () => [...(await kafka.admin().describeUserScramCredentials()).keys()].sort()
+
+  writeFileSync(join(folder, 'users.yaml'), userFile('alice', `\${env:ALICE}`) + userFile('bob', `\${env:OTHER}`))
+  const first = start(t, args, { ALICE: 'secret', OTHER: 'secret' })
+  await first.printed(READY)
+  await kafka.admin().alterUserScramCredentials([{ user: 'alice', mechanism: 'SCRAM-SHA-512' }])
+  await first.stop()
+
+  appendFileSync(join(folder, 'users.yaml'), userFile('carol', `\${env:OTHER}`))
+  for (const ALICE of ['secret', '']) {
+    const node = start(t, args, { ALICE, OTHER: 'secret' })
+    await node.printed(READY)
+    assert.deepEqual(await listUsers(), ['bob', 'carol'])
+    await node.printed(/user alice: it was deleted, so startup does not create it again/)
+    assert.equal(await node.stop(), 0)
+  }
 })

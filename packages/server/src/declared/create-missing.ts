@@ -13,6 +13,7 @@ import {
 } from '@odradek/operations/apply'
 import { countMachines } from '@odradek/placement'
 import type { Logger } from '@odradek/world'
+import type { KnownUsers } from './known-users.ts'
 import type { NodeClients } from './node-clients.ts'
 import { APPLY_LOGGER, describeCreation } from './topic-creator.ts'
 
@@ -26,6 +27,7 @@ interface Attempt {
 
 interface AttemptOptions {
   readonly allowsFewerReplicas: boolean
+  readonly knownUsers: KnownUsers | undefined
   readonly logger: Logger
   readonly signal: AbortSignal
 }
@@ -37,7 +39,7 @@ export const isCreatedAtStart = ({ name, isDeleted }: DeclaredQueue): boolean =>
 export async function createMissing(
   clients: NodeClients,
   declarations: Declarations,
-  { allowsFewerReplicas, logger, signal }: AttemptOptions
+  { allowsFewerReplicas, knownUsers, logger, signal }: AttemptOptions
 ): Promise<Attempt> {
   const failures: Problem[] = []
   const differences: string[] = []
@@ -61,7 +63,20 @@ export async function createMissing(
     for (const line of [...lines, ...(outcome?.done.map((write) => `Done: ${write}`) ?? [])])
       logger.log('INFO', APPLY_LOGGER, line)
   }
-  await apply({ users: declarations.users })
+
+  const { known = [], added = [] } = Object.groupBy(declarations.users, (user) =>
+    knownUsers?.has(user) ? 'known' : 'added'
+  )
+  await apply({ users: added })
+  if (failures.length === 0) await knownUsers?.add(added, logger)
+
+  // A user that has existed is only compared, because creating it would restore access that was revoked.
+  const users = await planApply(clients, { ...NOTHING, users: known }, { onlyMissing: true })
+  differences.push(
+    ...users.changes.map(({ name }) => `user ${name}: it was deleted, so startup does not create it again`),
+    ...users.differences.map(describeDifference),
+    ...users.problems.map(formatProblem)
+  )
 
   const nodes = countMachines((await clients.admin.describeCluster({ includeFencedBrokers: true, signal })).nodes)
   const fitting = <T extends DeclaredQueue>(declared: T): T =>

@@ -26,6 +26,7 @@ import {
 import { exactBackoffMs, type Logger, sleep, unlessAborted } from '@odradek/world'
 import type { ConsolePlan, NodeConsole } from '../console/node-console.ts'
 import { createMissing, isCreatedAtStart } from './create-missing.ts'
+import { KnownUsers } from './known-users.ts'
 import { type NodeClients, openNodeClients } from './node-clients.ts'
 import { APPLY_LOGGER, type StartTopic, type StartTopics, TopicCreator } from './topic-creator.ts'
 import { parseTopicList } from './topic-list.ts'
@@ -37,6 +38,8 @@ export interface DeclaredOptions {
   readonly nodes?: number
   /** True if these nodes are the whole cluster. Provides the default for odradek.apply.fewer.replicas.enable. */
   readonly isDevelopment?: boolean
+  /** True if the node's data outlives it. It then remembers the declared users, and recreates none that was deleted. */
+  readonly isPersistent?: boolean
   /** Returns the users to create in place of the declared ones. */
   readonly adaptUsers?: ((users: readonly DeclaredUser[]) => readonly DeclaredUser[]) | undefined
 }
@@ -57,6 +60,7 @@ export class Declared {
   readonly #declarations: Declarations
   readonly #config: BrokerConfig
   readonly #isDevelopment: boolean
+  readonly #isPersistent: boolean
   readonly #closed = new AbortController()
   #clients: Promise<NodeClients> | undefined
 
@@ -88,10 +92,11 @@ export class Declared {
   }
 
   private constructor(declarations: Declarations, config: BrokerConfig, options: DeclaredOptions) {
-    const { nodes = 1, isDevelopment = false } = options
+    const { nodes = 1, isDevelopment = false, isPersistent = false } = options
     this.#declarations = declarations
     this.#config = config
     this.#isDevelopment = isDevelopment
+    this.#isPersistent = isPersistent
     this.forBrokers = {
       topics: listNewTopics(declarations).map(({ topic }) => startTopic(topic)),
       heldBack: declarations.queues.filter(({ isDeleted }) => !isDeleted).flatMap(queueTopics),
@@ -164,11 +169,12 @@ export class Declared {
     const { clients, declarations, logger, isFirst } = run
     const { signal } = this.#closed
     const { allowsFewerReplicas } = this.forBrokers
+    const create = async () => {
+      const knownUsers = this.#isPersistent ? await KnownUsers.read(this.#config) : undefined
+      return await createMissing(clients, declarations, { allowsFewerReplicas, knownUsers, logger, signal })
+    }
 
-    const { failures, differences, waitingCount } = await unlessAborted(
-      createMissing(clients, declarations, { allowsFewerReplicas, logger, signal }),
-      signal
-    ).catch((error) => {
+    const { failures, differences, waitingCount } = await unlessAborted(create(), signal).catch((error) => {
       signal.throwIfAborted()
       return { failures: [{ text: errorText(error), isInvalidInput: false }], differences: [], waitingCount: 0 }
     })

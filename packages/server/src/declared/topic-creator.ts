@@ -153,7 +153,7 @@ export class TopicCreator implements NonNullable<BrokerServerOptions['declared']
   }
 }
 
-/** Startup cannot distinguish new resources from deleted ones, so it logs each creation with its source. */
+/** Startup cannot distinguish new topics from deleted ones, so it logs each creation with its source. */
 export function describeCreation(what: string, { origin }: { readonly origin: string }): string {
   return `Created the ${what}, which was missing and is declared in ${origin}`
 }

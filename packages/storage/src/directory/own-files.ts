@@ -19,6 +19,7 @@ export const JOINED_FILE = 'joined.json'
 export const INHERITED_FILE = 'inherited.json'
 export const RETENTION_FILE = 'odradek-retention.properties'
 export const SECURED_FILE = 'odradek-secured'
+export const KNOWN_USERS_FILE = 'odradek-known-users'
 export const ZOOKEEPER_MEMBER_FILE = 'zookeeper-member.json'
 export const MIGRATED_META_PROPERTIES = `${META_PROPERTIES}.zookeeper`
 export const MIGRATED_TOPIC_IDS = 'topic-ids.zookeeper'
@@ -162,6 +163,15 @@ export const OWN_FILES: readonly OwnFile[] = [
     writer: '`odradek start`',
     reader: 'the next `odradek start`',
     loss: 'a startup without ACLs is refused only if `data-secure` is beside the directory',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: KNOWN_USERS_FILE,
+    folder: 'directory',
+    content: 'the names of the declared users that have existed',
+    writer: 'a startup with declared users',
+    reader: 'the next such startup',
+    loss: 'a deleted user that is still declared is created again',
     apacheKafka: 'ignores it'
   },
   {
