@@ -129,7 +129,10 @@ for (const [line, ...expected] of CHANGES)
     for (let index = 0; ; index++) {
       const { isSuccess, text, writes, refused, hasChanged } = await bench.run(line, name, index)
       const what = `request ${index} (${refused}) was refused, ${writes} passed: ${text}`
-      assert.deepEqual(writes, isSuccess ? expected : expected.slice(0, writes.length), what)
+      // A cluster whose settings cannot be read may be open to everyone, so a removed user leaves a placeholder.
+      const needsPlaceholder = line.startsWith('DELETE /api/users') && refused === 'DescribeConfigs'
+      const all = needsPlaceholder ? ['CreateAcls', ...expected] : expected
+      assert.deepEqual(writes, isSuccess ? all : all.slice(0, writes.length), what)
       if (refused === undefined) return assert.ok(isSuccess && hasChanged, what)
       if (hasChanged) name = await bench.prepare()
     }

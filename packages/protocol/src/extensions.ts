@@ -155,7 +155,7 @@ export const ExtensionTag = {
   /**
    * A partition of a Fetch response, for a compacted log: the offset below which tombstones or markers were removed, an
    * id that changes with each removal, and the offset up to which the log is cleaned (int64 each). Fetch request,
-   * empty: a consumer asks for it.
+   * empty: a consumer asks for it, and may get an offset that leaves out the markers.
    * Writer: the broker that serves the fetch. Reader: a follower, or a consumer that keeps the topic's contents.
    * Without it: the reader estimates from gaps and times whether it has missed a removal.
    */

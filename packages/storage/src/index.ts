@@ -70,7 +70,14 @@ export type {
   TimestampAndOffset
 } from './log/read-types.ts'
 export { RecordsLoan } from './log/records-loan.ts'
-export { addSuccessors, NO_REMOVALS, NO_SUCCESSORS, type Removals, type Successors } from './log/removals.ts'
+export {
+  addSuccessors,
+  findTombstoneEndOffset,
+  NO_REMOVALS,
+  NO_SUCCESSORS,
+  type Removals,
+  type Successors
+} from './log/removals.ts'
 export { deleteOldSegments } from './log/retention.ts'
 export { removeTieredFile, saveTieredFile } from './log/tiered-file.ts'
 export type { DirectoryInfo, LogManagerOptions } from './manager/log-manager.ts'

@@ -26,17 +26,27 @@ export const storageMutants: readonly Mutant[] = [
     name: 'the cleaner does not record a removed tombstone',
     breaks: 'O4',
     file: 'packages/storage/src/cleaner/batch-filter.ts',
-    edits: [['context.onRemoval?.(offset + 1)', '']],
+    edits: [["context.onRemoval?.(offset + 1, 'tombstone')", '']],
     killedBy: {
       file: 'packages/storage/test/cleaner/removals.test.ts',
       title: 'only a removed tombstone changes the record'
     }
   },
   {
+    name: 'the cleaner records a removed tombstone as a marker',
+    breaks: 'O4',
+    file: 'packages/storage/src/cleaner/batch-filter.ts',
+    edits: [["offset + 1, 'tombstone'", "offset + 1, 'marker'"]],
+    killedBy: {
+      file: 'packages/streams/test/thread/missed-tombstones.sim.ts',
+      title: 'a tombstone that was removed during a stop'
+    }
+  },
+  {
     name: 'the cleaner does not record a removed marker',
     breaks: 'O4',
     file: 'packages/storage/src/cleaner/batch-filter.ts',
-    edits: [['context.onRemoval?.(batch.nextOffset)', 'void 0']],
+    edits: [["context.onRemoval?.(batch.nextOffset, 'marker')", 'void 0']],
     killedBy: {
       file: 'packages/storage/test/cleaner/removals.test.ts',
       title: 'a marker that is removed late changes the id'

@@ -23,7 +23,7 @@ export interface FilterContext {
   /** See PartitionLog.removalHoldMs. */
   removalHoldMs: number
   /** Called with the offset after each tombstone or marker that is removed. */
-  onRemoval?(endOffset: number): void
+  onRemoval?(endOffset: number, kind: 'tombstone' | 'marker'): void
   /** Called with the delete horizon of each batch that keeps a tombstone. */
   onTombstone?(horizonMs: number): void
   /** A batch that ends here keeps its header even without records. */
@@ -44,7 +44,7 @@ export function filterBatch(batch: RecordBatch, context: FilterContext): Buffer 
     transactions.abortsDelayedRecords(batch)
   // Records of magic 0 and 1 are no longer written; the ones in old logs are kept.
   if (batch.magic < 2) return batch.bytes()
-  if (dropsRecords && batch.isControl && batch.count > 0) context.onRemoval?.(batch.nextOffset)
+  if (dropsRecords && batch.isControl && batch.count > 0) context.onRemoval?.(batch.nextOffset, 'marker')
   const isEmpty = dropsRecords || batch.count === 0
   const kept = isEmpty ? undefined : keepRecords(batch, context, batch.isControl && canDiscard)
   return kept ?? (keepsHeader ? rebuildBatch(batch, batch.buffer, []) : undefined)
@@ -94,6 +94,6 @@ function staysRecord(batch: RecordBatch, reader: RecordReader, context: FilterCo
   if (reader.keyLength < 0) return false
   if (context.keys.isReplaced(reader.buffer, reader.keyStart, reader.keyStart + reader.keyLength, offset)) return false
   if (reader.valueLength >= 0 || !isPastHorizon(batch, context)) return true
-  context.onRemoval?.(offset + 1)
+  context.onRemoval?.(offset + 1, 'tombstone')
   return false
 }

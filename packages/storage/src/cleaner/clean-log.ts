@@ -259,8 +259,9 @@ async function cleanGroup(
   slicer: Slicer
 ): Promise<SegmentOutput> {
   const output = await SegmentOutput.open(log, group[0].baseOffset)
-  context.onRemoval = (endOffset) => {
+  context.onRemoval = (endOffset, kind) => {
     output.removedEndOffset = endOffset
+    if (kind === 'tombstone') output.tombstoneEndOffset = endOffset
   }
   let tombstoneHorizonMs = Infinity
   context.onTombstone = (horizonMs) => {

@@ -26,6 +26,8 @@ export class SegmentOutput {
   lacksRoom = false
   /** The offset after the last tombstone or marker that this segment omits; 0 if it omits none. */
   removedEndOffset = 0
+  /** The same for tombstones alone. */
+  tombstoneEndOffset = 0
   readonly #log: PartitionLog
   #pending: Buffer[] = []
 

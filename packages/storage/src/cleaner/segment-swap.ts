@@ -10,7 +10,7 @@ import { isDiskFull } from '../directory/disk-full.ts'
 import { CLEANED_SUFFIX, LOG_SUFFIX, SEGMENT_SUFFIXES, SWAP_SUFFIX } from '../directory/layout.ts'
 import { hasCompactionDeadline } from '../log/log-config.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
-import { addRemovals } from '../log/removals.ts'
+import { addSegmentRemovals } from '../log/removals.ts'
 import { deleteSegment } from '../log/retention.ts'
 import type { Segment } from '../segment/segment.ts'
 import { unlinkIfThere } from '../segment/segment-files.ts'
@@ -29,7 +29,7 @@ export async function swapSegments(
   old: readonly Segment[],
   isWanted: () => boolean
 ): Promise<boolean> {
-  const { segment: cleaned, nextOffset, removedEndOffset } = output
+  const { segment: cleaned, nextOffset } = output
   let isSwapped = false
   await cleaned.file.create()
 
@@ -47,7 +47,7 @@ export async function swapSegments(
 
       isSwapped = true
       const before = log.state.removals
-      const removals = removedEndOffset > 0 ? addRemovals(before, removedEndOffset, log.node.world) : before
+      const removals = addSegmentRemovals(before, output, log.node.world)
       try {
         const endOffset = log.state.segmentEnd(index + old.length - 1)
         const gaps = nextOffset < endOffset ? [{ startOffset: nextOffset, endOffset }] : []

@@ -11,6 +11,8 @@ export interface Removals {
   readonly id: number
   /** Set if the log was copied from its start after its leader had removed something. */
   readonly source?: CopySource | undefined
+  /** The same offset without the markers. It holds only for this `id`, because release 0.11 keeps it unchanged. */
+  readonly tombstones?: { readonly endOffset: number; readonly id: number }
 }
 
 /** What is known about the leaders' logs that a log was copied from. */
@@ -49,6 +51,23 @@ const ID_BYTES = 6
 export function addRemovals(before: Removals, endOffset: number, { random }: Pick<World, 'random'>): Removals {
   const id = 1 + random.bytes(ID_BYTES).readUIntBE(0, ID_BYTES)
   return { ...before, endOffset: Math.max(before.endOffset, endOffset), id }
+}
+
+/** Like `addRemovals`, for a segment that is known to lack no tombstone from `tombstoneEndOffset` on. */
+export function addSegmentRemovals(
+  before: Removals,
+  { removedEndOffset, tombstoneEndOffset }: Record<'removedEndOffset' | 'tombstoneEndOffset', number>,
+  world: Pick<World, 'random'>
+): Removals {
+  if (removedEndOffset === 0) return before
+  const after = addRemovals(before, removedEndOffset, world)
+  const endOffset = Math.max(findTombstoneEndOffset(before), tombstoneEndOffset)
+  return endOffset < after.endOffset ? { ...after, tombstones: { endOffset, id: after.id } } : after
+}
+
+/** Every removed tombstone was below this offset. */
+export function findTombstoneEndOffset({ endOffset, id, tombstones }: Removals): number {
+  return tombstones?.id === id ? tombstones.endOffset : endOffset
 }
 
 /** The record once the log's own records below `endOffset` may have replaced older values. */

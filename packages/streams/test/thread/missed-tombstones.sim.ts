@@ -112,3 +112,13 @@ scenario('a table passes the removals that precede its load or a reset, or that 
   await directory.cluster.admin.alterConsumerGroupOffsets('app', [{ topic: 'users', partition: 0, offset: 0 }])
   assert.deepEqual([await directory.run(), directory.machine.warnings], [['last'], []])
 })
+
+scenario('a table passes the transaction markers that were removed during a stop', async (directory) => {
+  assert.deepEqual(await directory.run(), ['ann'])
+  await using producer = directory.cluster.kafka.producer({ transactionalId: 'writer' })
+  for (const value of ['first', 'second', 'third'])
+    await producer.transaction((tx) => tx.send('users', { key: 'bob', value }))
+  await directory.compact()
+
+  assert.deepEqual(await directory.run(), ['ann', 'bob', 'last'])
+})

@@ -130,7 +130,10 @@ async function write(
     await output.write()
     // The other replica may have removed any tombstone.
     if (rewrite.replaces === 'all') {
-      for (const each of outputs) each.removedEndOffset = span.endOffset
+      for (const each of outputs) {
+        each.removedEndOffset = span.endOffset
+        each.tombstoneEndOffset = span.endOffset
+      }
     }
   } catch (error) {
     if (!(error instanceof NoCopy) && !output.lacksRoom) log.damage.suspect(old)
