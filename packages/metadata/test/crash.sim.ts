@@ -101,7 +101,7 @@ test('a call times out while the disk hangs, returns nothing that is not on disk
 
 function isDiskFault(error: unknown): boolean {
   const { code, cause } = error as { code?: string; cause?: unknown }
-  return code === 'EIO' || (cause !== undefined && isDiskFault(cause))
+  return code === 'EIO' || code === 'STORAGE_NO_DIRECTORY' || (cause !== undefined && isDiskFault(cause))
 }
 
 function newRun(sim: Simulation, seed: number | string): Run {

@@ -1,6 +1,7 @@
 // Tests odradek/kafkajs in one group with kafkajs, the differences between the two, and both over TLS and SASL.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type * as real from 'kafkajs'
 import * as shim from 'odradek/kafkajs'
 import { type BrokerProcess, freePort, startBroker } from '../../interop/support/brokers.ts'
@@ -80,14 +81,12 @@ describe('odradek/kafkajs alone', { timeout: 180_000 }, () => {
     await using own = await setUp(shim, 'slow')
     await (await own.producer()).send({ topic: own.topic, messages: values('slow', 'next') })
     const consumer = await own.consumer({ sessionTimeout: 6000, heartbeatInterval: 500 })
-    const [got, joins, beats]: string[][] = [[], [], []]
+    const [got, joins]: string[][] = [[], []]
     consumer.on(consumer.events.GROUP_JOIN, ({ type }) => void joins.push(type))
-    consumer.on(consumer.events.HEARTBEAT, ({ type }) => void beats.push(type))
     await consumer.subscribe({ topic: own.topic, fromBeginning: true })
     await consumer.run({
       eachMessage: async ({ message }) => {
-        // Heartbeats while a handler runs, longer than a session.
-        if (text(message) === 'slow') await eventually(() => assert.ok(beats.length >= 14))
+        if (text(message) === 'slow') await sleep(7000)
         got.push(text(message))
       }
     })

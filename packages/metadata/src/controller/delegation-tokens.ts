@@ -71,8 +71,9 @@ export function createDelegationToken(
     renewers: renewers.map(({ principalType: type, principalName: name }) => principalName({ type, name }))
   }
   let bytes = tokenBytes(parties)
-  for (const id of state.image.tokensByRequester.keys(parties.requester))
-    bytes += tokenBytes(state.image.delegationTokens.get(id) as DelegationToken)
+  for (const token of listTokensOf(state.image, parties.requester)) {
+    if (token.requester === parties.requester) bytes += tokenBytes(token)
+  }
   if (bytes > REQUESTER_BYTES_MAX) return apiError('POLICY_VIOLATION', 'The user has too many tokens: expire some.')
   const issueTimestamp = state.wallClockMs
   const lifetimeMs = maxLifetimeMs > 0 ? Math.min(tokens.maxLifetimeMs, maxLifetimeMs) : tokens.maxLifetimeMs
@@ -158,10 +159,11 @@ export function removeExpiredTokens({ image, wallClockMs }: ControllerState): Co
 
 /** Removes the tokens whose secrets these principals know, as their owner or requester. */
 export function removeTokensOf({ image }: ControllerState, principals: ReadonlySet<string>): MetadataRecord[] {
-  if (principals.size === 0) return []
-  return image.delegationTokens
-    .valuesWhere(({ owner, requester }) => principals.has(owner) || principals.has(requester))
-    .map(removal)
+  return Array.from(new Set(principals.values().flatMap((principal) => listTokensOf(image, principal))), removal)
+}
+
+function listTokensOf(image: MetadataImage, principal: string): DelegationToken[] {
+  return image.tokensByParty.keys(principal).map((id) => image.delegationTokens.get(id) as DelegationToken)
 }
 
 export function isExpired({ maxTimestamp, expirationTimestamp }: DelegationToken, wallClockMs: number): boolean {

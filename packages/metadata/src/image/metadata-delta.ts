@@ -403,8 +403,9 @@ export class MetadataDelta {
   }
 
   #indexToken(change: 'add' | 'delete', token: DelegationToken | undefined): void {
-    if (token !== undefined)
-      this.#next.tokensByRequester = this.#next.tokensByRequester[change](token.requester, token.tokenId)
+    if (token === undefined) return
+    for (const party of [token.owner, token.requester])
+      this.#next.tokensByParty = this.#next.tokensByParty[change](party, token.tokenId)
   }
 
   #removeDelegationToken(record: Data<'RemoveDelegationTokenRecord'>): void {

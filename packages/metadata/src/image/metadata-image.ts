@@ -108,7 +108,8 @@ export interface MetadataParts {
   readonly quotasByName: PersistentIndex
   readonly aclsByName: PersistentIndex
   readonly aclsByPrincipal: PersistentIndex
-  readonly tokensByRequester: PersistentIndex
+  /** By owner and by requester. */
+  readonly tokensByParty: PersistentIndex
 }
 
 const NO_CONFIGS: ReadonlyMap<string, string> = new Map()
@@ -136,7 +137,7 @@ export class MetadataImage implements MetadataParts {
   readonly quotasByName: PersistentIndex
   readonly aclsByName: PersistentIndex
   readonly aclsByPrincipal: PersistentIndex
-  readonly tokensByRequester: PersistentIndex
+  readonly tokensByParty: PersistentIndex
 
   constructor(parts: MetadataParts) {
     this.provenance = parts.provenance
@@ -160,7 +161,7 @@ export class MetadataImage implements MetadataParts {
     this.quotasByName = parts.quotasByName
     this.aclsByName = parts.aclsByName
     this.aclsByPrincipal = parts.aclsByPrincipal
-    this.tokensByRequester = parts.tokensByRequester
+    this.tokensByParty = parts.tokensByParty
   }
 
   static readonly EMPTY = new MetadataImage({
@@ -185,7 +186,7 @@ export class MetadataImage implements MetadataParts {
     quotasByName: PersistentIndex.EMPTY,
     aclsByName: PersistentIndex.EMPTY,
     aclsByPrincipal: PersistentIndex.EMPTY,
-    tokensByRequester: PersistentIndex.EMPTY
+    tokensByParty: PersistentIndex.EMPTY
   })
 
   /** The finalized metadata.version; the oldest one before any record has set it. */

@@ -79,14 +79,14 @@ const operations: [string, (controller: TestController) => number, number][] = [
   ['deleting ACLs by principal', deleteAcls({ principalFilter: 'User:user-1' }), 1],
   ['deleting the ACLs that apply to a name', deleteAcls({ resourceNameFilter: 'topic-1', patternTypeFilter: 2 }), 1],
   [
-    'deleting a SCRAM user',
+    'deleting a SCRAM user with its token',
     (controller) =>
       run(
         controller,
         'alterUserScramCredentials',
         AlterUserScramCredentialsRequest.create({ deletions: [{ name: 'user-1', mechanism: 1 }] })
       ),
-    1
+    2
   ],
   [
     'a new token',

@@ -72,7 +72,7 @@ function randomRecord(image: MetadataImage, pick: Pick): MetadataRecord {
     metadataRecord('UserScramCredentialRecord', 0, { name: pick(NAMES), mechanism: 1, salt: Buffer.from(pick(USERS)) }),
     isRemoval
       ? metadataRecord('RemoveDelegationTokenRecord', 0, { tokenId: pick(NAMES) })
-      : metadataRecord('DelegationTokenRecord', 0, { tokenId: pick(NAMES), requester: pick(USERS) })
+      : metadataRecord('DelegationTokenRecord', 0, { tokenId: pick(NAMES), owner: pick(USERS), requester: pick(USERS) })
   ])
 }
 
@@ -113,8 +113,8 @@ function checkOtherIndexes(image: MetadataImage, pick: Pick): void {
   )
   const quotas = keysWhere(image.clientQuotas, ({ entity }) => entity.get('user') === null)
   assertSameSet(image.quotasByName.keys(quotaNameKey('user', null)), quotas)
-  const tokens = keysWhere(image.delegationTokens, ({ requester }) => requester === USERS[0])
-  assertSameSet(image.tokensByRequester.keys(USERS[0]), tokens)
+  const tokens = keysWhere(image.delegationTokens, ({ owner, requester }) => [owner, requester].includes(USERS[0]))
+  assertSameSet(image.tokensByParty.keys(USERS[0]), tokens)
 
   const search = createAclSearch(image)
   for (let round = 0; round < 20; round++) {
