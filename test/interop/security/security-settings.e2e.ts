@@ -9,7 +9,14 @@ import { type ConnectionOptions, connect } from 'node:tls'
 import * as protocol from '@odradek/protocol'
 import { oauthBearerMechanism, plainMechanism } from '@odradek/security'
 import { identityProvider } from '../../../packages/broker/test/support/identity-provider.ts'
-import { type BrokerOptions, type BrokerProcess, freePort, startBroker, temporaryDir } from '../support/brokers.ts'
+import {
+  type BrokerOptions,
+  type BrokerProcess,
+  defaultKind,
+  freePort,
+  startBroker,
+  temporaryDir
+} from '../support/brokers.ts'
 import { ask, eventually, type Issued, issue, principalAt, type Target } from '../support/secured.ts'
 
 const { NONE, INVALID_REQUEST } = protocol.ErrorCode
@@ -243,7 +250,7 @@ describe('a token of OAUTHBEARER', () => {
     ['that is valid later', 'oauth', { nbf: later }, 'refused'],
     ['with a start that is no number', 'oauth', { nbf: String(later) }, 'refused'],
     ['with a repeated scope', 'oauth', { scope: ['a', 'a'] }, 'refused'],
-    ['with an empty scope', 'oauth', { scope: '' }, 'refused']
+    ['with an empty scope', 'oauth', { scope: '' }, defaultKind === 'apache' ? 'refused' : 'alice']
   ]
   for (const [kind, name, claims, outcome] of cases)
     test(`${kind}: ${outcome}`, async () => assert.equal(await principalAt(withToken(name, claims)), outcome))

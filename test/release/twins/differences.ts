@@ -81,6 +81,20 @@ export const DIFFERENCES: readonly Entry[] = [
     }
   },
   {
+    reason: 'A sink reads only committed records, so an open transaction delays its partitions.',
+    names: /^(ms |lag in)/,
+    applies: (scenario) =>
+      scenario.program.kind === 'sink' &&
+      usesDefault(scenario, 'consumer.isolation.level') &&
+      hasTransactions(scenario),
+    remedy: { 'consumer.isolation.level': 'read_uncommitted' },
+    example: {
+      program: { kind: 'sink' },
+      topics: { a: { recordsPerStep: 2 } },
+      steps: [{ do: 'transact', to: 'commit', ms: 20 * SECOND }]
+    }
+  },
+  {
     reason: 'A sink gets the records behind an open transaction later, so a crash can precede their offset commit.',
     names: /^repeated records/,
     applies: (scenario) =>
@@ -247,9 +261,9 @@ export const DIFFERENCES: readonly Entry[] = [
   },
   {
     reason: 'A consumer does not create a deleted topic, so the topic returns with its own settings and records.',
-    names: /^(ms |repeated records|result: log start|offsets absent|lag in)/,
+    names: /^(ms |repeated records|missing records of|result: (log start|dead letters)|offsets absent|lag in)/,
     applies: (scenario) =>
-      scenario.program.kind === 'consumer' &&
+      ['consumer', 'share'].includes(scenario.program.kind) &&
       scenario.brokerSettings?.['auto.create.topics.enable'] === 'true' &&
       hasStep(scenario, 'recreateTopic'),
     remedy: { allowAutoCreateTopics: true },

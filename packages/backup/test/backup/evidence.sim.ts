@@ -628,15 +628,6 @@ const WITH_ACLS = {
   }
 }
 
-/** A backup cannot write its timestamp then, so only the logs can show a rollback of the data directory. */
-async function denyMarks(fixture: BackupFixture): Promise<void> {
-  const cluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster', principal: 'User:*' } as const
-  await fixture.admin.createAcls([
-    { ...cluster, operation: 'ALL' },
-    { ...cluster, operation: 'ALTER_CONFIGS', permission: 'DENY' }
-  ])
-}
-
 scenario(
   'a run that may not write its backup timestamp does not hide a data directory rollback',
   async (fixture) => {
@@ -645,7 +636,7 @@ scenario(
     await create(fixture)
     await fixture.backUp()
 
-    await denyMarks(fixture)
+    await fixture.denyMarks()
     await fixture.backUp({ topics: ['other'] })
     await goBack()
 
@@ -657,7 +648,7 @@ scenario(
 scenario(
   'without backup timestamps, the last backup of partitions that a topic has lost is kept',
   async (fixture) => {
-    await denyMarks(fixture)
+    await fixture.denyMarks()
     await create(fixture)
     const goBack = await copyFiles(fixture)
     await fixture.admin.createPartitions({ orders: { totalCount: 3 } })
@@ -673,7 +664,7 @@ scenario(
 scenario(
   'without backup timestamps, the last backup of lost records is kept although deleted records have returned',
   async (fixture) => {
-    await denyMarks(fixture)
+    await fixture.denyMarks()
     await create(fixture)
     await write(fixture, 'a=1 b=2')
     const goBack = await copyFiles(fixture)

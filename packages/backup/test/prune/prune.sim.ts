@@ -420,11 +420,7 @@ scenario('a time whose backups are pruned is refused between two kept backups to
 scenario(
   'without a proof of its deletion, the last backup of a missing topic stays',
   async (fixture) => {
-    const cluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster', principal: 'User:*' } as const
-    await fixture.admin.createAcls([
-      { ...cluster, operation: 'ALL' },
-      { ...cluster, operation: 'ALTER_CONFIGS', permission: 'DENY' }
-    ])
+    await fixture.denyMarks()
     await create(fixture)
     for (let count = 0; count < 2; count++) await fixture.backUp()
     await fixture.delete('orders')

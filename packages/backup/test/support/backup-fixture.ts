@@ -97,6 +97,18 @@ export class BackupFixture {
     return this.run((job) => restore(job, options))
   }
 
+  /** A backup cannot write its timestamp then, so only the logs can show a rollback of the data directory. */
+  async denyMarks(): Promise<void> {
+    const cluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster', principal: 'User:*' } as const
+    // A reader of all topics may write the timestamp too. This prefix matches the wildcard, but no topic.
+    const wildcard = { resourceType: 'TOPIC', resourceName: '*', patternType: 'PREFIXED', principal: 'User:*' } as const
+    await this.admin.createAcls([
+      { ...cluster, operation: 'ALL' },
+      { ...cluster, operation: 'ALTER_CONFIGS', permission: 'DENY' },
+      { ...wildcard, operation: 'READ', permission: 'DENY' }
+    ])
+  }
+
   async delete(...topics: string[]): Promise<void> {
     await this.admin.deleteTopics(topics)
     const isKnown = (name: string) =>

@@ -66,7 +66,8 @@ export async function runQueue(plan: QueuePlan, member: Member): Promise<void> {
   )
 }
 
-export async function runShare({ concurrency }: SharePlan, { kafka, signal, handle, release }: Member): Promise<void> {
+export async function runShare(plan: SharePlan, { kafka, signal, handle, release }: Member): Promise<void> {
+  const { concurrency, settings } = plan
   const options = { signal, concurrency, retry: release.client().backoff(2), deadLetter: 'dead' }
-  await kafka.shareConsumer({ groupId: GROUP_ID }).run(['a', 'b'], ({ value }) => handle(value), options)
+  await kafka.shareConsumer({ groupId: GROUP_ID, ...settings }).run(['a', 'b'], ({ value }) => handle(value), options)
 }
