@@ -67,7 +67,7 @@ test('an open transaction is not late because of its timestamps, and groups are 
 }, async () => {
   await using kafka = await startKafka({ topics: ['ledger'], config: metricsConfig })
   await using client = new Kafka({ brokers: kafka.bootstrapServers })
-  const consumer = client.consumer({ groupId: 'audit', groupProtocol: 'consumer', autoOffsetReset: 'earliest' })
+  const consumer = client.consumer({ groupId: 'audit', groupProtocol: 'consumer', isolationLevel: 'read_uncommitted' })
   const producer = client.producer({ transactionalId: 'teller' })
   await producer.initTransactions()
   producer.beginTransaction()
