@@ -82,7 +82,7 @@ export const DIFFERENCES: readonly Entry[] = [
   },
   {
     reason: 'A sink reads only committed records, so an open transaction delays its partitions.',
-    names: /^(ms |lag in)/,
+    names: /^(ms |lag in|warning of program: .* because a transaction is still open)/,
     applies: (scenario) =>
       scenario.program.kind === 'sink' &&
       usesDefault(scenario, 'consumer.isolation.level') &&
@@ -257,6 +257,19 @@ export const DIFFERENCES: readonly Entry[] = [
       program.kind === 'streams' &&
       program.isStatic === true &&
       (outcome[MISSING_INPUT] ?? 0) < (old[MISSING_INPUT] ?? 0),
+    example: generateScenario(97, 'same')
+  },
+  {
+    reason: 'Streams starts with a recreated input, so it meets faults that the old release spent in its refusal.',
+    names:
+      /^(rebuilds of|restored records|warning of program: (ID Uncommitted records|The group app waits for another))/,
+    applies: (_, outcome, old) => (outcome['observed refusals'] ?? 0) < (old['observed refusals'] ?? 0),
+    example: generateScenario(81, 'recommended')
+  },
+  {
+    reason: 'Streams aborts a transaction whose input was deleted, and warns of that.',
+    names: /^warning of program: ID Uncommitted records/,
+    applies: (scenario) => scenario.program.kind === 'streams' && hasStep(scenario, 'recreateTopic'),
     example: generateScenario(97, 'same')
   },
   {

@@ -57,7 +57,7 @@ function findMeasure(name: string): Measure {
 
 function deliversMore(plays: Plays): boolean {
   const countMissing = (outcome: Outcome) =>
-    (outcome['missing records of a'] ?? 0) + (outcome['missing records of b'] ?? 0)
+    ['records of a', 'records of b', 'outputs'].reduce((sum, name) => sum + (outcome[`missing ${name}`] ?? 0), 0)
   return Math.max(...plays.new.map(countMissing)) < Math.min(...plays.old.map(countMissing))
 }
 
@@ -66,7 +66,11 @@ export function findWorse(plays: Plays): Finding[] {
   const names = Object.keys({ ...plays.old[0], ...plays.new[0] })
   const rank = (name: string) => MEASURES.indexOf(findMeasure(name))
 
+  // Workers continue during the inspection, whose length varies. The lag and the counts cover an unfinished backlog.
+  const hasBacklog = [...plays.old, ...plays.new].every((outcome) => (outcome['lag in jobs'] ?? 0) > 0)
+
   return names
+    .filter((name) => !(hasBacklog && name.startsWith('missing history')))
     .sort((left, right) => rank(left) - rank(right))
     .flatMap((name) => {
       const { exceeds, mustBeEqual } = findMeasure(name)
