@@ -278,7 +278,7 @@ test('a module declares its topics, queues and schemas, and loading it writes no
   writeFileSync(join(cwd, 'shared.ts'), 'export const DAY_MS: number = 86_400_000')
   writeFileSync(
     join(cwd, 'topics.ts'),
-    `import { Kafka, topic } from '@odradek/client'
+    `import { Kafka, topic } from '@odradek/queue'
     import { avro, SchemaRegistry } from '@odradek/schema-registry'
     import { DAY_MS } from './shared.js'
 

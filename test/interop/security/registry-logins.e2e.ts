@@ -35,6 +35,7 @@ async function startNode(registryPort: number) {
       'listener.name.tokens.oauthbearer.sasl.jaas.config': `${module} unsecuredValidatorPrincipalClaimName=user unsecuredValidatorRequiredScope=kafka;`,
       'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
       'super.users': 'User:node;User:ann',
+      'odradek.services.listener.names': 'PLAINTEXT,TOKENS',
       'odradek.audit.log': join(dir, 'audit.log'),
       'odradek.schema.registry.listener': `127.0.0.1:${registryPort}`
     }
