@@ -216,6 +216,7 @@ describe('on separate hosts', { skip: missingForHosts(), concurrency: 2 }, () =>
           'group.id': 'workers',
           'key.converter': 'StringConverter',
           'value.converter': 'StringConverter',
+          'odradek.file.connectors.allowed.paths': x.folder,
           listeners
         })
       )

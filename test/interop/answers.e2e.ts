@@ -124,7 +124,9 @@ function comparableText(text: string, { ids, broker }: Side): string {
   const topic = Object.keys(ids).find((name) => ids[name] === text)
   if (topic !== undefined) return `id of ${topic}`
   if (/^[A-Za-z0-9_-]{22}$/.test(text) && !text.startsWith('AAAAAAAA')) return 'some id'
-  return text.replaceAll(broker.dataDir, 'data').replaceAll(`:${broker.port}`, ':port')
+  // Odradek appends the limit to the message about too many partitions.
+  const message = text.replace(/ One request can create .*/, '')
+  return message.replaceAll(broker.dataDir, 'data').replaceAll(`:${broker.port}`, ':port')
 }
 
 describe('the responses of Apache Kafka and of Odradek', { timeout: 600_000 }, () => {

@@ -31,6 +31,9 @@ const hasWatermark = ({ program, steps }: Scenario): boolean =>
 const sharesBusyProcess = ({ program }: Scenario): boolean =>
   program.kind === 'consumer' && program.otherWork?.in === 'consumer' && program.blockingMs !== undefined
 
+const missesFewer = (outcome: Outcome, old: Outcome): boolean =>
+  (outcome['missing records of a'] ?? 0) < (old['missing records of a'] ?? 0)
+
 /** Such records are older than a state, which may therefore contain them. */
 const refillsWithOldRecords = ({ steps, topics }: Scenario): boolean =>
   steps.some((step) => step.do === 'recreateTopic' && topics[step.topic ?? 'a']?.ageMs !== undefined)
@@ -52,7 +55,7 @@ export const DIFFERENCES: readonly Entry[] = [
   {
     reason: 'A group without a valid offset reads the retained records, which takes time and can repeat them.',
     names:
-      /^(repeated|ms |bytes|requests|offsets absent|missing committed offsets|result: dead letters|error of program: The handler)/,
+      /^(repeated|ms |bytes|requests|offsets absent|missing committed offsets|result: dead letters|error of (program: The handler|deleteOffsets: GROUP_SUBSCRIBED))/,
     applies: startsAtOldest,
     remedy: { autoOffsetReset: 'latest' },
     example: {
@@ -79,6 +82,23 @@ export const DIFFERENCES: readonly Entry[] = [
       topics: { a: { recordsPerStep: 2 } },
       steps: [{ do: 'transact', to: 'commit', ms: 20 * SECOND }]
     }
+  },
+  {
+    reason: 'A group with latest that stops behind an open transaction has no offset yet, and starts at the end again.',
+    names: /^missing (records|committed offsets)/,
+    applies: (scenario) =>
+      scenario.program.settings?.autoOffsetReset === 'latest' &&
+      usesDefault(scenario, 'isolationLevel') &&
+      hasStep(scenario, 'transact'),
+    remedy: { isolationLevel: 'read_uncommitted' },
+    example: generateScenario(174, 'same')
+  },
+  {
+    reason: 'A program that gets further beside other work has more to repeat after a rewind.',
+    names: /^repeated (records|outputs)/,
+    applies: (scenario, outcome, old) =>
+      scenario.program.otherWork !== undefined && hasStep(scenario, 'rewind') && missesFewer(outcome, old),
+    example: generateScenario(179, 'same')
   },
   {
     reason: 'A sink reads only committed records, so an open transaction delays its partitions.',
@@ -304,9 +324,7 @@ export const DIFFERENCES: readonly Entry[] = [
     reason: 'A consumer that keeps exiting closes sooner beside a busy one, so it runs more often and gets further.',
     names: /^(repeated records|bytes received by program)/,
     applies: (scenario, outcome, old) =>
-      sharesBusyProcess(scenario) &&
-      'exitsAfter' in scenario.program &&
-      (outcome['missing records of a'] ?? 0) < (old['missing records of a'] ?? 0),
+      sharesBusyProcess(scenario) && 'exitsAfter' in scenario.program && missesFewer(outcome, old),
     example: generateScenario(618, 'recommended')
   },
   {

@@ -93,7 +93,7 @@ async function setUp(options: PlayOptions, { sim, recorder }: Pick<Stage, 'sim' 
   await admin.createTopics(['out', 'dead'].map((name) => ({ name, configs: { 'retention.ms': -1 } })))
   if (fetchBytesPerSecond !== undefined) await setQuota({ admin, schedule }, 'consumer_byte_rate', fetchBytesPerSecond)
   await prepareOtherWork(program, kafka)
-  if (program.kind === 'share' && release.isOld) await admin.incrementalAlterConfigs([SHARE_DEFAULTS])
+  if (program.kind === 'share' && initialRelease.isOld) await admin.incrementalAlterConfigs([SHARE_DEFAULTS])
   for (const [name, { backlog = 0 }] of Object.entries(topics)) {
     await traffic.createTopic(name)
     await traffic.write(name, 'backlog', range(backlog))
