@@ -150,7 +150,7 @@ test('the ACLs of the guide move a secured cluster, with its settings, ACLs and 
   await source.grant('GROUP', 'DESCRIBE', 'DESCRIBE_CONFIGS')
   await assert.rejects(source.run('backup secured'), /orders is not backed up.*Backup 1 is partial/s)
   await source.grant('TOPIC', 'READ', 'DESCRIBE_CONFIGS')
-  assert.match(await source.run('backup secured'), /needs the AlterConfigs permission.*Backup 2 is finished/s)
+  assert.match(await source.run('backup secured'), /^\{.*\}\nBackup 2 is finished/)
 
   await target.grant('TOPIC', 'CREATE', 'WRITE', 'READ', 'DELETE', 'ALTER_CONFIGS')
   await target.grant('GROUP', 'READ', 'ALTER_CONFIGS')

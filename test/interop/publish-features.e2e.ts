@@ -32,6 +32,7 @@ import { otherRuntimes, repositoryRoot, toolchain } from './support/toolchains.t
  * zstd, timers).
  */
 const clientOnly = `
+import { Kafka } from '@odradek/client'
 const [brokers, name] = process.argv.slice(2)
 const kafka = new Kafka({ brokers })
 await kafka.admin().createTopics([{ name, numPartitions: 2, replicationFactor: 1 }])

@@ -36,6 +36,20 @@ test('the process starts with the first visitor, again after its death, and exit
   assert.deepEqual(children(), [])
 })
 
+test('a process that has finished its requests and is slow to exit causes no error message', { skip }, async (t) => {
+  const logError = t.mock.method(console, 'error', () => {})
+  const address = `127.0.0.1:${await freePort()}`
+  await using kafka = await startKafka({ config: { 'odradek.console.listener': address } })
+  const blockExit = "process.on('exit', () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0))"
+  const { env } = process
+  t.after(() => (process.env = env))
+  process.env = { ...env, NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(blockExit)}` }
+  assert.equal((await fetch(`http://${address}/api/cluster`)).status, 200)
+
+  await kafka.stop()
+  assert.deepEqual([children(), logError.mock.callCount()], [[], 0])
+})
+
 test('it serves TLS with a key store, and a wrong file fails startup', async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-console-'))
   const certificates = new CertificateFolder(folder.path)

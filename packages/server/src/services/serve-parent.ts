@@ -16,7 +16,7 @@ export function serveParent<Options extends object>(
   let connections = 0
   const stop = async (): Promise<void> => {
     await server?.close()
-    process.exit()
+    process.send?.({ isClosed: true } satisfies FromChild, () => process.exit())
   }
   process.on(
     'message',

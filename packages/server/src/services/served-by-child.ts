@@ -12,6 +12,8 @@ import { Child, programPath, SERVICE_HEAP_BYTES_MAX, Supervisor } from './superv
 
 /** Docker kills a container 10 s after SIGTERM, and the broker needs the rest of that time. */
 const GRACE_PERIOD_MS = 5000
+/** A process that has finished its requests has nothing left to do but save its compile cache. */
+const EXIT_MS = 1000
 
 export interface Service {
   readonly name: string
@@ -26,6 +28,8 @@ export interface FromChild {
   /** The number of connections that the process had received when it became idle. */
   readonly idleAfter?: number
   readonly event?: AuditEvent
+  /** The process has finished its requests after `stop`. */
+  readonly isClosed?: boolean
 }
 
 export class ServedByChild implements ConnectionTaker {
@@ -84,12 +88,18 @@ export class ServedByChild implements ConnectionTaker {
 
     // Unlike a signal, a message also works on Windows, and arrives after the connections that were already passed on.
     child.send('stop')
-    const deadline = setTimeout(() => {
+    let deadline = setTimeout(() => {
       console.error(
         `The ${this.#name} did not stop within ${GRACE_PERIOD_MS} ms and was killed. Requests in flight got no response.`
       )
       void child.kill()
     }, GRACE_PERIOD_MS)
+    // On a busy host, the exit itself can take seconds.
+    child.on('message', ({ isClosed }: FromChild) => {
+      if (!isClosed) return
+      clearTimeout(deadline)
+      deadline = setTimeout(() => void child.kill(), EXIT_MS)
+    })
     await child.ended
     clearTimeout(deadline)
   }
