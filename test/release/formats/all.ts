@@ -38,8 +38,10 @@ import { schemas } from './schemas.ts'
 import { journal } from './storage/journal.ts'
 import { producerGaps } from './storage/producer-gaps.ts'
 import { savedRetention } from './storage/saved-retention.ts'
+import { startupFiles } from './storage/startup-files.ts'
 import { coverage } from './streams/coverage.ts'
 import { joinLogs } from './streams/join-logs.ts'
+import { tableTombstones } from './streams/table-tombstones.ts'
 import { watermarks } from './streams/watermarks.ts'
 import { successors } from './successors.ts'
 import { tables } from './tables.ts'
@@ -79,12 +81,14 @@ export const dataFormats = [
   movedFailedJobs,
   journal,
   savedRetention,
+  startupFiles,
   producerGaps,
   schemas,
   changelogs,
   coverage,
   watermarks,
   joinLogs,
+  tableTombstones,
   successors,
   producerEpochs,
   outbox,

@@ -1,0 +1,55 @@
+// Two stopped Streams applications with a table. Compaction has since removed a tombstone that only one of them had read,
+// and later a transaction marker. The offset metadata and the log's record of removals tell the two cases apart.
+import assert from 'node:assert/strict'
+import { eventually } from '@odradek/testkit'
+import { string, topic } from 'odradek'
+import { KafkaStreams, StreamsBuilder } from 'odradek/streams'
+import { archived } from '../archive.ts'
+import { CONFIGS, compactUntil, readNotes, readUsers } from '../removals.ts'
+import { startNode, type TestNode } from '../test-node.ts'
+
+const NODE = { dataDir: 'data', config: { 'log.cleaner.backoff.ms': 50 } }
+
+export const tableTombstones = archived({
+  name: 'table-tombstones',
+  title: 'a table that has missed a tombstone stops, and one that has missed only a marker continues',
+
+  async record() {
+    await using node = await startNode(NODE)
+    await node.admin.createTopics([{ name: 'users', configs: CONFIGS }])
+    for (const key of ['ann', 'bob']) await node.producer.send('users', { key, value: 'new' })
+    await runUntil(node, 'behind', ['ann', 'bob'])
+
+    await node.producer.send('users', { key: 'bob', value: null })
+    await compactUntil(node, async () => assert.deepEqual(await readUsers(node), ['ann new']))
+    await runUntil(node, 'current', ['ann'])
+
+    const writer = node.kafka.producer({ transactionalId: 'writer' })
+    for (const value of ['first', 'second']) await writer.transaction((tx) => tx.send('users', { key: 'cy', value }))
+    await compactUntil(node, () => assert.ok(readNotes()[0].removals?.tombstones))
+  },
+
+  async verify() {
+    await using node = await startNode(NODE)
+    await runUntil(node, 'current', ['ann', 'cy'])
+    await assert.rejects(runUntil(node, 'behind', ['ann', 'cy']), { reason: 'STATE_RECORDS_DELETED' })
+  }
+})
+
+/** Runs the application until its table has these keys, or until it fails. */
+async function runUntil({ broker }: TestNode, applicationId: string, keys: readonly string[]): Promise<void> {
+  const builder = new StreamsBuilder()
+  builder.table(topic('users', { key: string(), value: string() }), { store: 'users' })
+  await using streams = new KafkaStreams(builder.build(), {
+    applicationId,
+    brokers: broker.bootstrapServers,
+    logger: {}
+  })
+  streams.closed.catch(() => {})
+  await streams.start()
+
+  const listKeys = () =>
+    Array.from(streams.keyValueStore('users').all(), ([key]) => key).filter((key) => key !== 'filler')
+  await eventually(() => streams.error ?? assert.deepEqual(listKeys(), keys), 60_000)
+  if (streams.error !== undefined) throw streams.error
+}
