@@ -279,6 +279,8 @@ export interface SinkContext {
 export interface Sink {
   /** For a built-in sink without `typedTable`: whether it can store times in microseconds, if its connector is new. */
   readonly takesMicroseconds?: boolean
+  /** For a built-in sink: its notes about formats, by subject. The worker restores them if it loses its offset file. */
+  readonly formatNotes?: Readonly<Record<string, ConnectObject>> | undefined
   /**
    * Whether the generation that starts with this record replaces all rows that its topic has written. If so, the task
    * of an upsert sink can resume there after a bad or lost record.

@@ -6,11 +6,20 @@ export const connectMutants: readonly Mutant[] = [
     name: 'connect formats: a connector with earlier offsets counts as new',
     breaks: 'an upgrade changes no key or column type of an existing connector',
     file: 'packages/connect/src/herder/formats.ts',
-    edits: [['!hasRun && !isStatedEarlier && !(await this.#hasOffsets(connector, settings))', '!hasRun']],
+    edits: [
+      ['hasRun || isStatedEarlier ? EARLIER : await this.#findFormats(connector, settings)', 'hasRun ? EARLIER : NEW']
+    ],
     killedBy: {
       file: 'packages/connect/test/herder/formats.slow.test.ts',
       title: 'with earlier offsets does not become new by a reset'
     }
+  },
+  {
+    name: 'connect formats: a new sink counts as existing without its offset file',
+    breaks: 'a restart changes no column type or number format of a sink',
+    file: 'packages/connect/src/herder/formats.ts',
+    edits: [['return committed ?? (', 'return (']],
+    killedBy: { file: 'packages/connect/test/herder/formats.slow.test.ts', title: 'loses its offset file' }
   },
   {
     name: 'connect compaction: the tasks of a deleted connector return',

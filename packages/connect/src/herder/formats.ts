@@ -7,8 +7,9 @@
 
 import { errorText } from '@odradek/base'
 import type { Connector } from '../connector.ts'
+import { type CommittedFormats, parseCommittedFormats } from '../offsets/committed-formats.ts'
 import type { SourceOffsets } from '../offsets/offset-store.ts'
-import { hasSinkOffsets } from '../offsets/sink-offsets.ts'
+import { listSinkCommits } from '../offsets/sink-offsets.ts'
 import { RestError } from '../plugins.ts'
 import { FORMATS_SETTING, NEW_CONNECTOR, type Settings } from '../settings.ts'
 import { sinkNotesOwner } from '../worker/sink-notes.ts'
@@ -18,6 +19,8 @@ type Host = Pick<TaskHost, 'world' | 'kafka' | 'worker'>
 
 const PARTITION = { subject: 'formats' }
 const EARLIER_FORMATS = '0.11'
+const EARLIER: CommittedFormats = { formats: EARLIER_FORMATS }
+const NEW: CommittedFormats = { formats: NEW_CONNECTOR[FORMATS_SETTING] }
 const LOGGER = 'org.apache.kafka.connect.runtime.AbstractHerder'
 
 const owner = (name: string): string => `odradek.formats:${name}`
@@ -48,9 +51,10 @@ export class ConnectorFormats {
 
     // Expired offsets leave no trace, so only the user can know of such an earlier run.
     const isStatedEarlier = settings[FORMATS_SETTING] === EARLIER_FORMATS
-    const isNew = !hasRun && !isStatedEarlier && !(await this.#hasOffsets(connector, settings))
-    const formats = isNew ? NEW_CONNECTOR[FORMATS_SETTING] : EARLIER_FORMATS
+    const { formats, notes = {} } = hasRun || isStatedEarlier ? EARLIER : await this.#findFormats(connector, settings)
     try {
+      for (const [subject, offset] of Object.entries(notes))
+        await this.#offsets.put(sinkNotesOwner(name), [{ partition: { subject }, offset }])
       await this.#offsets.put(owner(name), [{ partition: PARTITION, offset: { formats } }])
     } catch (error) {
       // A worker that runs only sinks may never have needed a working offset store.
@@ -66,14 +70,17 @@ export class ConnectorFormats {
     return find()
   }
 
-  async #hasOffsets(connector: Connector, settings: Settings): Promise<boolean> {
+  async #findFormats(connector: Connector, settings: Settings): Promise<CommittedFormats> {
     const { name } = settings
-    if (connector.type === 'source') return this.#offsets.offsetEntries(name).length > 0
-    if (this.#offsets.offsetEntries(sinkNotesOwner(name)).length > 0) return true
+    if (connector.type === 'source') return this.#offsets.offsetEntries(name).length > 0 ? EARLIER : NEW
+    const hasNotes = this.#offsets.offsetEntries(sinkNotesOwner(name)).length > 0
 
-    return await hasSinkOffsets(this.#host, settings).catch((error) => {
+    const commits = await listSinkCommits(this.#host, settings).catch((error) => {
+      if (hasNotes) return []
       const problem = `Cannot tell whether ${name} has run before, because its committed offsets cannot be read`
       throw new RestError(500, `${problem}: ${errorText(error)}`)
     })
+    const [committed] = commits.flatMap(({ metadata }) => parseCommittedFormats(metadata) ?? [])
+    return committed ?? (hasNotes || commits.length > 0 ? EARLIER : NEW)
   }
 }

@@ -13,6 +13,7 @@ import {
   type TopicPartitionOffset
 } from '@odradek/client'
 import { type KeyedCopy, RetriableError, type SinkRecord, type TopicProgress } from '../connector.ts'
+import { toCommittedFormats } from '../offsets/committed-formats.ts'
 import { list, type Settings } from '../settings.ts'
 import { taskConverters } from '../worker/converters.ts'
 import { BadRecordError } from '../worker/failures.ts'
@@ -33,6 +34,7 @@ const NEW_PARTITIONS_MS = 30_000
 const REFRESH_MS = 2000
 const CHECKPOINTS_MAX = 1000
 const WARNINGS_MAX = 1000
+
 const METADATA = 'odradek:'
 /** The metadata of offsets that the task has moved to the start of an intact snapshot. They have no checkpoint. */
 const RECOVERY_METADATA = 'odradek-recovery'
@@ -168,7 +170,7 @@ export class KeyedReading {
       if (checkpoint?.offset !== offset || this.#order.waitingFrom(source) !== undefined) return []
 
       const committed = this.#committed.get(topicPartitionKey(source))
-      const isStored = committed?.offset === offset && committed.metadata === formatMetadata(checkpoint)
+      const isStored = committed?.offset === offset && committed.metadata === formatMetadata(checkpoint, this.#options)
       return isStored ? [] : [{ ...source, offset }]
     })
   }
@@ -184,7 +186,7 @@ export class KeyedReading {
     this.#checkpoints.set(key, all.slice(Math.max(0, at)))
 
     const checkpoint = all[at] ?? this.losses.earlierCheckpoint(position, position.offset)
-    return { ...position, metadata: formatMetadata(checkpoint) }
+    return { ...position, metadata: formatMetadata(checkpoint, this.#options) }
   }
 
   async isInOrder(record: TopicPartition & { readonly timestamp: number | null }): Promise<boolean> {
@@ -425,8 +427,8 @@ function rethrowForSink(error: unknown): never {
   throw isTemporary(error) ? new RetriableError(error.message, { cause: error }) : error
 }
 
-const formatMetadata = ({ safeMs, isTransactional, hasMovedKeys, skips }: Checkpoint): string =>
-  METADATA + JSON.stringify({ safeMs, isTransactional, hasMovedKeys, skips })
+const formatMetadata = ({ safeMs, isTransactional, hasMovedKeys, skips }: Checkpoint, { settings }: Options): string =>
+  METADATA + JSON.stringify({ safeMs, isTransactional, hasMovedKeys, skips, ...toCommittedFormats(settings) })
 
 /** The offsets of other releases, of Java's connectors and of an operator have no such metadata. */
 function parseCheckpoint({ offset, metadata = '' }: OffsetAndMetadata): Checkpoint {

@@ -1,6 +1,6 @@
 // The offsets of a sink are those of its consumer group.
 
-import type { Admin } from '@odradek/client'
+import type { Admin, OffsetAndMetadata, TopicPartition } from '@odradek/client'
 import { RestError } from '../plugins.ts'
 import type { Settings } from '../settings.ts'
 import { createAdmin, createAdminLike, type TaskHost } from '../worker/task.ts'
@@ -16,23 +16,22 @@ const isWholeNumber = (value: unknown): boolean =>
   !Array.isArray(value) && /^\+?\d+$/.test(String(value)) && Number.isSafeInteger(Number(value))
 
 export async function listSinkOffsets(host: Host, settings: Settings): Promise<ConnectorOffset[]> {
-  return await listAndClose(createAdmin(host, settings), sinkGroupId(host, settings))
+  const committed = await listAndClose(createAdmin(host, settings), sinkGroupId(host, settings))
+  return committed.map(({ topic, partition, offset }) => ({
+    partition: { kafka_partition: partition, kafka_topic: topic },
+    offset: { kafka_offset: offset }
+  }))
 }
 
 /** Needs only the credentials and permissions of the sink's consumer. */
-export async function hasSinkOffsets(host: Host, settings: Settings): Promise<boolean> {
-  const offsets = await listAndClose(createAdminLike(host, settings, 'consumer'), sinkGroupId(host, settings))
-  return offsets.length > 0
+export async function listSinkCommits(host: Host, settings: Settings): Promise<OffsetAndMetadata[]> {
+  return await listAndClose(createAdminLike(host, settings, 'consumer'), sinkGroupId(host, settings))
 }
 
-async function listAndClose(admin: Admin, group: string): Promise<ConnectorOffset[]> {
+async function listAndClose(admin: Admin, group: string): Promise<(TopicPartition & OffsetAndMetadata)[]> {
   try {
     const found = await admin.listConsumerGroupOffsets([group])
-    const committed = [...(found.get(group)?.offsets.values() ?? [])].filter((position) => position !== null)
-    return committed.map(({ topic, partition, offset }) => ({
-      partition: { kafka_partition: partition, kafka_topic: topic },
-      offset: { kafka_offset: offset }
-    }))
+    return [...(found.get(group)?.offsets.values() ?? [])].filter((position) => position !== null)
   } finally {
     await admin.close()
   }

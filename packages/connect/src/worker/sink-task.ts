@@ -8,6 +8,7 @@ import type { Sink, SinkConnector, SinkRecord } from '../connector.ts'
 import { RetriableError } from '../connector.ts'
 import { KeyedReading, withWholeTopics } from '../keyed/keyed-reading.ts'
 import { lagMetrics, type Metric, toMetrics } from '../metrics/task-metrics.ts'
+import { toCommittedFormats, toFormatsMetadata } from '../offsets/committed-formats.ts'
 import type { Settings } from '../settings.ts'
 import { ConfigError, list, wholePattern } from '../settings.ts'
 import { workerNumber } from '../worker-settings.ts'
@@ -477,10 +478,14 @@ export class SinkTask implements RunningTask {
     const positions = new Map(this.#consumer.consumedOffsets().map((each) => [topicPartitionKey(each), each.offset]))
     const isConsumed = (next: PartitionOffset) => next.offset <= (positions.get(topicPartitionKey(next)) ?? -1)
 
+    const formats = toCommittedFormats(this.#settings, this.#sink)
     const offsets = flushed
       .filter((next) => isConsumed(next) && this.#delivered.has(topicPartitionKey(next)))
       .map((next) => ({ ...next, offset: this.#sink?.heldFrom?.(next) ?? next.offset }))
-      .map((next) => this.#keyed?.withMetadata(next) ?? next)
+      .map(
+        (next) =>
+          this.#keyed?.withMetadata(next) ?? (formats ? { ...next, metadata: toFormatsMetadata(formats) } : next)
+      )
     for (const { offset } of offsets) assert(Number.isSafeInteger(offset) && offset >= 0, 'heldFrom returns an offset')
     return offsets
   }

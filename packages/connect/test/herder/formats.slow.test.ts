@@ -14,6 +14,8 @@ const OFFSETS = {
   sink: [{ partition: { kafka_topic: 'in', kafka_partition: 0 }, offset: { kafka_offset: 0 } }]
 }
 
+const NOTES = { folder: { isExact: true } }
+
 async function startWorker(workers: Workers, mode: string) {
   await workers.cluster.admin.createTopics([{ name: 'in' }])
   const worker = await (mode === 'standalone'
@@ -87,3 +89,36 @@ for (const type of ['source', 'sink'] as const) {
     assert.equal(isNew(worker), false)
   })
 }
+
+for (const isUpsert of [false, true])
+  scenario(
+    `a new ${isUpsert ? 'upsert ' : ''}sink stays new when its worker loses its offset file`,
+    async (workers, cluster) => {
+      await cluster.admin.createTopics([{ name: 'in' }])
+      await cluster.kafka.producer().send('in', { key: 'k', value: 'v' })
+      const starts: unknown[] = []
+      const connector: Connector = {
+        ...COMMON,
+        type: 'sink',
+        name: 'noting-sink',
+        keyedCopy: () => (isUpsert ? { appliesTombstones: true } : undefined),
+        async open({ settings, notes }) {
+          starts.push([isNewConnector(settings), await notes?.get('folder')])
+          return { write() {}, formatNotes: isUpsert ? undefined : NOTES }
+        }
+      }
+
+      for (let run = 0; run < 2; run++) {
+        const worker = await workers.standalone({}, { load: async () => new Map(), write: async () => {} })
+        worker.herder.options.plugins.add(connector)
+        const config = { 'connector.class': 'noting-sink', topics: 'in' }
+        assert.equal(await worker.ask('PUT /connectors/c/config', config), 201)
+        await cluster.sleep(20_000)
+        await worker.herder.stop()
+      }
+      assert.deepEqual(starts, [
+        [true, undefined],
+        [true, isUpsert ? undefined : NOTES.folder]
+      ])
+    }
+  )

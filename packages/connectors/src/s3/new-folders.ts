@@ -1,7 +1,15 @@
 // A folder keeps the formats of its files. A new connector gets exact decimals and times only if its folders are empty
 // when it first starts, and records that in its notes.
 
-import { isNewConnector, list, RetriableError, type Settings, type SinkContext, sleep } from '@odradek/connect'
+import {
+  isNewConnector,
+  list,
+  RetriableError,
+  type Settings,
+  type Sink,
+  type SinkContext,
+  sleep
+} from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { TIME_TYPES } from '../formats/time-types.ts'
 import { Retries } from '../retries.ts'
@@ -30,6 +38,11 @@ export async function folderDefaults(world: World, bucket: SinkBucket, context: 
   }
   return note.isExact === true ? NEW_FOLDER_DEFAULTS : {}
 }
+
+/** The note that led to these results of `folderDefaults`. */
+export const toFormatNotes = (defaults: Settings): Sink['formatNotes'] => ({
+  [NOTE]: { isExact: TIME_TYPES in defaults }
+})
 
 async function areFoldersEmpty(bucket: SinkBucket, settings: Settings): Promise<boolean> {
   // With a pattern or a transform, any topic's folder may be written.

@@ -20,7 +20,7 @@ import { openBucket, type SinkBucket } from './bucket.ts'
 import { withCompanions } from './companions.ts'
 import { type Conversion, findConversion } from './compatibility.ts'
 import { readCredentialsOptions } from './credentials.ts'
-import { folderDefaults } from './new-folders.ts'
+import { folderDefaults, toFormatNotes } from './new-folders.ts'
 import { type FileType, PartitionFiles } from './partition-files.ts'
 import { type Layout, partitionerLayout, RELATIVE_FOLDER } from './partitioner.ts'
 import { checkStore, confluentClass, ownClass, readClassName, readLimits, s3Settings } from './settings.ts'
@@ -56,7 +56,9 @@ export function s3Sinks(world: World, version: string): SinkConnector[] {
         const format = await createFormat()
         const layout = createLayout(settings, clock, format.extension)
         const sink = new S3Sink({ sinkClass, settings, reject, log, bucket, clock, format, layout })
-        return Object.assign(sink, { takesMicroseconds: TIME_TYPES in defaults && allowsMicroseconds(settings) })
+        const takesMicroseconds = TIME_TYPES in defaults && allowsMicroseconds(settings)
+        const formatNotes = sinkClass === ownClass ? toFormatNotes(defaults) : undefined
+        return Object.assign(sink, { takesMicroseconds, formatNotes })
       }
     })
   )

@@ -1,6 +1,8 @@
 // The worker's record that a connector is new, and the S3 sink's note that its folder was empty. Without them, these
-// sinks would look like those of 0.11 after an upgrade, because they have offsets and files.
+// sinks would look like those of 0.11 after an upgrade, because they have offsets and files. Their committed offsets
+// repeat both facts.
 import assert from 'node:assert/strict'
+import { rmSync } from 'node:fs'
 import { eventually } from '@odradek/testkit'
 import type { HttpRequest } from '@odradek/world'
 import { archived } from '../archive.ts'
@@ -24,14 +26,20 @@ const CONNECTORS = {
 }
 const SCHEMA = { type: 'bytes', name: 'org.apache.kafka.connect.data.Decimal', parameters: { scale: '2' } }
 
-export const newConnectors = MODES.map((mode) =>
+const SETUPS: readonly { name: string; mode: Mode; losesOffsetFile?: boolean }[] = [
+  ...MODES.map((mode) => ({ name: `${mode}-new-connectors`, mode })),
+  { name: 'committed-formats', mode: 'standalone', losesOffsetFile: true }
+]
+
+export const newConnectors = SETUPS.map(({ name, mode, losesOffsetFile }) =>
   archived({
-    name: `${mode}-new-connectors`,
+    name,
     title: 'a connector that was new keeps its formats, although it now has offsets and files',
 
     async record() {
       await using node = await startNode({ dataDir: 'data', topics: ['prices'] })
       await assertFormats(node, mode, ['used'])
+      if (losesOffsetFile) rmSync('offsets')
     },
 
     async verify() {
