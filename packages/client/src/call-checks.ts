@@ -37,9 +37,11 @@ export function checkCalls<C extends object>(
 ): void {
   for (const [method, [count, options, lists]] of Object.entries(calls) as [string, AnyCall][]) {
     const original = Reflect.get(prototype, method) as (...args: unknown[]) => unknown
+    const listFields = Object.entries(lists ?? {})
+    const what = `${method}()`
     const checked = function (this: C, ...args: unknown[]): unknown {
       try {
-        for (const [index, fields] of Object.entries(lists ?? {})) requireList(method, args[Number(index)], fields)
+        for (const [index, fields] of listFields) requireList(method, args[Number(index)], fields)
         // Each call of an invalid handler would fail, and its records would be discarded as dead letters.
         if ((method === 'run' || method === 'runBatch') && typeof args[1] !== 'function')
           throw invalidConfig(
@@ -52,9 +54,9 @@ export function checkCalls<C extends object>(
           lists?.[count - 1] === undefined &&
           !(method === 'poll' && typeof last === 'number')
         ) {
-          requireNames(`${method}()`, last, options)
-          args[count - 1] = withTimeouts(`${method}()`, last as object)
-          requireChoices(`${method}()`, last as object)
+          requireNames(what, last, options)
+          args[count - 1] = withTimeouts(what, last as object)
+          requireChoices(what, last as object)
         }
         return original.apply(this, args)
       } catch (error) {
@@ -108,10 +110,10 @@ export function withTimeouts<O extends object>(what: string, options: O, names =
  * The allowed values of these options. A typo would otherwise select the default silently, which finishes records too
  * early or returns aborted records.
  */
-const choices = { ack: ['auto', 'manual'], isolationLevel: ['read_uncommitted', 'read_committed'] }
+const choices = Object.entries({ ack: ['auto', 'manual'], isolationLevel: ['read_uncommitted', 'read_committed'] })
 
 function requireChoices(what: string, options: object): void {
-  for (const [name, values] of Object.entries(choices)) {
+  for (const [name, values] of choices) {
     const value = Reflect.get(options, name) ?? values[0]
     if (!values.includes(value))
       throw invalidConfig(`${what}: ${name} must be ${values.join(' or ')}, not ${quoted(value)}`)
