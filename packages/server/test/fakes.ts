@@ -101,7 +101,10 @@ export function fakeParent(t: TestContext) {
   const { connected, send, disconnect } = process
   Object.assign(process, {
     connected: true,
-    send: (message: unknown) => sent.push(message),
+    send(message: unknown, onSent?: unknown) {
+      sent.push(message)
+      if (typeof onSent === 'function') onSent()
+    },
     disconnect: () => sent.push('disconnect')
   })
   t.after(() => void Object.assign(process, { connected, send, disconnect }))

@@ -124,7 +124,7 @@ test('a service ignores signals to its process group, and exits only after its s
   assert.equal(sent.length, 0)
   closed.resolve()
   await turn()
-  assert.deepEqual(sent, ['exit 0'])
+  assert.deepEqual(sent, [{ isClosed: true }, 'exit 0'])
 })
 
 for (const isStuck of [false, true]) {

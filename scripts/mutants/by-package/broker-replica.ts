@@ -112,14 +112,14 @@ export const brokerReplicaMutants: readonly Mutant[] = [
     name: 'a formerly compacted leader does not report its removals',
     breaks: 'O4',
     file: 'packages/broker/src/replica/compaction-report.ts',
-    edits: [[' && state.removals.id === 0', '']],
+    edits: [[' || state.removals.id !== 0', '']],
     killedBy: { file: 'packages/broker/test/replica/compaction-guard.test.ts', title: 'removals still count' }
   },
   {
     name: 'a formerly compacted leader does not report its successors',
     breaks: 'O4',
     file: 'packages/broker/src/replica/compaction-report.ts',
-    edits: [[' && state.successors.endOffset === 0', '']],
+    edits: [[' || state.successors.endOffset !== 0', '']],
     killedBy: { file: 'packages/broker/test/replica/recopy.test.ts', title: 'successors still count' }
   },
   {

@@ -314,13 +314,6 @@ export const DIFFERENCES: readonly Entry[] = [
     example: generateScenario(652, 'recommended')
   },
   {
-    reason: 'A consumer that shares its process can still have a backlog when its topic is deleted.',
-    names: /^missing records of/,
-    applies: (scenario) =>
-      sharesBusyProcess(scenario) && hasStep(scenario, 'burst') && hasStep(scenario, 'recreateTopic'),
-    example: generateScenario(382, 'recommended')
-  },
-  {
     reason: 'A consumer that keeps exiting closes sooner beside a busy one, so it runs more often and gets further.',
     names: /^(repeated records|bytes received by program)/,
     applies: (scenario, outcome, old) =>

@@ -54,6 +54,7 @@ export function refusePipelines(source: AsyncIterable<unknown>, { ack }: Pick<St
   const iterateUnlessWrapped = (): AsyncIterator<unknown> => {
     const trace = { stack: '' }
     Error.captureStackTrace(trace, iterateUnlessWrapped)
+    // Foreign text: the names of Node's modules.
     if (STREAM_WRAPPER.test(String(trace.stack).split('\n')[1] ?? '')) rejectReadAhead()
     return iterate.call(source)
   }
