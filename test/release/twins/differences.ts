@@ -2,6 +2,7 @@
 // default has the old value as its remedy, which is also the upgrade step in the changelog.
 import type { Entry } from './entry.ts'
 import { generateScenario } from './generate.ts'
+import { BACKLOG_MS } from './play/other-work.ts'
 import { isStateful } from './programs/streams.ts'
 import { DAY, hasStep, hasTransactions, type Outcome, type Scenario, SECOND } from './scenario.ts'
 import { EAGER_CLEANING } from './settings.ts'
@@ -47,6 +48,7 @@ const waitsOnlyForRestarts = (outcome: Outcome, old: Outcome): boolean =>
   )
 
 const EAGER_TABLE = { ...EAGER_CLEANING, 'cleanup.policy': 'compact' }
+const LONGEST_DELIVERY = 'ms of the longest delivery'
 const MISSING_INPUT = 'error of program: UNKNOWN_TOPIC_OR_PARTITION'
 const LATE_RECORD = /^warning of program: ID skips .* its window/
 const DEFERRED_REBUILD = /^warning of program: The brokers removed records of ref before they were read/
@@ -211,9 +213,10 @@ export const DIFFERENCES: readonly Entry[] = [
   {
     reason: 'A Streams table stops its application if compaction has removed a tombstone that it had not read.',
     names: /./,
-    applies: ({ program }, outcome) =>
+    applies: ({ program, topics }, outcome) =>
       program.kind === 'streams' &&
       program.joins === 'table' &&
+      topics.ref?.hasTombstones === true &&
       hasAmount(outcome, /^error of program: STATE_STORE_FAILED/),
     remedy: { acceptStateLoss: ['ref:deleted-records'] },
     example: {
@@ -283,7 +286,8 @@ export const DIFFERENCES: readonly Entry[] = [
     reason: 'Streams starts with a recreated input, so it meets faults that the old release spent in its refusal.',
     names:
       /^(rebuilds of|restored records|warning of program: (ID Uncommitted records|The group app waits for another))/,
-    applies: (_, outcome, old) => (outcome['observed refusals'] ?? 0) < (old['observed refusals'] ?? 0),
+    applies: (scenario, outcome, old) =>
+      hasStep(scenario, 'recreateTopic') && (outcome['observed refusals'] ?? 0) < (old['observed refusals'] ?? 0),
     example: generateScenario(81, 'recommended')
   },
   {
@@ -310,7 +314,8 @@ export const DIFFERENCES: readonly Entry[] = [
   {
     reason: 'Two busy consumers share their process, so the one that starved the other takes longer for a backlog.',
     names: /^ms of the longest delivery/,
-    applies: sharesBusyProcess,
+    applies: (scenario, outcome, old) =>
+      sharesBusyProcess(scenario) && (outcome[LONGEST_DELIVERY] ?? 0) <= (old[LONGEST_DELIVERY] ?? 0) + BACKLOG_MS,
     example: generateScenario(652, 'recommended')
   },
   {

@@ -50,6 +50,12 @@ test('a release that misses fewer records may have a higher result, but not a lo
   assert.deepEqual([find(1, 6), find(1, 4), find(2, 6)], [0, 1, 1])
 })
 
+test('missing history is not worse as long as the backlog of jobs covers it', () => {
+  const old = [{ 'missing history of a': 3, 'lag in jobs': 10 }]
+  const find = (count: number) => findWorse({ old, new: [{ 'missing history of a': count, 'lag in jobs': 10 }] }).length
+  assert.deepEqual([find(10), find(11)], [0, 1])
+})
+
 test('an amount without a measure is an error', () => {
   assert.throws(() => findWorse({ old: [{ lost: 1 }], new: [{}] }), /No measure/)
 })

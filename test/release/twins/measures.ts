@@ -67,10 +67,12 @@ export function findWorse(plays: Plays): Finding[] {
   const rank = (name: string) => MEASURES.indexOf(findMeasure(name))
 
   // Workers continue during the inspection, whose length varies. The lag and the counts cover an unfinished backlog.
-  const hasBacklog = [...plays.old, ...plays.new].every((outcome) => (outcome['lag in jobs'] ?? 0) > 0)
+  const isInBacklog = (name: string) =>
+    name.startsWith('missing history') &&
+    [...plays.old, ...plays.new].every((outcome) => (outcome['lag in jobs'] ?? 0) >= (outcome[name] || 1))
 
   return names
-    .filter((name) => !(hasBacklog && name.startsWith('missing history')))
+    .filter((name) => !isInBacklog(name))
     .sort((left, right) => rank(left) - rank(right))
     .flatMap((name) => {
       const { exceeds, mustBeEqual } = findMeasure(name)
