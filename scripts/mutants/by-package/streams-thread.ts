@@ -77,7 +77,7 @@ export const streamsThreadMutants: readonly Mutant[] = [
     name: 'restricted: a running task skips deleted records silently',
     breaks: 'the loss of unprocessed records of a repartition topic is reported',
     file: 'packages/streams/src/thread/stream-thread.ts',
-    edits: [['this.#losses.onOutOfRange(position)', '']],
+    edits: [['this.#losses.onOutOfRange(position)', 'true']],
     killedBy: {
       file: 'packages/streams/test/retention/repartitions.sim.ts',
       title: 'records that expire from a repartition topic ahead of a running task'

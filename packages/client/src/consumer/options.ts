@@ -50,9 +50,9 @@ export interface ConsumerOptions<K = Buffer, V = Buffer> extends Omit<ClientOpti
   readonly decompressedBytesMax?: number
   /**
    * Called when a position is out of range, for example because of retention, before `auto.offset.reset` applies. It
-   * replaces the warning about deleted records, and must not throw.
+   * replaces the warning about deleted records, unless it returns `false`. It must not throw.
    */
-  readonly onOffsetReset?: (position: TopicPartitionOffset) => void
+  readonly onOffsetReset?: (position: TopicPartitionOffset) => unknown
   /**
    * Makes the consumer a member of a streams group (KIP-1071), for `@odradek/streams`: the group assigns the tasks of
    * the application.
@@ -71,7 +71,7 @@ export interface ConsumerInit {
   readonly prefetchBytes?: number
   readonly decompressedBytesMax?: number
   readonly streamsApplication?: StreamsApplication
-  readonly onOffsetReset?: (position: TopicPartitionOffset) => void
+  readonly onOffsetReset?: (position: TopicPartitionOffset) => unknown
   readonly deadLetters?: () => DeadLetterSender
 }
 

@@ -105,7 +105,7 @@ export class SinkTask implements RunningTask {
       'allow.auto.create.topics': true,
       ...(copy === undefined ? given : withWholeTopics(given, settings)),
       'enable.auto.commit': false,
-      onOffsetReset: (position) => this.#keyed?.losses.onReset(position)
+      onOffsetReset: copy && ((position) => this.#keyed?.losses.onReset(position))
     })
     this.#keyed =
       copy &&

@@ -785,3 +785,17 @@ scenario('a sink skips aborted records, and reports a transaction that keeps it 
   assert.equal(bench.machine.warnings.length, 1)
   assert.match(bench.machine.warnings[0], /in-0 has waited at offset 1 .* transaction is still open/)
 })
+
+scenario('a sink warns of records that were deleted before it read them', async (bench, cluster) => {
+  const first = await start(bench, ['1'])
+  await untilCommitted(bench, 1)
+  await first.task.stop()
+  await send(bench, '2', '3', '4')
+  await cluster.admin.deleteRecords([{ topic: 'in', partition: 0, beforeOffset: 3 }])
+
+  const { writtenValues } = await start(bench, [])
+  await untilCommitted(bench, 4)
+  assert.deepEqual(writtenValues(), [4])
+  assert.equal(bench.machine.warnings.length, 1)
+  assert.match(bench.machine.warnings[0], /Offsets 1 to 2 of in-0 were deleted/)
+})

@@ -21,9 +21,13 @@ export class RepartitionLosses {
     this.#isInternal = isInternal
   }
 
-  onOutOfRange(position: Position): void {
+  /** Returns false for an input topic, of whose deleted records the consumer warns. */
+  onOutOfRange(position: Position): boolean {
+    if (!this.#isInternal(position.topic)) return false
+
     const key = partitionKey(position.topic, position.partition)
-    if (this.#isInternal(position.topic) && !this.#unchecked.has(key)) this.#unchecked.set(key, position)
+    if (!this.#unchecked.has(key)) this.#unchecked.set(key, position)
+    return true
   }
 
   /** Rejects for a loss that is not accepted. Call it before records or positions after a reset are used. */

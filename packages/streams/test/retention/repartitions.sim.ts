@@ -70,6 +70,21 @@ scenario('records that expire from a repartition topic ahead of a running task n
   await assertLossStops(months, streams)
 })
 
+scenario('records that are deleted from an input before they are processed cause one warning', async (months) => {
+  const first = await months.start(program, LIMITED)
+  await months.send('till', 'sale')
+  await first.close()
+  await months.send('till', 'deleted')
+  await months.cluster.admin.deleteRecords([{ topic: 'in', partition: 0, beforeOffset: 2 }])
+  await months.send('till', 'later')
+
+  await months.start(program, LIMITED)
+  await months.cluster.sleep(2000)
+  assert.deepEqual(await months.cluster.values('out'), ['sale', 'later'])
+  assert.equal(months.warnings.length, 1)
+  assert.match(months.warnings[0], /^Offsets 1 to 1 of in-0 were deleted/)
+})
+
 for (const [guarantee, options] of Object.entries({ at_least_once: atLeastOnce, exactly_once_v2: exactlyOnce })) {
   scenario(`the expiry of processed records is quiet: ${guarantee}`, async (months) => {
     const first = await months.start(program, { ...LIMITED, ...options })

@@ -33,7 +33,7 @@ export interface PositionsOptions {
   readonly isReady: () => boolean
   readonly onReady: () => void
   readonly refresh: (topic: string) => void
-  readonly onReset?: (position: TopicPartitionOffset) => void
+  readonly onReset?: (position: TopicPartitionOffset) => unknown
   readonly onError: (error: KafkaError, isCurrent?: () => boolean) => void
 }
 
@@ -173,9 +173,7 @@ export class Positions {
       const { topic, partition, key, fetchOffset: offset } = state
       const message = `${key} has no offset ${offset}, so its position is reset (auto.offset.reset is ${strategy.kind})`
       this.#logInfo(message)
-      const notify = async () => this.#options.onReset?.({ topic, partition, offset })
-      notify().catch((error) => warnAsConsumer(this.#options.cluster, 'onOffsetReset threw', error))
-      this.#resetInvalid(state, strategy)
+      this.#resetInvalid(state, strategy, this.#notifyReset({ topic, partition, offset }))
       // Limits repeated requests to a broker that finds every position out of range.
       this.#retryLater([state])
       return
@@ -188,22 +186,37 @@ export class Positions {
     )
   }
 
+  /** Returns true if the application reports deleted records itself. */
+  #notifyReset(position: TopicPartitionOffset): boolean {
+    const { cluster, onReset } = this.#options
+    const warn = (error: unknown): void => warnAsConsumer(cluster, 'onOffsetReset threw', error)
+    try {
+      const result = onReset?.(position)
+      Promise.resolve(result).catch(warn)
+      return onReset !== undefined && result !== false
+    } catch (error) {
+      warn(error)
+      return false
+    }
+  }
+
   /** Resets a position that the log does not have. A seek beyond the end is a way to skip records on purpose. */
-  #resetInvalid(state: PartitionState, strategy: ResetStrategy): void {
+  #resetInvalid(state: PartitionState, strategy: ResetStrategy, isReported = false): void {
     const previous = state.position.offset
     const isCommitted = this.#committedVersions.get(state) === state.version
     const reportSkipped = this.#options.warnings?.watch(state, strategy.kind, previous)
     const triesLogStart = strategy.kind === 'latest' && this.resumesAtLogStart
     state.requestReset(triesLogStart ? { kind: 'earliest', onlyAbove: previous } : strategy, (offset) => {
-      if (state.reset?.kind === 'earliest') this.#reportDeleted(state, { from: previous, to: offset })
-      else if (isCommitted || offset > previous) reportSkipped?.(offset)
+      if (state.reset?.kind === 'earliest') {
+        if (!isReported) this.#reportDeleted(state, { from: previous, to: offset })
+      } else if (isCommitted || offset > previous) reportSkipped?.(offset)
     })
   }
 
   /** A reader without a group that asks for `earliest` wants whatever the log still has. */
   #reportDeleted({ key }: PartitionState, { from, to }: { from: number; to: number }): void {
-    const { cluster, offsets, onReset } = this.#options
-    if (to <= from || onReset !== undefined || (offsets === undefined && !this.resumesAtLogStart)) return
+    const { cluster, offsets } = this.#options
+    if (to <= from || (offsets === undefined && !this.resumesAtLogStart)) return
     warnAsConsumer(
       cluster,
       `Offsets ${from} to ${to - 1} of ${key} were deleted before this consumer read them. It continues at offset ${to}. If they held records that it needs, raise the retention of the topic`
