@@ -34,7 +34,10 @@ export const brokerLifecycleMutants: readonly Mutant[] = [
     breaks: 'X4',
     file: 'packages/broker/src/lifecycle/isolation.ts',
     edits: [['this.#sinceReturnMs = 0', 'void 0']],
-    killedBy: { file: 'test/cluster/shapes/rules.sim.ts', title: 'a coordinator whose host flaps keeps its clients' },
+    killedBy: {
+      file: 'packages/broker/test/lifecycle/isolation.test.ts',
+      title: 'an isolated broker keeps its clients for a while'
+    },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
   },
   {
