@@ -1,9 +1,15 @@
 // Applies `task.timeout.ms` to a thread's failures. A process that was suspended has not been retrying, so a timer
 // checks that the process was running when the timeout ended.
+import { KafkaError } from '@odradek/client'
 import type { TimerHandle, World } from '@odradek/world'
 
 /** A timer that is later than this, beyond the application's synchronous calls, shows a suspension. */
 const LATE_MS_MAX = 10_000
+
+/** Whether the brokers cannot be reached. A new process could not work either, so such a failure restarts the timeout. */
+export function isClusterOutage(error: unknown): boolean {
+  return error instanceof KafkaError && (error.code === 'BROKER_NOT_AVAILABLE' || isClusterOutage(error.cause))
+}
 
 export class RetryTimeout {
   readonly #world: World

@@ -190,3 +190,21 @@ scenario('an unreachable cluster is not a stall', async (app, cluster) => {
   assert.equal(streams.health().isReachable, false)
   await streams.close({ timeoutMs: 0 })
 })
+
+scenario(
+  'an exactly-once application outlasts task.timeout.ms while no broker responds',
+  async (app, cluster) => {
+    const streams = await app.start({ ...exactlyOnce, taskTimeoutMs: 30_000, commitIntervalMs: 1000 })
+    await app.process('a')
+    {
+      using _ = cluster.cutOff('a')
+      await cluster.sleep(240_000)
+    }
+    assert.equal(streams.error, undefined)
+
+    await app.send('b')
+    await app.untilCommitted(2)
+    assert.deepEqual(await cluster.values('out'), ['a', 'ab'])
+  },
+  { settings: { 'log.retention.ms': '-1' } }
+)

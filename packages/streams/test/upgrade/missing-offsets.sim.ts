@@ -261,6 +261,8 @@ scenario('an idle member of a streams group commits its offsets again every hour
 })
 
 scenario('a source that starts at the end misses no record of a partition that was quiet', async (shop) => {
+  // A task that feeds a repartition topic commits its positions anyway.
+  shop.repartition = undefined
   await shop.sell(1)
   await shop.run({}, 'latest')
   await shop.sell(1)
