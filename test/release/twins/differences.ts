@@ -50,6 +50,7 @@ const waitsOnlyForRestarts = (outcome: Outcome, old: Outcome): boolean =>
 const EAGER_TABLE = { ...EAGER_CLEANING, 'cleanup.policy': 'compact' }
 const LONGEST_DELIVERY = 'ms of the longest delivery'
 const MISSING_INPUT = 'error of program: UNKNOWN_TOPIC_OR_PARTITION'
+const DELETED_INPUT = /^warning of program: Offsets N to N of ID were deleted before this consumer read them/
 const LATE_RECORD = /^warning of program: ID skips .* its window/
 const DEFERRED_REBUILD = /^warning of program: The brokers removed records of ref before they were read/
 
@@ -198,6 +199,22 @@ export const DIFFERENCES: readonly Entry[] = [
     }
   },
   {
+    reason:
+      'An aborted Streams transaction has no output, and cannot be repeated once retention has deleted its input.',
+    names: /^missing outputs/,
+    applies: (scenario, outcome) =>
+      becomesExactlyOnce(scenario) && hasStep(scenario, 'freeze') && hasAmount(outcome, DELETED_INPUT),
+    remedy: { processingGuarantee: 'at_least_once' },
+    example: generateScenario(244, 'same')
+  },
+  {
+    reason: 'In a long outage, an exactly-once application waits for a producer id instead of polling.',
+    names: /^warning of program: (No poll for max.poll.interval.ms|The coordinator could not be notified)/,
+    applies: (scenario) => becomesExactlyOnce(scenario) && hasStep(scenario, 'killBroker'),
+    remedy: { processingGuarantee: 'at_least_once' },
+    example: generateScenario(248, 'same')
+  },
+  {
     reason: 'Streams refuses to start with state but without offsets, until the operator has set them.',
     names: /^(error of program: ILLEGAL_STATE|warning of program: The application app stops|ms |missing committed)/,
     applies: (scenario, outcome, old) =>
@@ -341,7 +358,7 @@ export const DIFFERENCES: readonly Entry[] = [
   },
   {
     reason: 'A consumer warns when the log no longer has the offsets from which it resumes.',
-    names: /^warning of program: Offsets N to N of ID were deleted before this consumer read them/,
+    names: DELETED_INPUT,
     applies: (_, outcome) => hasAmount(outcome, /^result: log start/),
     example: {
       program: { kind: 'consumer', settings: { autoOffsetReset: 'earliest' } },
