@@ -13,7 +13,8 @@ export const storageJournalMutants: readonly Mutant[] = [
     breaks: 'D2',
     file: REPLAY,
     edits: [['  await file.sync()\n', '']],
-    ...MODEL
+    ...MODEL,
+    killedBy: { ...MODEL.killedBy, title: 'the replay syncs the segments' }
   },
   {
     name: 'journal: the replay removes the journal first',

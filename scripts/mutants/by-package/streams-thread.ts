@@ -150,8 +150,8 @@ export const streamsThreadMutants: readonly Mutant[] = [
     file: 'packages/streams/src/thread/thread-tasks.ts',
     edits: [['if (!hasOffsets)', 'if (false)']],
     killedBy: {
-      file: 'packages/streams/test/retention/changelogs.sim.ts',
-      title: 'state whose committed offsets have expired is refused'
+      file: 'packages/streams/test/upgrade/missing-offsets.sim.ts',
+      title: 'the refusal lists the repartition topics'
     },
     simulation: 'packages/streams/test/retention/pauses.sim.ts'
   },

@@ -377,6 +377,21 @@ test('the records of a topic that another program has recreated are neither repl
   })
 })
 
+test('the replay syncs the segments before it removes the journal', async () => {
+  await simulate({ seed: 1 }, async (sim) => {
+    const { node, logs, write } = await warmLogs(sim, 2)
+    await write('c')
+    cutPower(node, logs)
+
+    const world = node.restart()
+    let isOpen = false
+    void openManager(world, { config: SYNC }).then(() => (isOpen = true))
+    await sim.run({ until: () => journals(node).length === 0 })
+    assert.deepEqual([isOpen, ...logs.map((log) => isSynced(node, log))], [false, true, true])
+    await sim.run({ until: () => isOpen })
+  })
+})
+
 test('the replay leaves no hole in a segment that has lost synced bytes', async () => {
   await simulate({ seed: 1 }, async (sim) => {
     const { node, logs, write } = await warmLogs(sim, 2)
