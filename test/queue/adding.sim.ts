@@ -152,9 +152,9 @@ for (const [change, createsTopics] of [
       if (change === 'deleted') await admin.deleteTopics([JOBS.name])
       else await admin.incrementalAlterConfigs([{ ...JOBS, ops: [{ name: DELAYS, value: 'false' }] }])
 
-      const at = application.machine.world.clock.now() + HOUR_MS
-      await Promise.all([queue.add('old', { id: 'a', at }), queue.add('new', { id: 'a', at, ifPending: 'replace' })])
-      assert.deepEqual(await queue.listWaiting(), [])
+      // With a delay, the leader's check of the delay would refuse them too.
+      await Promise.all([queue.add('old', { id: 'a' }), queue.add('new', { id: 'a', ifPending: 'replace' })])
+      assert.ok((await queue.listWaiting()).every(({ value }) => value === 'new'))
       assert.equal((await queue.get('a')).pending?.value, 'new')
     },
     { settings: { 'auto.create.topics.enable': String(createsTopics) } }

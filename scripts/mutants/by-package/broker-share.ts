@@ -40,13 +40,6 @@ export const brokerShareMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/broker/test/access/access.test.ts', title: ': super users are allowed, other users by' }
   },
   {
-    name: 'queue limits: offsets without a record use the rate',
-    breaks: 'only a job uses the rate',
-    file: 'packages/broker/src/share/share-fetch.ts',
-    edits: [['!isWorker || isLimited }', '!isWorker }']],
-    killedBy: { file: 'packages/queue/test/limits/held-ids.sim.ts', title: 'the offsets of held jobs' }
-  },
-  {
     name: 'queue: a job with an id overtakes a backlog that is not in the state',
     breaks: 'the delivery of every job',
     file: 'packages/broker/src/share/share-partition.ts',

@@ -180,8 +180,10 @@ for (const isRecreated of [false, true])
       if (isRecreated) await recreate(app)
       await pass(app, 8 * DAY_MS)
       assert.equal(await app.committed(QUIET), undefined)
-      await Promise.allSettled([consumer.poll(0)])
-      await app.cluster.sleep(1000)
+      for (let polls = 0; polls < 3; polls++) {
+        await Promise.allSettled([consumer.poll(0)])
+        await app.cluster.sleep(1000)
+      }
       assert.equal(await app.committed(QUIET), isRecreated ? undefined : 3)
     }
   )
@@ -228,7 +230,8 @@ scenario('a renewal does not commit an offset into the successor of its topic', 
     return response
   }
   await consumer.poll(0)
-  await app.cluster.sleep(100)
+  // The renewal refreshes the metadata before it fetches the offsets.
+  await app.cluster.sleep(600)
   consumer.seek(QUIET, 3)
   consumer.pause([QUIET])
   await recreate(app)

@@ -67,17 +67,20 @@ scenario('behind a rate, a job can be replaced, and the kinds alternate', async 
 scenario(
   'a job that is released for the last place gets that place',
   async ({ cluster, queue, runs, work }) => {
-    await queue.setLimits({ rate: { jobs: 1, perMs: 10_000 } })
+    // A fetch under a rate first stores its usage, which takes as long as the release.
+    await queue.setLimits({ concurrency: 1 })
     work(1)
     work(1)
     await cluster.sleep(8000)
-    for (let round = 0; round < 3; round++) {
-      await queue.addMany([...ordinary(1), ...named(1)])
-      await cluster.sleep(2000)
-      assert.equal((await queue.get('0')).isRunning, false)
-      await cluster.sleep(20_000)
+
+    // The ordinary job arrives at each moment of the release.
+    for (let delayMs = 0; delayMs < 4; delayMs++) {
+      await Promise.all([queue.addMany(named(1)), cluster.sleep(delayMs).then(() => queue.addMany(ordinary(1)))])
+      await cluster.sleep(500)
+      assert.equal((await queue.get('0')).isRunning, runs.at(-1) === 'reminder')
+      await cluster.sleep(5000)
     }
-    assert.equal(runs.length, 6)
+    assert.equal(runs.length, 8)
   },
   { brokers: 3 }
 )
