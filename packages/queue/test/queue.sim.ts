@@ -645,7 +645,8 @@ scenario('each attempt gets a new value, and a job that JSON would empty is not 
       value.items = []
       throw new Error('no')
     },
-    { attempts: 3 }
+    // The attempt after an outage reuses the record, whereas a retry is fetched again.
+    { attempts: 2, isOutage: () => seen.length === 1 }
   )
   await sleep(30_000)
   assert.deepEqual(seen, [['tea'], ['tea'], ['tea']])

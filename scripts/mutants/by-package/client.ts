@@ -36,8 +36,8 @@ export const clientMutants: readonly Mutant[] = [
     file: 'packages/client/src/network/metadata-loader.ts',
     edits: [['load.wants.allowAutoTopicCreation === wants.allowAutoTopicCreation', 'load !== undefined']],
     killedBy: {
-      file: 'packages/client/test/producer/topic-settings.slow.test.ts',
-      title: 'a send creates a declared topic with its config'
+      file: 'packages/client/test/network/metadata-loader.test.ts',
+      title: 'waiting loads share a request only if'
     }
   },
   {
@@ -57,7 +57,7 @@ export const clientMutants: readonly Mutant[] = [
     edits: [['this.#held.add(record.topic)', 'return']],
     killedBy: {
       file: 'packages/client/test/producer/topic-settings.slow.test.ts',
-      title: 'a future deliverAt is rejected until'
+      title: 'a list with a refused deliverAt'
     }
   },
   {

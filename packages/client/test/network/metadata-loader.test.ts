@@ -39,3 +39,31 @@ test('while the same broker keeps failing, the other brokers are asked in turn',
     assert.deepEqual(askedPorts, [2, 3, 4, 2, 1])
   })
 })
+
+test('waiting loads share a request only if they agree on auto-creation', async () => {
+  await simulate({ seed: 1 }, async (sim) => {
+    const brokers = [{ nodeId: 1, host: 'broker', port: 1, rack: null }]
+    const asked: string[] = []
+    const send = (_request, _response, { topics, allowAutoTopicCreation }) => {
+      asked.push(`${topics.map(({ name }) => name)} ${allowAutoTopicCreation}`)
+      return MetadataResponse.create({ brokers })
+    }
+    const loader = new MetadataLoader(
+      partial<LoaderOptions>({
+        world: sim.node('client').world,
+        pool: { rank: () => 0, isSilent: () => false, get: () => ({ send, versionFor: () => 12 }) },
+        silentAddresses: new Set(),
+        timeoutMs: 1000,
+        closing: new AbortController().signal,
+        known: () => ({ ...emptyMetadata, nodes: toNodes(brokers) }),
+        onLoaded: () => {}
+      })
+    )
+
+    const loads = ['first', 'a', 'declared', 'b'].map((name) =>
+      loader.load({ isAll: false, names: new Set([name]), ids: new Set(), allowAutoTopicCreation: name !== 'declared' })
+    )
+    await sim.complete(Promise.all(loads))
+    assert.deepEqual(asked, ['first true', 'a,b true', 'declared false'])
+  })
+})
