@@ -209,7 +209,9 @@ class Loader {
       const endOffset = this.highWatermark > 0 ? Math.max(log.highWatermark, cleanerOffset) : log.logEndOffset
       // A new id at each startup would restart the copies of followers.
       const id = 1 + crc32c(Buffer.from(`${directory.directoryId} ${cleanerOffset}`))
-      log.state.setRemovals({ endOffset, id })
+      // A log gets its notes before its first removal, so only another program can have removed a tombstone.
+      const isUncleaned = !hasNotes && cleanerOffset === 0 && holes?.isInherited === false
+      log.state.setRemovals({ endOffset, id, ...(isUncleaned && { tombstones: { endOffset: 0, id } }) })
     }
   }
 

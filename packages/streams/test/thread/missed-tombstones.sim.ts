@@ -122,3 +122,18 @@ scenario('a table passes the transaction markers that were removed during a stop
 
   assert.deepEqual(await directory.run(), ['ann', 'bob', 'last'])
 })
+
+scenario('a table passes the first compaction of a log whose broker has restarted during a stop', async (directory) => {
+  const { cluster } = directory
+  const setSegmentMs = (value: string) =>
+    cluster.admin.incrementalAlterConfigs([{ type: 'TOPIC', name: 'users', ops: [{ name: 'segment.ms', value }] }])
+  await setSegmentMs('86400000')
+  assert.deepEqual(await directory.run(), ['ann'])
+  for (const value of ['first', 'second', 'third']) await directory.send('users', 'bob', value)
+  await cluster.stopBroker(1)
+  await cluster.restartBroker(1)
+  await setSegmentMs(configs['segment.ms'])
+  await directory.compact()
+
+  assert.deepEqual(await directory.run(), ['ann', 'bob', 'last'])
+})
