@@ -64,7 +64,7 @@ export const storageManagerMutants: readonly Mutant[] = [
     name: 'a log of an earlier release is assumed to have all its tombstones',
     breaks: 'O4',
     file: 'packages/storage/src/manager/log-loader.ts',
-    edits: [['log.state.setRemovals({ endOffset, id })', '']],
+    edits: [['log.state.setRemovals({ endOffset, id,', 'void ({ endOffset, id,']],
     killedBy: {
       file: 'packages/storage/test/cleaner/removals.test.ts',
       title: 'a log that an earlier release has cleaned may lack any tombstone'

@@ -4,12 +4,15 @@ import type { Entry } from './entry.ts'
 import { generateScenario } from './generate.ts'
 import { BACKLOG_MS } from './play/other-work.ts'
 import { isStateful } from './programs/streams.ts'
-import { DAY, hasStep, hasTransactions, type Outcome, type Scenario, SECOND } from './scenario.ts'
+import { DAY, hasStep, type Outcome, type Scenario, SECOND } from './scenario.ts'
 import { EAGER_CLEANING } from './settings.ts'
 
 /** Whether the program leaves the setting to the default on both sides. */
 const usesDefault = ({ mode, program }: Scenario, name: string): boolean =>
   mode !== 'recommended' && program.settings?.[name] === undefined
+
+const hasTransactions = (scenario: Scenario): boolean =>
+  hasStep(scenario, 'transact') || Object.values(scenario.topics).some(({ isTransactional }) => isTransactional)
 
 const startsAtOldest = (scenario: Scenario): boolean =>
   scenario.program.kind === 'consumer' && usesDefault(scenario, 'autoOffsetReset')

@@ -73,9 +73,6 @@ export const range = (count: number): number[] => Array.from({ length: count }, 
 export const hasStep = ({ steps }: Scenario, ...names: ActionName[]): boolean =>
   steps.some((step) => names.includes(step.do))
 
-export const hasTransactions = (scenario: Scenario): boolean =>
-  hasStep(scenario, 'transact') || Object.values(scenario.topics).some(({ isTransactional }) => isTransactional)
-
 /** Whether the topic is compacted at some time. */
 export function isCompacted({ topics, steps }: Scenario, topic: string): boolean {
   const changes = steps.filter((step) => (step.topic ?? 'a') === topic)

@@ -1,5 +1,5 @@
 // Sink connectors that leave their formats to the defaults, with what they have written. After an upgrade, their tables,
-// folders and receivers must get the same types, and no further field, even if a new connector gets other defaults.
+// folders and receivers must get the same types and fields, even if a new connector gets other defaults.
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { eventually } from '@odradek/testkit'
@@ -14,7 +14,7 @@ import { loadLake, saveLake } from '../tables.ts'
 import { startNode, type TestNode } from '../test-node.ts'
 import { JDBC } from './database.ts'
 import { awaitTable, describeTable } from './lake.ts'
-import { MOCK_URL, MODES, type Mode, registryConverter, withWorker } from './worker.ts'
+import { hasOldDefaults, MOCK_URL, MODES, type Mode, noteDefaults, registryConverter, withWorker } from './worker.ts'
 
 const S3 = {
   'connector.class': 'S3Sink',
@@ -67,7 +67,7 @@ const LIST_COLUMNS = `SELECT table_name, column_name, data_type FROM information
 export const sinkFormats = MODES.map((mode) =>
   archived({
     name: `${mode}-sinks`,
-    title: 'column types, primary keys, decimals and times stay as they were, and no further field is published',
+    title: 'column types, primary keys, decimals and times stay as they were, and so does the handling of new fields',
     record: () => record(mode),
     async verify(_, t) {
       if (toolchain(t, 'PostgreSQL', postgresPrograms) !== undefined) await verify(mode)
@@ -84,6 +84,7 @@ async function record(mode: Mode): Promise<void> {
     writeJson('formats.json', await targets.awaitFormats(1))
   })
   saveLake(targets.lake)
+  noteDefaults()
   const dump = database.run('pg_dump', '--username=postgres', '--inserts')
   // Other versions of PostgreSQL do not know all of the dump's session settings and psql commands.
   writeFileSync('dump.sql', dump.replace(/^(SET |\\).*\n/gm, ''))
@@ -102,9 +103,15 @@ async function verify(mode: Mode): Promise<void> {
     await sendAll(node, 2)
     assert.deepEqual(await targets.awaitFormats(2), stored)
 
-    // A sink may omit a field that has no column, or stop and report it.
     await sendSale(node, 3, { coupon: 'SPRING' })
     await sendPerson(node, { id: 3, secret: 'hidden' })
+    if (!hasOldDefaults()) {
+      await awaitTable(targets.lake, 'sales', [{ id: 1 }, { id: 2 }, { id: 3, coupon: 'SPRING' }])
+      await eventually(() => assert.equal(database.sql('SELECT secret FROM people WHERE id = 3'), 'hidden'), 60_000)
+      return
+    }
+
+    // A sink of 0.11 may omit a field that has no column, or stop and report it.
     await eventually(async () => {
       const { rows } = await describeTable(targets.lake, 'sales')
       if (rows.length < 3) assert.match(String(await worker.findFailure('sales-lake')), /coupon/)
@@ -143,7 +150,13 @@ class Targets {
     const { sql } = this.#database
     const ids = Array.from({ length: id }, (_, index) => ({ id: index + 1 }))
     const salesColumns = await awaitTable(lake, 'sales', ids)
-    const readingsColumns = await awaitTable(lake, 'readings', ids)
+    // The type of this id depends on the release that created the table.
+    const readingsColumns = await awaitTable(lake, 'readings', Array(id).fill({}))
+    const { rows } = await describeTable(lake, 'readings')
+    assert.deepEqual(
+      rows.map((row) => ({ id: Number(row.id) })),
+      ids
+    )
 
     return await eventually(async () => {
       const findFile = (folder: string) =>

@@ -11,7 +11,7 @@ import { loadLake, saveLake } from '../tables.ts'
 import { startNode, type TestNode } from '../test-node.ts'
 import { configureSource, createSlot, JDBC, NEXT_SEGMENT } from './database.ts'
 import { awaitTable } from './lake.ts'
-import { MODES, type Mode, registryConverter, withWorker } from './worker.ts'
+import { hasOldDefaults, MODES, type Mode, noteDefaults, registryConverter, withWorker } from './worker.ts'
 
 const PARTITION_COUNT = 5
 const SCHEMA = `CREATE TABLE users (email text, card bigint, codes text[], visits int);
@@ -112,6 +112,7 @@ async function record(mode: Mode): Promise<void> {
     await eventually(() => assert.equal(database.sql(isStored), 't'), 90_000)
   })
   saveLake(lake)
+  noteDefaults()
 }
 
 async function verify(mode: Mode): Promise<void> {
@@ -131,21 +132,29 @@ async function verify(mode: Mode): Promise<void> {
       assert.deepEqual(listTypes(second.schema), listTypes(first.schema), `the field types in ${topic} have changed`)
     }
 
-    const operations = (await awaitRecords(node, 'archive.public.log', 2)).map(({ payload }) => payload.op)
-    assert.deepEqual(operations, ['r', 'c'])
+    const expected = hasOldDefaults() ? ['r', 'c'] : ['r', 't', 'c']
+    const operations = (await awaitRecords(node, 'archive.public.log', expected.length)).map(
+      ({ payload }) => payload.op
+    )
+    assert.deepEqual(operations, expected)
 
     const [firstDay, secondDay] = await awaitRecords(node, 'polled.days', 2)
     assert.deepEqual(listTypes(secondDay.schema), listTypes(firstDay.schema))
     assert.deepEqual(secondDay.payload, { ...firstDay.payload, id: 2 })
 
     const lines = (await awaitRecords(node, 'lines', 2)).map(({ payload }) => payload)
-    assert.deepEqual(lines, ['\uFEFFfirst', 'second'])
+    assert.deepEqual(lines, [hasOldDefaults() ? '\uFEFFfirst' : 'first', 'second'])
 
     const columns = await awaitTable(lake, 'items', [
       { id: 1, title: 'tea', visits: 1 },
       { id: 2, title: 'milk', visits: 0 }
     ])
-    assert.deepEqual(columns, { id: 'int', title: 'string', visits: 'int', name: 'string' })
+    assert.deepEqual(columns, {
+      id: 'int',
+      title: 'string',
+      visits: 'int',
+      ...(hasOldDefaults() && { name: 'string' })
+    })
   })
 }
 

@@ -1,5 +1,6 @@
 // A Connect worker in this process, whose connectors are either stored in the cluster or given again at each startup.
 import assert from 'node:assert/strict'
+import { existsSync, writeFileSync } from 'node:fs'
 import {
   DistributedHerder,
   FileBacking,
@@ -26,6 +27,7 @@ export const POSTGRES_PORT = ['$', '{test:postgres}'].join('')
 const REGISTRY_URL = ['$', '{test:registry}'].join('')
 /** Requests to this address go to `Options.mock`, and never to the network. */
 export const MOCK_URL = 'http://127.0.0.1:1'
+const DEFAULTS_FILE = 'defaults'
 
 const WORKER = {
   ...JSON_CONVERTERS,
@@ -116,3 +118,7 @@ export const registryConverter = (part: 'key' | 'value', className: string): Set
   [`${part}.converter`]: `io.confluent.connect.${className}`,
   [`${part}.converter.schema.registry.url`]: REGISTRY_URL
 })
+
+/** Marks a fixture whose connectors got the defaults of 0.12. */
+export const noteDefaults = (): void => writeFileSync(DEFAULTS_FILE, '0.12')
+export const hasOldDefaults = (): boolean => !existsSync(DEFAULTS_FILE)
