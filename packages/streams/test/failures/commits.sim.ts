@@ -116,7 +116,7 @@ for (const { guarantee, options, commit } of GUARANTEES) {
         await app.send('a', 'in2')
         await app.send('b')
 
-        if (isNamed) return assert.match(await failureOf(app, streams), /in2|source topic/i)
+        if (isNamed) return assert.match(await failureOf(app, streams), /topic that the application reads is missing/)
         await app.untilCommitted(1)
         assert.equal(streams.error, undefined)
       },
