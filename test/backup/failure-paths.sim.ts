@@ -26,14 +26,16 @@ scenario('a restore keeps newer settings, and warns of records that retention wi
     fixture.admin.incrementalAlterConfigs([{ type, name, ops: [op] }]).then(() => fixture.sleep(200))
   await set('TOPIC', 'orders', { name: 'retention.ms', value: '20000' })
   await set('BROKER', '', { name: 'message.max.bytes', value: '2000000' })
+  await fixture.sleep(10_000)
+  await write(fixture, 1)
   await fixture.backUp()
   await set('BROKER', '', { name: 'message.max.bytes', value: '3000000' })
   await fixture.delete('orders', 'other')
-  await fixture.sleep(21_000)
+  await fixture.sleep(11_000)
   assert.equal((await fixture.restore()).added, undefined)
   assert.match(
     [...fixture.notes, ...fixture.warnings].join(),
-    /Skipping message.max.bytes=2000000 of all brokers.*orders: 3 of 3 records will expire/s
+    /Skipping message.max.bytes=2000000 of all brokers.*orders: 3 of 4 records will expire/s
   )
 })
 
