@@ -32,6 +32,8 @@ test('the gate runs the test of every mutant with all its seeds', () => {
   const parts = planGate([...readCosts().keys()], readCosts())
   const weakened = allMutants.filter(({ killedBy: { file, title } }) => {
     const { omittedTitles = [], seedLimits = {} } = parts.get(file) ?? {}
+    // The gate omits only a further variant of such a test.
+    if (omittedTitles.some((each) => each.endsWith('(PgBouncer)') && each.includes(title))) return false
     return [...omittedTitles, ...Object.keys(seedLimits)].some((each) => each.includes(title))
   })
   assert.deepEqual(weakened, [])

@@ -65,7 +65,7 @@ test('with durability=sync records are neither acknowledged nor read before they
   const log = broker.server.logs.get({ topic: 'slow', partition: 0 })
   while (log?.state.writtenOffset !== 2) await new Promise(setImmediate)
   // This periodic check also computes the high watermark.
-  broker.server.replicas.get('slow', 0).reviewIsr()
+  broker.server.replicas.get('slow', 0)!.reviewIsr()
   const seen = await fetchOne(reader, 'slow', 0)
   assert.equal(seen.highWatermark, 1)
   assert.deepEqual(valuesOf(seen.records), ['first'])

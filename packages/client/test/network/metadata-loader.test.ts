@@ -44,7 +44,11 @@ test('waiting loads share a request only if they agree on auto-creation', async 
   await simulate({ seed: 1 }, async (sim) => {
     const brokers = [{ nodeId: 1, host: 'broker', port: 1, rack: null }]
     const asked: string[] = []
-    const send = (_request, _response, { topics, allowAutoTopicCreation }) => {
+    const send = (
+      _request: unknown,
+      _response: unknown,
+      { topics, allowAutoTopicCreation }: { topics: { name: string }[]; allowAutoTopicCreation: boolean }
+    ) => {
       asked.push(`${topics.map(({ name }) => name)} ${allowAutoTopicCreation}`)
       return MetadataResponse.create({ brokers })
     }
