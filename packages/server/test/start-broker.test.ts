@@ -40,7 +40,11 @@ test('a foreign folder is refused, and stays unchanged', async (t) => {
 
 test('a node that omits the retention of its last run is refused', async (t) => {
   const data = temporaryFolder(t)
-  const run = (overrides: Record<string, string>) => start(data, new Map(Object.entries(overrides)), signalStop)
+  const run = (overrides: Record<string, string>) => {
+    // The previous node still listens, and would take this node's stop for a second signal, which exits the process.
+    process.removeAllListeners('SIGTERM')
+    return start(data, new Map(Object.entries(overrides)), signalStop)
+  }
 
   assert.equal(await run({ 'log.retention.hours': '-1' }), 0)
   await assert.rejects(run({}), /add --override log.retention.hours=-1\. .* --override log.retention.ms=604800000$/)
