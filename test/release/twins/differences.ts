@@ -212,7 +212,7 @@ export const DIFFERENCES: readonly Entry[] = [
   },
   {
     reason: 'In a long outage, an exactly-once application waits for a producer id instead of polling.',
-    names: /^warning of program: (No poll for max.poll.interval.ms|The coordinator could not be notified)/,
+    names: /^warning of program: No poll for max.poll.interval.ms/,
     applies: (scenario) => becomesExactlyOnce(scenario) && hasStep(scenario, 'killBroker'),
     remedy: { processingGuarantee: 'at_least_once' },
     example: generateScenario(248, 'same')
