@@ -83,6 +83,21 @@ scenario(
   }
 )
 
+for (const [result, warningCount] of [
+  [undefined, 0],
+  [false, 1]
+] as const)
+  scenario(
+    `an onOffsetReset that returns ${result} leaves ${warningCount} warnings about deleted records`,
+    async (app) => {
+      await app.fill(FIRST, 5)
+      await commit(app, 1)
+      await app.cluster.admin.deleteRecords([{ ...FIRST, beforeOffset: 3 }])
+      await assertRead(app, start(app, { groupId: 'g', onOffsetReset: () => result }).values, ['v3', 'v4'])
+      assert.equal(app.machine.warnings.length, warningCount)
+    }
+  )
+
 scenario('a group whose offset is beyond the end starts at the oldest record', async (app) => {
   await app.fill(FIRST, 2)
   await commit(app, 99)

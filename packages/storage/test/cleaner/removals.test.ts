@@ -7,9 +7,21 @@ import { Cleaner } from '../../src/cleaner/cleaner.ts'
 import { Slicer } from '../../src/cleaner/slicer.ts'
 import { formatSegmentNotes, parseSegmentNotes } from '../../src/damage/segment-notes.ts'
 import { PartitionLog } from '../../src/log/partition-log.ts'
+import { findTombstoneEndOffset } from '../../src/log/removals.ts'
+import { LogManager } from '../../src/manager/log-manager.ts'
 import { MoveThrottle } from '../../src/manager/move-throttle.ts'
 import { SecondCopy } from '../../src/manager/second-copy.ts'
-import { append, appendMarker, batchOf, clockedWorld, createLog, logConfig, openManager, settle } from '../support.ts'
+import {
+  append,
+  appendMarker,
+  batchOf,
+  clockedWorld,
+  createLog,
+  logConfig,
+  openManager,
+  settle,
+  TOPIC_ID
+} from '../support.ts'
 
 const DAY_MS = 86_400_000
 const TP = { topic: 'topic', partition: 0 }
@@ -161,6 +173,7 @@ async function loadWithoutNotes({
   isCompact = true,
   cleanerOffset = 0,
   highWatermark = 3,
+  isInherited = false,
   directoryId = 'XNkZ0VXkR3WP0739P1Z0EQ'
 }) {
   const { world } = clockedWorld()
@@ -178,14 +191,31 @@ async function loadWithoutNotes({
     Buffer.from(meta.replace(/(?<=directory.id=).*/, directoryId))
   )
 
-  const again = await openManager(world, { config: { ...config, isCompact } })
-  return again.get(TP)?.state ?? assert.fail()
+  const configFor = () => ({ ...config, isCompact })
+  const identity = { logDirs: ['/data'], nodeId: 1, clusterId: 'Z29sZGVuLWNsdXN0ZXItMQ' }
+  const again = await LogManager.open({ world, ...identity, configFor, deferLoading: true })
+  // A metadata log that does not list the directory shows that another program has written it.
+  if (isInherited) await (await again.openMetadataLog('/data', logConfig(), TOPIC_ID)).close()
+  await again.load(configFor)
+  const state = again.get(TP)?.state ?? assert.fail()
+  await again.shutdown({ clean: true })
+  return state
 }
 
 test('an estimated record covers all committed and all cleaned offsets of a log that is or was compacted', async () => {
   for (const row of [{}, { isCompact: false, cleanerOffset: 2 }, { cleanerOffset: 3, highWatermark: 1 }]) {
     const { removals, successors } = await loadWithoutNotes(row)
     assert.deepEqual([removals.endOffset, successors.endOffset], [3, 3], JSON.stringify(row))
+  }
+})
+
+test('a log without notes has all its tombstones only if it was neither cleaned nor written by another program', async () => {
+  for (const [row, expected] of [
+    [{}, 0],
+    [{ cleanerOffset: 2 }, 3],
+    [{ isInherited: true }, 3]
+  ] as const) {
+    assert.equal(findTombstoneEndOffset((await loadWithoutNotes(row)).removals), expected, JSON.stringify(row))
   }
 })
 
