@@ -414,10 +414,10 @@ describe('applications that recover', { timeout: 300_000, concurrency: 4, skip: 
         await using _ = { [Symbol.asyncDispose]: () => streams.close({ timeoutMs: 0 }) }
         await send('commit')
         await until(() => seen.length === 1)
+        const failed = assert.rejects(streams.closed, /is missing: create it, then start again/)
         await kafka.admin().deleteTopics([name])
         deletion.resolve()
-        await until(() => streams.state === 'ERROR')
-        assert.match(String(streams.error), /is missing: create it, then start again/)
+        await failed
       })
 
     test(`${processingGuarantee} continues when a topic of its pattern is deleted before a commit`, async () => {
@@ -438,9 +438,9 @@ describe('applications that recover', { timeout: 300_000, concurrency: 4, skip: 
     test(`an idle application of a ${groupProtocol} group stops with advice when its source topic is deleted`, async () => {
       const name = `deleted-${groupProtocol}`
       await using streams = await (await application(name)).start({ groupProtocol })
+      const failed = assert.rejects(streams.closed, /is missing: create it, then start again/)
       await kafka.admin().deleteTopics([name])
-      await until(() => streams.state === 'ERROR')
-      assert.match(String(streams.error), /is missing: create it, then start again/)
+      await failed
     })
 
   test('one processor for two tasks is refused', async () => {
