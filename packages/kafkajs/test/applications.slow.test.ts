@@ -460,10 +460,14 @@ for (const way of ['eachMessage', 'eachBatch'] as const)
     await (await producer()).send({ topic, messages })
 
     const events: string[] = []
+    let previousCallMs: number | undefined
     const block = async (): Promise<void> => {
       events.push('call')
       setImmediate(() => setImmediate(() => events.push('turn')))
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
+      // A loop that has waited gets a slice as long as its wait, so each call outlasts the time since the previous one.
+      const nowMs = performance.now()
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10 + nowMs - (previousCallMs ?? nowMs))
+      previousCallMs = nowMs
     }
     await running(topic, { [way]: block, autoCommit: false })
     await until(() => events.length === (way === 'eachMessage' ? 16 : 8))
