@@ -170,11 +170,7 @@ export const DIFFERENCES: readonly Entry[] = [
     names: /^(ms |bytes|requests|warning of program: The connection to \S+ is closed: ECONNRESET)/,
     applies: becomesExactlyOnce,
     remedy: { processingGuarantee: 'at_least_once' },
-    example: {
-      program: { kind: 'streams', counts: true },
-      topics: { a: { recordsPerStep: 10 } },
-      steps: Array.from({ length: 12 }, () => ({ do: 'wait' as const, ms: 2 * SECOND }))
-    }
+    example: generateScenario(122, 'same')
   },
   {
     reason: 'A Streams application commits its state every second, so it has more to restore after an early crash.',
