@@ -43,7 +43,7 @@ const ACL_COUNT = 2000
 
 const USAGE = `Usage: npm run bench -- --part company [options]
 
-Measures the built package, or the one in ODRADEK_PACKAGE. It needs an idle Linux machine, Java 17, Maven and Go.
+Measures the built package, or the one in ODRADEK_PACKAGE. It needs an idle Linux machine, Java 25, Maven and Go.
 
   --only REGEXP   the loads whose name matches, and ${ALWAYS.join(', ')}
   --rounds N      the measured rounds (default 3)

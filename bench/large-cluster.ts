@@ -21,7 +21,7 @@ Measures the sources, or the package in ODRADEK_PACKAGE. It needs Linux, 8 GB of
 
   --only REGEXP     the rows whose name matches, and those that build the cluster
   --size SIZE       only the small or the large cluster, without ratios
-  --apache          measures Apache Kafka instead, in the rows with another client's wait; needs Java 17 and Maven
+  --apache          measures Apache Kafka instead, in the rows with another client's wait; needs Java 25 and Maven
   --profile FOLDER  writes a CPU profile of the node for each row
   --list            prints the names of the rows
   --beside-load     measures instead how long hundreds of callers wait for large requests on a saturated node

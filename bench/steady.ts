@@ -52,7 +52,7 @@ const LOADS: Record<string, Load> = {
 
 const USAGE = `Usage: npm run bench -- --part steady [options]
 
-Measures the built package, or the one in ODRADEK_PACKAGE. It needs an idle Linux machine, Java 17, Maven and Go.
+Measures the built package, or the one in ODRADEK_PACKAGE. It needs an idle Linux machine, Java 25, Maven and Go.
 
   --only REGEXP   the loads whose name matches (default: all except deploy)
   --rate N        live records per second (default 250); "busy" and the warm-up use four times as many

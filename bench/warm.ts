@@ -16,7 +16,7 @@ const ROWS = [...LOADS.map(({ name }) => name), START, IDLE]
 const USAGE = `Usage: npm run bench -- [options]
 
 Measures the built package, or the one in ODRADEK_PACKAGE, beside a warm Apache Kafka in about eleven minutes. It needs an
-idle Linux machine that allows network namespaces, ip, Java 17, Maven, Go, a C compiler and the headers of OpenSSL.
+idle Linux machine that allows network namespaces, ip, Java 25, Maven, Go, a C compiler and the headers of OpenSSL.
 
   --only REGEXP      the rows whose name matches
   --rounds N         the measured rounds (default 6)

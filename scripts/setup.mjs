@@ -17,7 +17,7 @@ import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)))
-const oldestNode = 24
+const oldestNode = 26
 const runsSources = (version) => Number(version.split('.')[0]) >= oldestNode
 
 /** The path of the Node binary that npm installs for this machine. */

@@ -31,5 +31,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: apt-get update -qq && apt-get install -y -qq openjdk-17-jdk-headless maven python3-venv
+          environment-name: toolchains
+          create-args: openjdk=25 maven python=3.15
+      - run: echo "$MAMBA_ROOT_PREFIX/envs/toolchains/bin" >>"$GITHUB_PATH"
       - run: chown -R root . && bash .ci/run --all --shard ${{ matrix.shard }}/4

@@ -19,7 +19,7 @@ _GREETING_ID = 0
 _OUTPUT_LINES_KEPT = 50
 _EXIT_TIMEOUT_S = 10
 
-_open_channels: set["Channel"] = set()
+_open_channels: set[Channel] = set()
 
 
 class Channel:

@@ -1,7 +1,7 @@
 // npm run build [-- --out FOLDER --pack]: the packages as they are installed, plain JavaScript with types for Node
-// 22.15 and later, in dist/<package>; --pack makes their tarballs in dist/packs too.
+// 26 and later, in dist/<package>; --pack makes their tarballs in dist/packs too.
 //
-// The sources are TypeScript that Node 24 runs as it is; a built package contains each module that it imports, compiled
+// The sources are TypeScript that Node runs as it is; a built package contains each module that it imports, compiled
 // by tsc and bundled, in lib/<source package>. So every package stands alone: none needs another one of this
 // repository. This script is plain JavaScript for any Node, because npm runs it when the repository is installed by its
 // git URL (prepare.mjs).
@@ -23,7 +23,7 @@ import {
 } from './library.mjs'
 import { acceptUndefinedOptions } from './option-types.mjs'
 
-export const oldestNode = '22.15'
+export const oldestNode = '26.0'
 /** A node starts these modules by their paths, so no import leads to them. */
 const childPrograms = [
   'server/connect/tasks/configs-program.js',
@@ -124,7 +124,6 @@ function writeCommands(lib, folders) {
       if (name.endsWith('.d.mts')) continue
       const text = readFileSync(join(root, 'packages', folder, 'bin', name), 'utf8')
         .replace('@odradek/cli/launch', './launch.mjs')
-        .replace(/const oldestNode = '.*'/, `const oldestNode = '${oldestNode}'`)
         .replace(/'\.\.\/src\/(.*)\.ts'/, (_, path) => {
           modules.push(`${folder}/${path}.js`)
           return `'../${folder}/${path}.js'`

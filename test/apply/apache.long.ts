@@ -11,7 +11,7 @@ import { type BrokerKind, freePort, startBroker } from '../interop/support/broke
 import { ProcessCluster } from '../interop/support/cluster.ts'
 import { javaTools, runProcess } from '../interop/support/java-tools.ts'
 import { ToolRunner } from '../interop/support/tool-runner.ts'
-import { java21, jikkouClassPath, lightJava, repositoryRoot, run } from '../interop/support/toolchains.ts'
+import { jikkouClassPath, lightJava, repositoryRoot, run } from '../interop/support/toolchains.ts'
 
 const SCRAM = 'org.apache.kafka.common.security.scram.ScramLoginModule required'
 const ACLS = 'org.apache.kafka.tools.AclCommand'
@@ -181,7 +181,7 @@ for (const kind of ['apache', 'odradek'] as const) {
 
       const program = join(repositoryRoot, 'test/interop/java/JikkouJudge.java')
       const args = [program, cluster.clientFile('admin', 'admin'), write('jikkou.yaml', wanted)]
-      const plan = run(java21(), [...lightJava, '-cp', jikkouClassPath(), ...args]).match(/(?<=^plan: ).*/gm)
+      const plan = run('java', [...lightJava, '-cp', jikkouClassPath(), ...args]).match(/(?<=^plan: ).*/gm)
       assert.deepEqual(plan?.sort(), ['Stock_EU UPDATE', 'orders NONE'])
     })
   })

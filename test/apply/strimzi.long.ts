@@ -1,4 +1,4 @@
-// Strimzi's own model beside our reader and our export. It needs Maven and Java 21, so `npm test` leaves it out:
+// Strimzi's own model beside our reader and our export. It needs Maven and Java, so `npm test` leaves it out:
 //
 //   node test/apply/strimzi.long.ts [FOLDER]
 //
@@ -16,7 +16,7 @@ import { eventually } from '@odradek/testkit'
 import { createNodeWorld } from '@odradek/world/node'
 import { Kafka, startKafka } from 'odradek'
 import { runProcess } from '../interop/support/java-tools.ts'
-import { java21, lightJava, repositoryRoot, run, strimziClassPath } from '../interop/support/toolchains.ts'
+import { lightJava, repositoryRoot, run, strimziClassPath } from '../interop/support/toolchains.ts'
 
 /** A line of StrimziJudge.java. */
 interface Reading {
@@ -42,7 +42,7 @@ const KUBERNETES_NAME = /^(?=.{1,253}$)[a-z\d]([a-z\d-]*[a-z\d])?(\.[a-z\d]([a-z
 
 function judge(files: readonly string[]): Reading[] {
   const program = join(repositoryRoot, 'test/interop/java/StrimziJudge.java')
-  const lines = run(java21(), [...lightJava, '-cp', strimziClassPath(), program, ...files]).trim()
+  const lines = run('java', [...lightJava, '-cp', strimziClassPath(), program, ...files]).trim()
   return lines.split('\n').map((line) => JSON.parse(line))
 }
 

@@ -128,11 +128,11 @@ describe('the package odradek', () => {
   })
 
   test('runs a connector of a package in processes of its own, even on the oldest supported Node', async (t) => {
-    const runtimes = toolchain(t, 'Node 22, Bun and Deno from npm', otherRuntimes)
+    const runtimes = toolchain(t, 'Node, Bun and Deno from npm', otherRuntimes)
     if (runtimes === undefined) return
     await using broker = await startBroker({ kind: 'odradek' })
     writeFileSync(file('connector.mjs'), connector)
-    for (const [at, node] of [process.execPath, runtimes.node22].entries()) {
+    for (const [at, node] of [process.execPath, runtimes.oldestNode].entries()) {
       const write = (name: string, lines: string[]): string => {
         writeFileSync(file(`${name}-${at}`), lines.join('\n'))
         return file(`${name}-${at}`)
@@ -313,9 +313,9 @@ describe('the other packages', () => {
     writeFileSync(program, clientOnly)
     await using broker = await startBroker({ kind: 'odradek' })
     assert.equal(await runIn(process.execPath, [program, broker.bootstrapServers, 'node']), 'read 500\n')
-    const runtimes = toolchain(t, 'Node 22, Bun and Deno from npm', otherRuntimes)
+    const runtimes = toolchain(t, 'Node, Bun and Deno from npm', otherRuntimes)
     if (runtimes === undefined) return
-    assert.equal(await runIn(runtimes.node22, [program, broker.bootstrapServers, 'node22']), 'read 500\n')
+    assert.equal(await runIn(runtimes.oldestNode, [program, broker.bootstrapServers, 'oldest']), 'read 500\n')
     assert.equal(await runIn(runtimes.bun, [program, broker.bootstrapServers, 'bun']), 'read 500\n')
     assert.equal(
       await runIn(runtimes.deno, ['run', '-A', '--node-modules-dir=manual', program, broker.bootstrapServers, 'deno']),

@@ -102,12 +102,12 @@ describe('the package odradek', () => {
   })
 
   test('runs on the oldest supported Node', async (t) => {
-    const runtimes = toolchain(t, 'Node 22, Bun and Deno from npm', otherRuntimes)
+    const runtimes = toolchain(t, 'Node, Bun and Deno from npm', otherRuntimes)
     if (runtimes === undefined) return
     for (const name of ['module.mjs', 'common.cjs'])
-      assert.equal(await runIn(runtimes.node22, [file(name)]), '0 three\n')
-    assert.match(await runIn(runtimes.node22, [file('node_modules/.bin/odradek'), '--version']), /^odradek /)
-    await served(runtimes.node22, start('--data', file('of-node-22')), file('cache-of-node-22'), async (_, console) =>
+      assert.equal(await runIn(runtimes.oldestNode, [file(name)]), '0 three\n')
+    assert.match(await runIn(runtimes.oldestNode, [file('node_modules/.bin/odradek'), '--version']), /^odradek /)
+    await served(runtimes.oldestNode, start('--data', file('of-oldest')), file('cache-of-oldest'), async (_, console) =>
       assert.equal((await fetch(new URL('/api/topics', console))).status, 200)
     )
   })

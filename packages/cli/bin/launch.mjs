@@ -10,7 +10,7 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { endWithNpm } from './end-with-npm.mjs'
 
-const oldestNode = '24.0'
+const oldestNode = '26.0'
 
 /**
  * A broker reports its start (run-server.ts). Other servers, and a broker that waits for its cluster, have loaded their

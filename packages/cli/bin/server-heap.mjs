@@ -44,8 +44,7 @@ export function keepHeapSmall() {
   adjust()
   // After one burst V8 would allocate a request's objects in the old generation, where they keep young ones alive.
   v8.setFlagsFromString('--no-allocation-site-pretenuring')
-  // Older releases would print an error for this flag.
-  if (Number.parseInt(process.versions.node, 10) >= 26) setFlag('memory-reducer-delay-ms', SHRINK_DELAY_MS)
+  setFlag('memory-reducer-delay-ms', SHRINK_DELAY_MS)
   new PerformanceObserver(adjust).observe({ entryTypes: ['gc'] })
   releaseMemoryWhenIdle()
   const began = performance.eventLoopUtilization()

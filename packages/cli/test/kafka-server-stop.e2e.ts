@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
-import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -90,21 +90,15 @@ test('a server is identified by its overrides, its environment and the file of -
   }
 })
 
-function nodeOnPath(): string | undefined {
-  const path = process.env.PATH?.split(':').find(
-    (entry) => !entry.includes('node_modules') && spawnSync(join(entry, 'node'), ['--version']).status === 0
-  )
-  return path === undefined ? undefined : join(path, 'node')
-}
-
-const other = nodeOnPath()
-const isOld =
-  other !== undefined &&
-  Number(execFileSync(other, ['-p', 'process.versions.node.split(".")[0]'], { encoding: 'utf8' })) < 24
+const oldNode = (process.env.PATH ?? '')
+  .split(':')
+  .map((entry) => join(entry, 'node'))
+  .find((node) => /^v(18|2[0-5])\./.test(spawnSync(node, ['-v'], { encoding: 'utf8' }).stdout ?? ''))
+const hasNewerNode = existsSync(join(import.meta.dirname, '../../../scripts/node/node_modules'))
 
 test('an old Node hands over to the one installed as a dependency', {
-  skip: isOld ? false : 'no Node older than 24 on the path'
+  skip: !(oldNode && hasNewerNode) && 'it needs a Node older than 26 on the path, and `npm ci --prefix scripts/node`'
 }, () => {
-  const result = spawnSync(other as string, [stop, `--node-id=${nodeId}`], { encoding: 'utf8' })
+  const result = spawnSync(oldNode as string, [stop, `--node-id=${nodeId}`], { encoding: 'utf8' })
   assert.deepEqual([result.status, result.stdout, result.stderr], [1, 'No kafka server to stop\n', ''])
 })

@@ -86,9 +86,7 @@ test("V8's threads of a server yield to its event loop and to the threads for fi
   assert.deepEqual([prioritiesOf(true), prioritiesOf(false)], [[Math.min(getPriority() + 6, 19)], [getPriority()]])
 })
 
-test('a short pause after a load starts no collection that would discard optimised code', {
-  skip: Number.parseInt(process.versions.node, 10) < 26
-}, () => {
+test('a short pause after a load starts no collection that would discard optimised code', () => {
   const flags = ['--no-memory-reducer-for-small-heaps', '--memory-reducer-delay-ms=50', '--expose-gc']
   const { stdout, stderr } = serve(
     `const tag = v8.cachedDataVersionTag()

@@ -162,7 +162,7 @@ export const clientMutants: readonly Mutant[] = [
     name: 'client: an abandoned transaction function is no longer recognized',
     breaks: 'the isolation of transactions',
     file: 'packages/client/src/producer/transaction-runner.ts',
-    edits: [[' && this.#abandonedCount === 0', '']],
+    edits: [['this.#abandonedCount++', '']],
     killedBy: {
       file: 'packages/client/test/producer/transaction-runner.sim.ts',
       title: 'an abandoned function cannot write into a later explicit transaction'

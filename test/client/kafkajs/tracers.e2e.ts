@@ -13,7 +13,7 @@ import { repositoryRoot } from '../../interop/support/toolchains.ts'
 
 // Each tracer has its own installation, so that they need not agree on a version of the OpenTelemetry API.
 const tracers = [
-  { name: 'sentry', packages: ['@sentry/node@11.27.0'], header: 'sentry-trace', hooks: [] },
+  { name: 'sentry', packages: ['@sentry/node@11.31.0'], header: 'sentry-trace', hooks: [] },
   {
     name: 'datadog',
     packages: ['dd-trace@6.24.0'],
@@ -22,7 +22,7 @@ const tracers = [
   },
   {
     name: 'opentelemetry',
-    packages: ['@opentelemetry/instrumentation-kafkajs@0.30.0', '@opentelemetry/sdk-trace-node@2.12.2'],
+    packages: ['@opentelemetry/instrumentation-kafkajs@0.36.0', '@opentelemetry/sdk-trace-node@2.12.2'],
     header: 'traceparent',
     hooks: ['--import=./opentelemetry-hook.mjs']
   }

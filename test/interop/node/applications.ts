@@ -139,8 +139,8 @@ const applications: Record<string, (project: Project) => Promise<unknown>> = {
     )
   },
 
-  async 'Jest runs a broker and mocks the client, also on Node 22'(project) {
-    for (const node of ['node', project.runtimes.node22])
+  async 'Jest runs a broker and mocks the client, also on the oldest supported Node'(project) {
+    for (const node of ['node', project.runtimes.oldestNode])
       await run(project, node, 'node_modules/.bin/jest', '--roots=jest', '--runInBand', PATIENCE)
   },
 
@@ -154,8 +154,8 @@ const applications: Record<string, (project: Project) => Promise<unknown>> = {
   },
 
   async 'require and import give the same classes'(project) {
-    const { node22, bun, deno } = project.runtimes
-    for (const [program, ...args] of [['node'], [node22], [bun], [deno, 'run', '-A']])
+    const { oldestNode, bun, deno } = project.runtimes
+    for (const [program, ...args] of [['node'], [oldestNode], [bun], [deno, 'run', '-A']])
       assert.equal(await run(project, program, ...args, 'classes.cjs'), 'true', program)
     await esbuild(project, 'classes.cjs', '--outfile=out/classes.cjs')
     assert.equal(await run(project, 'node', 'out/classes.cjs'), 'true')
@@ -167,7 +167,7 @@ const applications: Record<string, (project: Project) => Promise<unknown>> = {
         for (const entry of ['odradek', 'odradek/streams', 'kafkajs'])
           await assert.rejects(
             run(project, node, '-e', `${load}('${entry}')`),
-            /^Error: Odradek needs Node 22\.15 or later; this is v\d/m
+            /^Error: Odradek needs Node 26\.0 or later; this is v\d/m
           )
   },
 

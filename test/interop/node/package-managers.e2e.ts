@@ -8,7 +8,7 @@ import { Kafka } from '@odradek/client'
 import { startBroker } from '../support/brokers.ts'
 import { kerberosProgram, startKdc } from '../support/kdc.ts'
 import { sharedBuild } from '../support/shared-build.ts'
-import { installationTools, toolchain } from '../support/toolchains.ts'
+import { installationTools, otherRuntimes, toolchain } from '../support/toolchains.ts'
 import { managedProject, manualCommands } from './package-managers.ts'
 import { served } from './tarball.ts'
 
@@ -51,11 +51,11 @@ function installCommand(manager: string, { name, tarball }: (typeof packages)[nu
   return name === '@odradek/opentelemetry' ? `${command} @opentelemetry/api` : command
 }
 
-/** The first large read from a segment file logs whether zero copy is in use. Node 24 has no node:ffi. */
+/** The first large read from a segment file logs whether zero copy is in use. Node 26.0 has no node:ffi. */
 async function checkZeroCopy(folder: string): Promise<void> {
   const args = [join(folder, 'node_modules/.bin/odradek'), 'start', '--data', join(folder, 'data')]
   const serve = (use: (kafka: Kafka) => Promise<unknown>) =>
-    served(installationTools().node24, args, join(folder, 'cache'), async (brokers) => {
+    served(otherRuntimes().oldestNode, args, join(folder, 'cache'), async (brokers) => {
       await using kafka = new Kafka({ brokers })
       await use(kafka)
     })

@@ -21,8 +21,8 @@ test('the installed package', async (t) => {
   await run(`npm install ${join(sharedBuild(), 'packs', `odradek-${VERSION}.tgz`)}`)
   cpSync(join(import.meta.dirname, '../fixtures/runtime-checks.mjs'), join(folder, 'main.mjs'))
 
-  const { node22, node24, bun, deno } = tools
-  const runtimes = { 'Node 22': node22, 'Node 24': node24, 'this Node': process.execPath, Bun: bun, Deno: deno }
+  const { oldestNode, bun, deno } = tools
+  const runtimes = { 'the oldest Node': oldestNode, 'this Node': process.execPath, Bun: bun, Deno: deno }
   for (const [name, program] of Object.entries(runtimes)) {
     const argumentsFor = (title: string): string[] => (program === deno ? denoArguments(title) : [])
     const check = async (brokers = ''): Promise<void> => {

@@ -12,11 +12,8 @@ const OWN_WORK_MS = 100
 /** The default wait for a stream's loop. Some readers take a single record and never return. */
 const LOOP_MS = 3_000
 
-/**
- * Identifies the consumer whose handler is running. Disabled before Node 24, where it would slow down every promise.
- */
-const handlers =
-  Number.parseInt(process.versions.node, 10) >= 24 ? new AsyncLocalStorage<CloseCoordinator>() : undefined
+/** Identifies the consumer whose handler is running. */
+const handlers = new AsyncLocalStorage<CloseCoordinator>()
 
 export class CloseCoordinator {
   readonly #cluster: Cluster
@@ -47,7 +44,7 @@ export class CloseCoordinator {
 
   /** Starts a handler loop in an async context that lets `close` detect a call from one of its handlers. */
   runHandlers(loop: () => Promise<void>): void {
-    void (handlers === undefined ? loop() : handlers.run(this, loop))
+    void handlers.run(this, loop)
   }
 
   begin(what: string, timeoutMs: number | undefined): ShutdownDeadline {
@@ -60,7 +57,7 @@ export class CloseCoordinator {
     // the wait.
     const ownMs =
       this.runTimeoutMs === Infinity ? this.#endlessWorkMs : workBudgetMs(this.runTimeoutMs ?? SHUTDOWN_TIMEOUT_MS)
-    const workMs = handlers?.getStore() === this ? Math.min(askedMs, ownMs) : askedMs
+    const workMs = handlers.getStore() === this ? Math.min(askedMs, ownMs) : askedMs
     this.#workDeadlineMs = this.#cluster.world.clock.monotonicMs() + workMs
     this.#onBegin?.()
 

@@ -153,8 +153,6 @@ export class TransactionRunner {
     const [call, wake] = this.#waiting.entries().next().value ?? []
     this.#current = call
     wake?.()
-    // Tracking ends with the last function, because before Node 24 it slows down every promise of the process.
-    if (call === undefined && this.#abandonedCount === 0) this.#caller.disable()
   }
 
   // ---- one call

@@ -53,7 +53,7 @@ function hasNativeLibrary(): boolean {
 }
 
 for (const isNative of [true, false]) {
-  const skip = isNative && !hasNativeLibrary() && '@napi-rs/lzma is not installed: run npm ci with Node 24.12 or later'
+  const skip = isNative && !hasNativeLibrary() && '@napi-rs/lzma is not installed: run npm ci with Node 26'
   const variant = `${isNative ? 'with' : 'without'} the native library`
   const writers = WRITERS.filter(([suffix, expression]) => (isNative ? suffix === 'xz' : !/SHA256/.test(expression)))
 

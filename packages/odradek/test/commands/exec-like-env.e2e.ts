@@ -10,12 +10,12 @@ import { odradek, spawnCommand } from '../support/spawn-command.ts'
 const oldNode = (process.env.PATH ?? '')
   .split(delimiter)
   .map((folder) => join(folder, 'node'))
-  .find((node) => /^v(18|2[0-3])\./.test(spawnSync(node, ['-v'], { encoding: 'utf8' }).stdout ?? ''))
+  .find((node) => /^v(18|2[0-5])\./.test(spawnSync(node, ['-v'], { encoding: 'utf8' }).stdout ?? ''))
 
-/** `npm ci` installs a Node to hand over to only if it runs on an old one. */
+/** `.ci/run --all` installs a Node to hand over to, and so does `npm ci` on an old Node. */
 const hasNewerNode = existsSync(join(import.meta.dirname, '../../../../scripts/node/node_modules'))
 const handOverSkip =
-  !(oldNode && hasNewerNode) && 'the checkout was not installed with a Node older than 24 on the path'
+  !(oldNode && hasNewerNode) && 'it needs a Node older than 26 on the path, and `npm ci --prefix scripts/node`'
 
 const exec = ['exec', '--propagate-sigint', '--']
 const runners: [name: string, words: string[], skip: string | false][] = [

@@ -214,9 +214,6 @@ function closeWithoutParsing(socket: Socket & { parser?: { onIncoming: unknown }
 }
 
 function acceptWebSockets(server: Server, onWebSocket: (upgrade: Upgrade) => Promise<void>): void {
-  // Older releases of Node cannot tell the kinds of upgrades apart, and serve no WebSockets so that ordinary requests
-  // work.
-  if (!('shouldUpgradeCallback' in server)) return
   server.on('upgrade', (request, socket, head) => {
     const gone = new AbortController()
     socket.once('close', () => gone.abort())

@@ -91,19 +91,11 @@ export class KerberosError extends Error {
 /** A gss_buffer_desc. */
 export const descriptor = (value: Buffer | null = null) => ({ length: value?.length ?? 0, value: value as Handle })
 
-/** Frees objects of the library in reverse order. Node 22 has no DisposableStack. */
-export class Scope implements Disposable {
-  readonly #releases: (() => void)[] = []
-
+/** Frees objects of the library in reverse order. */
+export class Scope extends DisposableStack {
   /** Returns an out parameter for a pointer. The pointer is released with the scope if a call has set it. */
   out(release: (handle: Handle) => void): Out {
-    const out: Out = [null]
-    this.#releases.unshift(() => out[0] && release(out[0]))
-    return out
-  }
-
-  [Symbol.dispose](): void {
-    for (const release of this.#releases) release()
+    return this.adopt<Out>([null], ([handle]) => handle && release(handle))
   }
 }
 
