@@ -102,7 +102,7 @@ test('the verdicts and the texts of generated Avro schemas are those of Java', a
     const jars = ['org.apache.avro.avro-1*', 'com.fasterxml.jackson.core.*', 'org.slf4j.slf4j-api*']
     return compiledJava(
       'AvroVerdicts',
-      globSync(jars.map((jar) => join(dirname(apicurioJar()), 'lib', jar))).join(delimiter)
+      globSync(jars.map((jar) => join(dirname(apicurioJar()), 'lib/main', jar))).join(delimiter)
     )
   })
   if (classPath === undefined) return

@@ -565,7 +565,7 @@ export function apicurioJar(): string {
     rmSync(archive)
   })
   run('java', ['-version'])
-  return join(dir, `apicurio-registry-app-${version}-runner.jar`)
+  return join(dir, 'quarkus-run.jar')
 }
 
 /** Returns the result of `find`; without the toolchain skips `test` (undefined) or, under CI=true, throws. */
