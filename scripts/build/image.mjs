@@ -96,7 +96,9 @@ function baseLayer() {
     if (existsSync(join(dirname(libc), name))) libraries.add(join(dirname(libc), name))
   const kerberos = join(dirname(libc), 'libgssapi_krb5.so.2')
   if (existsSync(kerberos)) for (const path of [kerberos, ...findLibraries(kerberos)]) libraries.add(path)
-  for (const path of libraries) files.set(path.slice(1), path)
+  // The image has no ld.so.cache, so its loader searches only standard folders, such as that of libc.
+  const placeOf = (path) => (basename(path).startsWith('ld-') ? path : join(dirname(libc), basename(path)))
+  for (const path of libraries) files.set(placeOf(path).slice(1), path)
   for (const [path, source] of files) entries.set(path, { source: realpathSync(source), mode: 0o755 })
   entries.set('usr/bin/sh', { link: 'bash' })
   entries.set('bin', { link: 'usr/bin' })
