@@ -1,12 +1,30 @@
 // Elasticsearch or OpenSearch on loopback: the small distributions that their makers publish on Maven Central.
 import { spawn } from 'node:child_process'
 import { cp, mkdir, rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import { delimiter, join } from 'node:path'
 import { installed, type LocalServer, run, serve } from './local-server.ts'
 
+const JAVA_OPTIONS = ['-Xmx512m', '-XX:TieredStopAtLevel=1', '-Dlog4j2.disable.jmx=true']
 const PRODUCTS = {
-  elasticsearch: { version: '7.17.28', main: 'Elasticsearch', prefix: 'es' },
-  opensearch: { version: '2.19.1', main: 'OpenSearch', prefix: 'opensearch' }
+  elasticsearch: {
+    version: '8.19.21',
+    prefix: 'es',
+    parts: ['modules/apm', 'modules/x-pack-core', 'modules/x-pack-security'],
+    // The launcher starts the server in a second JVM, which ends with it.
+    program: [
+      '-Dcli.name=server',
+      '-Dcli.libs=lib/tools/server-cli',
+      '-Des.distribution.type=tar',
+      'org.elasticsearch.launcher.CliToolLauncher',
+      '-Expack.security.enabled=false'
+    ]
+  },
+  opensearch: {
+    version: '3.6.0',
+    prefix: 'opensearch',
+    parts: ['agent'],
+    program: ['-javaagent:agent/opensearch-agent.jar', 'org.opensearch.bootstrap.OpenSearch']
+  }
 }
 const NOBODY = 65534
 const SETTINGS = [
@@ -16,20 +34,13 @@ const SETTINGS = [
   'transport.port=0',
   'cluster.routing.allocation.disk.threshold_enabled=false'
 ]
-const JAVA_OPTIONS = [
-  '-Xmx512m',
-  '-XX:+UseSerialGC',
-  '-XX:TieredStopAtLevel=1',
-  '-Djava.security.manager=allow',
-  '-Dlog4j2.disable.jmx=true'
-]
 
 export async function startElasticsearch(
   signal?: AbortSignal,
   settings: readonly string[] = [],
   product: keyof typeof PRODUCTS = 'elasticsearch'
 ): Promise<LocalServer> {
-  const { version, main, prefix } = PRODUCTS[product]
+  const { version, prefix, parts, program } = PRODUCTS[product]
   const release = `${product}-${version}`
   const download = await installed(release, async (cwd) => {
     const artifact = `org.${product}.distribution.integ-test-zip:${product}:${version}:zip`
@@ -37,8 +48,8 @@ export async function startElasticsearch(
       cwd,
       signal
     })
-    const parts = ['bin', 'config', 'lib', 'modules/transport-netty4'].map((part) => `${release}/${part}`)
-    await run('jar', ['xf', `${release}.zip`, ...parts], { cwd, signal })
+    const needed = ['bin', 'config', 'lib', 'modules/transport-netty4', ...parts].map((part) => `${release}/${part}`)
+    await run('jar', ['xf', `${release}.zip`, ...needed], { cwd, signal })
     await rm(join(cwd, `${release}.zip`))
   })
   // Elasticsearch must not run as root, and another user may have no access to root's TMPDIR.
@@ -52,12 +63,17 @@ export async function startElasticsearch(
       `-D${prefix}.path.conf=${home}/config`,
       `-Djava.io.tmpdir=${home}/tmp`,
       '-cp',
-      `${home}/lib/*`
+      [`${home}/lib/*`, `${home}/lib/cli-launcher/*`].join(delimiter)
     ]
-    const program = [`org.${product}.bootstrap.${main}`, ...[...SETTINGS, ...settings].map((setting) => `-E${setting}`)]
-    return spawn('java', [...JAVA_OPTIONS, ...paths, ...program], {
+    const options = [...SETTINGS, ...settings].map((setting) => `-E${setting}`)
+    return spawn('java', [...JAVA_OPTIONS, ...paths, ...program, ...options], {
       cwd: home,
-      env: { ...process.env, LIBFFI_TMPDIR: `${home}/tmp` },
+      env: {
+        ...process.env,
+        ES_JAVA_OPTS: JAVA_OPTIONS.join(' '),
+        ES_TMPDIR: `${home}/tmp`,
+        LIBFFI_TMPDIR: `${home}/tmp`
+      },
       signal,
       ...user
     })
