@@ -22,7 +22,12 @@ const tracers = [
   },
   {
     name: 'opentelemetry',
-    packages: ['@opentelemetry/instrumentation-kafkajs@0.36.0', '@opentelemetry/sdk-trace-node@2.12.2'],
+    // Later instrumentations need version 1.10 of the API, which the SDK does not accept yet.
+    packages: [
+      '@opentelemetry/api@1.9.1',
+      '@opentelemetry/instrumentation-kafkajs@0.30.0',
+      '@opentelemetry/sdk-trace-node@2.12.2'
+    ],
     header: 'traceparent',
     hooks: ['--import=./opentelemetry-hook.mjs']
   }
@@ -34,7 +39,7 @@ function observe(folder: string, args: readonly string[]): { headers: string[][]
 }
 
 describe('the package that replaces kafkajs', { skip: missingForIsolation() }, () => {
-  const commonTools = ['@msgpack/msgpack@3.1.2', 'kafkajs@2.2.4']
+  const commonTools = ['@msgpack/msgpack@3.1.5', 'kafkajs@2.2.4']
   const own = `kafkajs@file:${sharedBuild()}/packs/odradek-kafkajs-2.2.4.tgz`
 
   for (const { name, packages, header, hooks } of tracers)
