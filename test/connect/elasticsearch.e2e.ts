@@ -216,7 +216,7 @@ checks.set('tasks write two topics to one index, and a mapping conflict goes to 
     assert.equal(String(value), '{"n":"many"}')
     assert.match(
       String(headers.find(({ key }) => key.endsWith('exception.message'))?.value),
-      /mapper_parsing_exception/
+      /(mapper|document)_parsing_exception/
     )
     break
   }
