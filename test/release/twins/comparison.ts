@@ -39,7 +39,8 @@ export class Comparison implements Disposable {
     this.options = options
     this.usesEntries = isLatestRelease(oldCheckout) && !options.shiftsSchedules
     this.#old = new Side({ checkout: oldCheckout, oldCheckout, isOld: true, usesCache })
-    this.#new = new Side({ checkout: options.new, oldCheckout, isOld: false, usesCache })
+    // A release that is compared with itself needs the same settings on both sides.
+    this.#new = new Side({ checkout: options.new, oldCheckout, isOld: options.shiftsSchedules === true, usesCache })
   }
 
   get cpuSeconds(): number {
