@@ -2,7 +2,7 @@
 // See docs/internals/publishing.md.
 
 /** The commit with the latest release's user docs. */
-export const DOCS_COMMIT = '35c2bcc13'
+export const DOCS_COMMIT = '0e33fc2c'
 
 /** Replaces every occurrence of a text in a page. */
 export interface Edit {
@@ -26,7 +26,4 @@ export const BREAKS: readonly Break[] = []
 export const REMOVED_NAMES: Readonly<Record<string, readonly string[]>> = {}
 
 /** Messages for people that a page shows as a command's output. Their wording is not promised. */
-export const REWORDINGS: readonly (Edit & { readonly page: string })[] = [
-  // A log line reports where a new group starts.
-  { page: 'docs/guides/from-kafkajs.md', from: 'from-kafkajs 0 0 Hello', to: '…\nfrom-kafkajs 0 0 Hello' }
-]
+export const REWORDINGS: readonly (Edit & { readonly page: string })[] = []

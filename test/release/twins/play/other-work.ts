@@ -7,7 +7,7 @@ import { MINUTE, range } from '../scenario.ts'
 const TOPIC = 'other'
 const STEP_MS = 40
 /** How long the second consumer is busy after each start. */
-export const BACKLOG_MS = MINUTE
+const BACKLOG_MS = MINUTE
 
 /** Keeps the event loop of the process busy, in virtual time. */
 export function block({ process, simulation }: SimNode, ms: number): void {
