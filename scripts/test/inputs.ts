@@ -12,7 +12,7 @@ export type Input = 'code' | 'tests' | 'documents' | 'version' | 'releases'
 const MENTIONS = {
   documents: /\.md\b|\bdocs\b|llms\.txt/,
   version: /\bVERSION\b|scripts\/build\/|Chart\.yaml|Dockerfile|\bhelm\b/,
-  releases: /release\/fixtures|releases\.json|(differences|breaks)\.ts/
+  releases: /release\/fixtures|releases\.json|breaks\.ts/
 } as const
 
 /** The product reads no document and no fixture. */
@@ -23,7 +23,7 @@ const READS_EVERYTHING = /^test\/(house|release)\//
 /** The copies of the version are parts of other files, so no file has that kind. */
 export function classifyFile(file: string): Input {
   if (isTestFile(file) || /^scripts\/test\/measured\/.*\.tsv$/.test(file)) return 'tests'
-  if (/^test\/release\/(fixtures\/|(twins\/differences|documented\/breaks)\.ts$)/.test(file)) return 'releases'
+  if (/^test\/release\/(fixtures\/|documented\/breaks\.ts$)/.test(file)) return 'releases'
   return file.endsWith('.md') || file === 'llms.txt' ? 'documents' : 'code'
 }
 

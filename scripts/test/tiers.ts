@@ -10,7 +10,6 @@ export const GATE_END_TO_END: readonly string[] = [
   'test/release/stored-formats.e2e.ts',
   'test/release/documented-programs.e2e.ts',
   'test/release/compiled-programs.e2e.ts',
-  'test/release/twins.e2e.ts',
   'test/iceberg/command.e2e.ts',
   'test/backup/commands.e2e.ts',
   'test/interop/mixed-quorum/fail-over.e2e.ts',

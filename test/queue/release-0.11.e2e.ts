@@ -4,11 +4,10 @@ import { mkdtempDisposable } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { pathToFileURL } from 'node:url'
 import { eventually } from '@odradek/testkit'
 import * as current from 'odradek'
+import { installCommit, loadEntryPoint } from '../release/previous/checkout.ts'
 import { hasCommit } from '../release/previous/overlay.ts'
-import { openCheckout } from '../release/twins/checkout.ts'
 
 const COMMIT = '35c2bcc13'
 const WAIT_MS = 30_000
@@ -21,8 +20,8 @@ const JOBS = [
 ]
 const VALUES = JOBS.map(({ value }) => value)
 
-function importOldRelease(): Promise<typeof current> {
-  return import(pathToFileURL(join(openCheckout(COMMIT).folder, 'packages/odradek/src/index.ts')).href)
+async function importOldRelease(): Promise<typeof current> {
+  return loadEntryPoint(installCommit(COMMIT), 'odradek')
 }
 
 test('a worker of 0.11 retries held jobs, and logs that it does', options, async () => {

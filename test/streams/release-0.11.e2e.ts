@@ -6,10 +6,9 @@ import type { KafkaStreams, StreamsOptions } from '@odradek/streams'
 import { simulate } from '@odradek/testkit'
 import { CALM } from '@odradek/testkit/cluster'
 import { SimulatedCluster } from '../../packages/streams/test/simulated.ts'
+import { installCommit, loadEntryPoint } from '../release/previous/checkout.ts'
 import { hasCommit } from '../release/previous/overlay.ts'
 import { ROOT } from '../release/releases.ts'
-import { openCheckout } from '../release/twins/checkout.ts'
-import { loadRelease, type Release } from '../release/twins/play/release.ts'
 
 const COMMIT = '1ec3121e'
 const WINDOW_MS = 2000
@@ -17,6 +16,14 @@ const WINDOW_MS = 2000
 const GRACE_MS = 8000
 const STEP_MS = 7000
 const PAGES = Array.from({ length: 7 }, (_, at) => `page${at}`)
+
+type Release = ReturnType<typeof loadRelease>
+
+const loadRelease = (checkout: string, { isOld }: { isOld: boolean }) => ({
+  isOld,
+  client: () => loadEntryPoint<typeof import('odradek')>(checkout, 'odradek'),
+  streams: () => loadEntryPoint<typeof import('@odradek/streams')>(checkout, 'odradek/streams')
+})
 
 /** Writes the total of each page, and one final count for each of its windows. */
 function buildTopology(release: Release) {
@@ -76,7 +83,7 @@ class Load {
 }
 
 async function roll(cluster: SimulatedCluster, { oldOptions, isKilled }: Setup): Promise<void> {
-  const old = loadRelease(openCheckout(COMMIT).folder, { isOld: true })
+  const old = loadRelease(installCommit(COMMIT), { isOld: true })
   const current = loadRelease(ROOT, { isOld: false })
   const [totals, windows] = [cluster.follow('totals'), cluster.follow('windows')]
   const load = new Load(cluster)

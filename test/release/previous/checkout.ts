@@ -1,0 +1,40 @@
+// Installs a commit of this repository, and finds the packages of a checkout. Releases differ in their folder layout,
+// so a package is always found by its name.
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { ROOT } from '../releases.ts'
+import { extractRelease } from './overlay.ts'
+
+const CACHE_FOLDER = join(ROOT, '.cache/releases')
+
+/** Returns a folder with the packages of the commit, and the dependencies of its own lockfile. The folder is kept. */
+export function installCommit(commit: string): string {
+  const folder = join(CACHE_FOLDER, commit)
+  if (existsSync(folder)) return folder
+
+  mkdirSync(CACHE_FOLDER, { recursive: true })
+  const draft = mkdtempSync(`${folder}-`)
+  try {
+    extractRelease({ folder: draft, commit }, ['package.json', 'package-lock.json', 'packages'])
+    rmSync(join(draft, 'release.tar'))
+    execFileSync('npm', ['ci', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'], { cwd: draft })
+    renameSync(draft, folder)
+  } catch (error) {
+    rmSync(draft, { recursive: true, force: true })
+    // Another process may have installed the same commit meanwhile.
+    if (!existsSync(folder)) throw error
+  }
+  return folder
+}
+
+export const findPackage = (checkout: string, name: string): string =>
+  realpathSync(join(checkout, 'node_modules', name))
+
+export const findOdradekCommand = (checkout: string): string =>
+  join(findPackage(checkout, 'odradek'), 'bin/odradek.mjs')
+
+/** Loads an entry point, such as `odradek/streams`, as an application that has installed the checkout. */
+export const loadEntryPoint = <T>(checkout: string, specifier: string): T =>
+  createRequire(join(findPackage(checkout, 'odradek'), 'package.json'))(specifier)
