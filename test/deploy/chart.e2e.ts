@@ -161,7 +161,7 @@ describe('the chart', { skip: spawnSync('helm', ['version']).status !== 0 && 'no
     for (const tag of ['0.10.0', '0.11.0']) assert.equal(renderWithoutTag(tag), expected)
   })
 
-  test('stops its Jobs if the image is older than 0.11', () => {
+  test('stops its Jobs if the image is older than 0.12', () => {
     const jobs = renderObjects(TOPIC).filter(({ kind }) => kind === 'Job')
     assert.equal(jobs.length, 2)
     for (const job of jobs) {
@@ -171,10 +171,10 @@ describe('the chart', { skip: spawnSync('helm', ['version']).status !== 0 && 'no
           encoding: 'utf8'
         })
       assert.deepEqual(
-        ['0.1.0', '0.10.0', '0.11.0', '0.100.0', '1.0.0'].map((version) => run(version).status),
-        [1, 1, 0, 0, 0]
+        ['0.1.0', '0.10.0', '0.11.0', '0.12.0', '0.110.0', '1.0.0'].map((version) => run(version).status),
+        [1, 1, 1, 0, 0, 0]
       )
-      assert.match(run('0.9.0').stdout, /needs 0.11 or later/)
+      assert.match(run('0.9.0').stdout, /needs 0.12 or later/)
     }
   })
 

@@ -183,13 +183,3 @@ scenario(
   },
   { settings: { 'auto.create.topics.enable': 'false' } }
 )
-
-scenario('a broker still sends the tags that the queues of 0.11 look for', async (application) => {
-  const tags = new Set<number>()
-  application.wire.rewrite(DescribeConfigsResponse, (response) => {
-    for (const { tag } of response.unknownTaggedFields ?? []) tags.add(tag)
-    return response
-  })
-  await (await openQueue(application)).cancel('a')
-  assert.ok(tags.has(ExtensionTag.JOB_GUARD) && tags.has(ExtensionTag.KEPT_RETRIES))
-})

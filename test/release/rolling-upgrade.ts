@@ -1,4 +1,4 @@
-// Builds a cluster of three with release 0.11 or later, and upgrades it node by node to this checkout and back, under a
+// Builds a cluster of three with release 0.12 or later, and upgrades it node by node to this checkout and back, under a
 // client's load.
 //
 //   node test/release/rolling-upgrade.ts CHECKOUT_OF_THE_RELEASE [FIRST_PORT]

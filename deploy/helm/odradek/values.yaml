@@ -1,7 +1,7 @@
 # docs/guides/kubernetes.md explains upgrades, scaling and credential rotation.
 image:
   repository: odradek
-  # Default: the appVersion of the chart. The chart needs an image of 0.11 or later.
+  # Default: the appVersion of the chart. The chart needs an image of 0.12 or later.
   tag: ""
   pullPolicy: IfNotPresent
 

@@ -7,7 +7,10 @@
 // throughout. A broker reports the entries that it was built with (`listOwnExtensions`). An entry whose meaning changes
 // needs a new name.
 
-/** Apache Kafka numbers its tags from 0. A number is never used again: another layout of a field needs another tag. */
+/**
+ * Apache Kafka numbers its tags from 0. A number is never used again: another layout of a field needs another tag.
+ * 20325 and 20329 are retired.
+ */
 export const ExtensionTag = {
   /**
    * BrokerHeartbeat request: the log end offsets of leaderless partitions.
@@ -119,13 +122,6 @@ export const ExtensionTag = {
    */
   JOB_IDS: 20_321,
   /**
-   * DescribeConfigs response, empty, together with JOB_IDS: the broker rejects the commands of jobs with ids if the
-   * queue's topic has no delayed delivery.
-   * Writer: a broker. Reader: a queue of release 0.11.
-   * Without it: that queue reads the topic's settings before each command.
-   */
-  JOB_GUARD: 20_325,
-  /**
    * IncrementalAlterConfigs and DescribeConfigs requests, empty. On each altered resource: the metadata offset of the
    * change (int64). On each described topic: the broker's metadata offset and time, the leaders, and what holds jobs
    * back. A worker's ShareFetch response: its queue is paused or limited. It is empty, or has what has held the fetch
@@ -134,12 +130,6 @@ export const ExtensionTag = {
    * Without it: the calls for pauses and limits fail, and a worker prefetches jobs.
    */
   QUEUE_LIMITS: 20_328,
-  /**
-   * DescribeConfigs response, empty, together with JOB_IDS: the broker stores kept retries.
-   * Writer: a broker. Reader: a worker of release 0.11, which asks the queue's leader.
-   * Without it: those retries wait in the worker's memory.
-   */
-  KEPT_RETRIES: 20_329,
   /**
    * Fetch, Vote, BeginQuorumEpoch and EndQuorumEpoch of the quorum: the generation of a recovered quorum (uint16).
    * Writer: a node of a recovered quorum. Reader: the other nodes.
@@ -212,7 +202,7 @@ export const ExtensionTag = {
    * A partition of a WriteShareGroupState request: it reads or writes the queue's rate window instead of the group's
    * state. In the response: the stored window.
    * Writer: the leader asks, and the share coordinator responds. Reader: the leader.
-   * Without it: the leader stores the window in the format of release 0.11.
+   * Without it: the leader cannot store the window, and starts no job of that queue.
    */
   QUEUE_RATE: 20_365,
   /**

@@ -1,10 +1,10 @@
 // The releases of Odradek whose nodes and workers may share a cluster with this one.
 
-export const OLDEST_MIXED_RELEASE = '0.11'
+export const OLDEST_MIXED_RELEASE = '0.12'
 
 /** False for anything that is not the version of such a release, such as `Apache Kafka` or `unknown`. */
 export function isTooOldToMix(version: string): boolean {
-  return /^0\.(\d|10)\./.test(version)
+  return /^0\.(\d|1[01])\./.test(version)
 }
 
 /** Takes the name and version that a connection has sent in ApiVersions. Returns the version if it is too old. */

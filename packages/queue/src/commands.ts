@@ -26,7 +26,6 @@ import {
   JOB_ID_HEADER,
   JOB_ID_PARTITION,
   JOB_PRIORITY_HEADER,
-  ORDERED_SUFFIX,
   parseJobName,
   parseJobRefusal,
   toCommandHeaders
@@ -34,7 +33,7 @@ import {
 import { hasErrorCode, type QueueContext } from './context.ts'
 import type { JobRecord } from './new-jobs.ts'
 import type { JobOptions, ScheduleOptions } from './options.ts'
-import { checkOrder, isOrdered, nameJob, noJobOrder } from './order/options.ts'
+import { checkOrder, isOrdered, nameJob } from './order/options.ts'
 
 export interface Command {
   /** The job's name, which includes its group. */
@@ -79,9 +78,7 @@ export function toAddCommand(job: JobOptions, createToken: () => string): Comman
   checkOrder(job)
   if (id === undefined) {
     if (ifPending !== undefined) throw invalidConfig('ifPending needs an id')
-    return isOrdered(job)
-      ? { id: formatJobName({ group, token: createToken() }), priority, text: `keep${ORDERED_SUFFIX}` }
-      : undefined
+    return isOrdered(job) ? { id: formatJobName({ group, token: createToken() }), priority, text: 'keep' } : undefined
   }
   if (ifPending !== undefined && !IF_PENDING.includes(ifPending)) {
     throw invalidConfig(`ifPending must be 'keep', 'replace' or 'update', not ${quoted(ifPending)}`)
@@ -89,7 +86,7 @@ export function toAddCommand(job: JobOptions, createToken: () => string): Comman
   return {
     id: nameJob(checkId(id), job),
     priority,
-    text: (ifPending ?? 'keep') + (isOrdered(job) ? ORDERED_SUFFIX : '')
+    text: ifPending ?? 'keep'
   }
 }
 
@@ -190,8 +187,6 @@ function explainRefusal(cause: unknown, queue: string, command: Command, progres
   const outcome = progress.writes > 0 ? 'unknown' : 'not-done'
   const refusal = parseJobRefusal(cause.message)
   if (refusal?.kind === 'invalid') {
-    // The command is valid, so the leader does not know its suffix.
-    if (command.text.endsWith(ORDERED_SUFFIX)) return withOutcome(noJobOrder('the leader of the queue'), outcome)
     return withOutcome(new KafkaError(ErrorCode.INVALID_CONFIG, { message: refusal.message, cause }), outcome)
   }
   if (refusal?.kind === 'full' || refusal?.kind === 'crowded') {

@@ -15,7 +15,6 @@ import {
 } from '@odradek/client/internal'
 import { ErrorCode, JOB_ID_PARTITION, readJobId, toCommandHeaders, toReleasedHeaders } from '@odradek/protocol'
 import { type QueueContext, warn } from './context.ts'
-import { KEEP_HEADER } from './failed/failed-log.ts'
 import { jobId } from './jobs.ts'
 import { pauseForWorker } from './limits/calls.ts'
 import { LINEAGE_REPORT_HEADER, readLineage, toLineageHeaders } from './lineage.ts'
@@ -119,11 +118,10 @@ export class RetryStore implements QueueStore {
     const { partition, offset, timestamp } = readRetryState(record.headers) ?? record
     const origin = { topic: record.topic, partition, offset, timestamp }
     const lineage = toLineageHeaders(readLineage(record), timestamp, LINEAGE_REPORT_HEADER)
-    const keep = readJobId(record.headers) !== undefined ? [{ key: KEEP_HEADER, value: 'true' }] : []
     return {
       origin,
       ownHeaders: callerHeaders(record.headers),
-      errorHeaders: [...errorDetailHeaders(error), ...lineage, ...keep]
+      errorHeaders: [...errorDetailHeaders(error), ...lineage]
     }
   }
 

@@ -217,7 +217,7 @@ export const metadataMutants: readonly Mutant[] = [
     name: 'queue limits: a fenced old broker does not count',
     breaks: 'no leader ignores a limit',
     file: 'packages/metadata/src/controller/queue-settings.ts',
-    edits: [['({ supportedFeatures }) => (', '({ supportedFeatures, fenced }) => !fenced && (']],
+    edits: [['({ supportedFeatures }) => ', '({ supportedFeatures, fenced }) => !fenced && ']],
     killedBy: {
       file: 'packages/metadata/test/controller/queue-settings.test.ts',
       title: 'an older broker prevents a pause even while it is fenced'

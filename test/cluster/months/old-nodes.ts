@@ -1,4 +1,4 @@
-// Lets brokers run release 0.11 or later. OLD_RELEASE is its checkout, after `npm ci`.
+// Lets brokers run release 0.12 or later. OLD_RELEASE is its checkout, after `npm ci`.
 // OLD_BROKERS lists their ids.
 import assert from 'node:assert/strict'
 import { resolve } from 'node:path'

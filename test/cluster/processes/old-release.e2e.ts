@@ -1,4 +1,4 @@
-// Nodes and workers of release 0.10, loaded from its commit, cannot be mixed with current ones.
+// Nodes and workers of release 0.11, loaded from its commit, cannot be mixed with current ones.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -12,7 +12,7 @@ import { temporaryDir } from '../../interop/support/brokers.ts'
 import { extractRelease, hasCommit } from '../../release/previous/overlay.ts'
 import { ROOT } from '../../release/releases.ts'
 
-const COMMIT = '9371dbe3'
+const COMMIT = '35c2bcc13'
 const WAIT_MS = 90_000
 const options = { skip: !hasCommit(COMMIT) && 'no git history', timeout: 300_000 }
 
@@ -40,7 +40,7 @@ function runOdradek(t: TestContext, checkout: string, args: readonly string[]) {
 }
 
 test(
-  'a cluster of 0.10 cannot be upgraded node by node, but starts after all nodes were stopped',
+  'a cluster of 0.11 cannot be upgraded node by node, but starts after all nodes were stopped',
   options,
   async (t) => {
     const old = unpackOldRelease()
@@ -62,7 +62,7 @@ test(
       child.kill(signal)
       await exitCode
     }
-    const tooOld = (id: number) => new RegExp(`Node ${id} runs Odradek 0.10.0, .* only with 0.11 or later`)
+    const tooOld = (id: number) => new RegExp(`Node ${id} runs Odradek 0.11.0, .* only with 0.12 or later`)
 
     const oldFirst = await serve(old, 1)
     await stop(await serve(old, 2), 'SIGTERM')
@@ -87,7 +87,7 @@ test(
   }
 )
 
-test('a worker of 0.10 is refused, and its jobs wait for a current one', options, async () => {
+test('a worker of 0.11 is refused, and its jobs wait for a current one', options, async () => {
   const { Kafka: OldKafka } = await import(join(unpackOldRelease(), 'packages/client/src/index.ts'))
   await using broker = await startKafka()
   await using oldKafka: Kafka = new OldKafka({ brokers: broker.bootstrapServers })
@@ -96,7 +96,7 @@ test('a worker of 0.10 is refused, and its jobs wait for a current one', options
   await oldKafka.queue<string>('mail').add('hello')
   await assert.rejects(
     oldKafka.queue('mail').work(() => {}),
-    { code: 'UNSUPPORTED_VERSION', message: /runs Odradek 0.10.0, but the brokers need 0.11 or later/ }
+    { code: 'UNSUPPORTED_VERSION', message: /runs Odradek 0.11.0, but the brokers need 0.12 or later/ }
   )
 
   const received = Promise.withResolvers<string>()

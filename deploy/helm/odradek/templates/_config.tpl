@@ -13,12 +13,6 @@
 {{- toJson $facts -}}
 {{- end -}}
 
-{{/* Chart 0.11 takes defaults from this annotation of the headless Service, so it is kept for a downgrade. */}}
-{{- define "odradek.upgradedFrom" -}}
-{{- $service := lookup "v1" "Service" .Release.Namespace (print (include "odradek.name" .) "-nodes") -}}
-{{- dig "metadata" "annotations" "odradek/upgraded-from" "none" $service -}}
-{{- end -}}
-
 {{/* Whether the release was installed by chart 0.12 or later. The headless Service records it, so that an upgrade locks out no client. */}}
 {{- define "odradek.isClosedByDefault" -}}
 {{- $service := lookup "v1" "Service" .Release.Namespace (print (include "odradek.name" .) "-nodes") -}}

@@ -86,8 +86,8 @@ fi
 {{/* Asks the image for its version, because a tag can be any name. */}}
 {{- define "odradek.checkImage" -}}
 version=$(odradek --version) || exit
-case $version in 'odradek 0.'[0-9].* | 'odradek 0.10.'*)
-  echo "The image has $version, but this chart needs 0.11 or later. Raise image.tag, or remove it."
+case $version in 'odradek 0.'[0-9].* | 'odradek 0.1'[01].*)
+  echo "The image has $version, but this chart needs 0.12 or later. Raise image.tag, or remove it."
   exit 1
 esac
 {{- end -}}

@@ -28,7 +28,6 @@ metadata:
   name: {{ $name }}-nodes
   labels: {{- include "odradek.labels" . | nindent 4 }}
   annotations:
-    odradek/upgraded-from: {{ include "odradek.upgradedFrom" . | quote }}
     {{- if include "odradek.isClosedByDefault" . }}
     odradek/closed-by-default: "true"
     {{- end }}

@@ -218,10 +218,7 @@ export class Backlogs {
     const jobs = delivery?.jobs
     if (ranges === undefined || (delivery !== undefined && jobs === undefined)) return undefined
     const view = viewLog(log, pause)
-    // Without a group, a worker of release 0.11 is looking for the retry that it has just stored, to log its fate.
-    const retries = jobId && groupId === '' ? jobs?.listKeptRetries(jobId) : undefined
-    const retry = retries?.toSorted((a, b) => a.offset - b.offset).at(-1)
-    const found = jobId ? [retry ?? jobs?.find(jobId).job] : selectSchedules(delivery, options)
+    const found = jobId ? [jobs?.find(jobId).job] : selectSchedules(delivery, options)
     const groups = found.filter((group) => group !== undefined).filter((group) => isDecided(view, group))
     const hasKeptRetry = jobs?.hasKeptRetry(jobId ?? '') === true
     const runningJobs = Number(hasKeptRetry || isRunning(jobs?.running.get(jobId ?? ''), ranges))

@@ -12,12 +12,10 @@ export function findDelivery({ clientLog }: Partition): PartitionDelivery | unde
 
 export class Deliveries {
   readonly #world: World
-  readonly #hasRetryFields: () => boolean
   readonly #running = new Map<Partition, PartitionDelivery>()
 
-  constructor(world: World, hasRetryFields: () => boolean) {
+  constructor(world: World) {
     this.#world = world
-    this.#hasRetryFields = hasRetryFields
   }
 
   /** Called whenever the role or the settings of a partition may have changed. */
@@ -27,7 +25,7 @@ export class Deliveries {
     const running = this.#running.get(partition)
     if (isWanted === (running !== undefined)) return
     if (running === undefined) {
-      const delivery = new PartitionDelivery(this.#world, partition, { hasRetryFields: this.#hasRetryFields })
+      const delivery = new PartitionDelivery(this.#world, partition)
       this.#running.set(partition, delivery)
       partition.clientLog = delivery
       return

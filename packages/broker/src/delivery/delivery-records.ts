@@ -51,8 +51,6 @@ export interface ControlPosition {
   readonly baseOffset: number
   readonly leaderEpoch: number
   readonly now: number
-  /** Without it, a kept retry is stored under its name, which release 0.11 understands. */
-  readonly hasRetryFields?: boolean | undefined
 }
 
 export interface GroupToHold extends Pick<HeldGroup, 'dueMs' | 'producerId' | 'id' | 'rule' | 'priority'> {
@@ -76,8 +74,7 @@ export function encodeHeld(
     fields.write(dueMs)
     fields.write(producerId)
 
-    // Release 0.11 keeps only one entry of each id. Without an id, it delivers a retry like any delayed record.
-    const headers = id === undefined ? [] : (findRetryLabels(id, position) ?? [{ key: JobLabel.ID, value: id }])
+    const headers = id === undefined ? [] : (findRetryLabels(id) ?? [{ key: JobLabel.ID, value: id }])
     if (rule !== undefined) headers.push({ key: JobLabel.RULE, value: rule })
     if (priority !== undefined) headers.push({ key: JobLabel.PRIORITY, value: String(priority) })
     if (raises !== undefined) headers.push({ key: JobLabel.RAISES, value: String(raises) })
@@ -94,16 +91,15 @@ export function encodeDelivered(
   offsets: readonly number[],
   releasedIds: readonly string[] = []
 ): Buffer {
-  // Release 0.11 matches the id headers to the records by position, so a retry has an empty one.
   const headers = releasedIds.flatMap((value) => {
-    const labels = findRetryLabels(value, position)
+    const labels = findRetryLabels(value)
     return labels === undefined ? { key: JobLabel.ID, value } : [{ key: JobLabel.ID, value: '' }, ...labels]
   })
   return encodeControl(position, [{ ...deliveredRecord(nextCrc, offsets), headers }])
 }
 
-function findRetryLabels(name: string, { hasRetryFields }: ControlPosition) {
-  const retry = hasRetryFields ? parseKeptRetryName(name) : undefined
+function findRetryLabels(name: string) {
+  const retry = parseKeptRetryName(name)
   return retry && toRetryLabels(retry)
 }
 
@@ -130,7 +126,7 @@ export function encodeOpen(
   draft?: IdListDraft
 ): Buffer {
   if (running !== undefined) {
-    const value = encodeIdList(VERSION_BYTES, { groups, running, hasRetryFields: position.hasRetryFields }, draft)
+    const value = encodeIdList(VERSION_BYTES, { groups, running }, draft)
     value.writeInt16BE(ID_LIST_VERSION, 0)
     return encodeControl(position, [{ key: controlKey(OPEN), value }])
   }

@@ -51,10 +51,8 @@ export class HeldRecords {
   #idListOffset = -1
   /** The log starts here, or soon will. */
   #deletedBelow = 0
-  readonly #hasRetryFields: () => boolean
 
-  constructor(world: World, partition: Partition, hasRetryFields: () => boolean) {
-    this.#hasRetryFields = hasRetryFields
+  constructor(world: World, partition: Partition) {
     this.world = world
     this.partition = partition
   }
@@ -263,11 +261,8 @@ export class HeldRecords {
 
     const needsList = state.segments.length > 1
     const pause = this.world.scheduler.slices('delivery')
-    const format = { hasRetryFields: this.#hasRetryFields() }
-    const draft =
-      needsList && !this.jobs.isEmpty ? await draftIdList([...this.open.values()], pause, format) : undefined
-    // After a change of the format, the next call writes the list.
-    if (!this.isServing || format.hasRetryFields !== this.#hasRetryFields()) return
+    const draft = needsList && !this.jobs.isEmpty ? await draftIdList([...this.open.values()], pause) : undefined
+    if (!this.isServing) return
 
     this.#listedSegment = baseOffset
     if (needsList) this.#list({ hasIds: !this.jobs.isEmpty, draft })
@@ -309,12 +304,7 @@ export class HeldRecords {
 
   #position(): ControlPosition {
     const { leaderEpoch, log } = this.partition
-    return {
-      baseOffset: log.logEndOffset,
-      leaderEpoch,
-      now: this.world.clock.now(),
-      hasRetryFields: this.#hasRetryFields()
-    }
+    return { baseOffset: log.logEndOffset, leaderEpoch, now: this.world.clock.now() }
   }
 
   /** The records already have their offsets, like those of a follower. */

@@ -27,7 +27,6 @@ import type { JobTable } from './job-table.ts'
 export interface HoldOptions {
   readonly now: number
   readonly leaderEpoch: number
-  readonly hasRetryFields?: boolean
   readonly decompressedBytesMax: number
   /** The number of further groups that the partition may store. */
   readonly groupsMax: number
@@ -108,7 +107,7 @@ export function holdEarly(checked: ValidatedRecords, options: HoldOptions): Held
 }
 
 function rewrite(checked: ValidatedRecords, source: Buffer, sorted: Sorted, options: HoldOptions): Held {
-  const { now, leaderEpoch, hasRetryFields } = options
+  const { now, leaderEpoch } = options
   const { due, early, commands } = sorted
   const [batch] = checked.batches
   const { baseOffset } = batch
@@ -136,7 +135,7 @@ function rewrite(checked: ValidatedRecords, source: Buffer, sorted: Sorted, opti
 
   const rest = rebuildBatch(batch, source, due, { baseOffset: originOffset })
   const [{ crc, nextOffset }] = iterateBatches(rest)
-  const parts = [encodeHeld({ baseOffset, leaderEpoch, now, hasRetryFields }, crc, toHold, discardedOffsets), rest]
+  const parts = [encodeHeld({ baseOffset, leaderEpoch, now }, crc, toHold, discardedOffsets), rest]
   const endsWithRecord = due.at(-1)?.offsetDelta === batch.lastOffsetDelta
   if (!endsWithRecord) parts.push(encodeFiller({ baseOffset: nextOffset, leaderEpoch, now }))
 

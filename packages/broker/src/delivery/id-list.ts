@@ -1,6 +1,6 @@
 // The value of an OPEN record of version 1, which lists the pending and running ids too (docs/internals/queue.md).
 // Its numbers are float64, which is exact for offsets and times, and several times faster to convert than int64.
-// If a job has a priority, one byte for each group follows the running ids, where release 0.11 has stopped reading.
+// If a job has a priority, one byte for each group follows the running ids.
 // The fields of kept retries follow those bytes, and the groups of such retries have no id.
 import { DecodeError } from '@odradek/base'
 import { nameKeptRetry, parseKeptRetryName } from '@odradek/protocol'
@@ -10,11 +10,6 @@ import type { HeldGroup } from './held-group.ts'
 interface IdList<Groups extends Iterable<HeldGroup>> {
   readonly groups: Groups
   readonly running: ReadonlyMap<string, number>
-}
-
-interface ListFormat {
-  /** Without it, a kept retry has its name as the id. A draft and its list must agree. */
-  readonly hasRetryFields?: boolean | undefined
 }
 
 interface EncodedGroups {
@@ -32,15 +27,11 @@ const LENGTH_BYTES = 2
 const ABSENT = -1
 
 /** Encodes groups in slices, because a long list takes too long for one turn of the event loop. */
-export async function draftIdList(
-  groups: readonly HeldGroup[],
-  pause: Pause,
-  format: ListFormat = {}
-): Promise<IdListDraft> {
+export async function draftIdList(groups: readonly HeldGroup[], pause: Pause): Promise<IdListDraft> {
   const draft: EncodedGroups[] = []
   for (let from = 0; from < groups.length; from += ENCODED_AT_ONCE) {
     if (from > 0) await pause()
-    draft.push(encodeGroups(groups.slice(from, from + ENCODED_AT_ONCE), format))
+    draft.push(encodeGroups(groups.slice(from, from + ENCODED_AT_ONCE)))
   }
   return draft
 }
@@ -48,7 +39,7 @@ export async function draftIdList(
 /** The result starts with `start` bytes for the caller. Groups may have been removed or appended since the draft. */
 export function encodeIdList(
   start: number,
-  { groups, running, ...format }: IdList<readonly HeldGroup[]> & ListFormat,
+  { groups, running }: IdList<readonly HeldGroup[]>,
   draft: IdListDraft = []
 ): Buffer {
   const head = new ListWriter(start + NUMBER_BYTES)
@@ -68,17 +59,17 @@ export function encodeIdList(
     }
     parts.push(bytes.subarray(from))
   }
-  parts.push(encodeGroups(groups.slice(reused), format).bytes, encodeRunning(running))
+  parts.push(encodeGroups(groups.slice(reused)).bytes, encodeRunning(running))
 
-  const retries = format.hasRetryFields ? encodeRetries(groups) : []
+  const retries = encodeRetries(groups)
   if (retries.length > 0 || groups.some(({ priority }) => priority)) {
     parts.push(Buffer.from(groups.map(({ priority = 0 }) => priority)))
   }
   return Buffer.concat(parts.concat(retries))
 }
 
-function encodeGroups(groups: readonly HeldGroup[], { hasRetryFields }: ListFormat): EncodedGroups {
-  const ids = groups.map(({ id }) => (hasRetryFields && parseKeptRetryName(id) ? undefined : id))
+function encodeGroups(groups: readonly HeldGroup[]): EncodedGroups {
+  const ids = groups.map(({ id }) => (parseKeptRetryName(id) ? undefined : id))
   const positions = new Uint32Array(groups.length + 1)
   groups.forEach(({ rule }, at) => {
     positions[at + 1] = positions[at] + 4 * NUMBER_BYTES + measure(ids[at]) + measure(rule)

@@ -43,7 +43,6 @@ export class PartitionDelivery {
   readonly #world: World
   readonly #partition: Partition
   readonly #groupsMax: number
-  readonly #hasRetryFields: () => boolean
   readonly #held: HeldRecords
   readonly #moves: RetentionMoves
   readonly #ignoreProgress: () => void
@@ -54,18 +53,12 @@ export class PartitionDelivery {
   #timer: TimerHandle | undefined
   #timerAtMs = Number.POSITIVE_INFINITY
 
-  /** `hasRetryFields` returns false while a broker could not read those fields. */
-  constructor(
-    world: World,
-    partition: Partition,
-    { groupsMax = HELD_GROUPS_MAX, hasRetryFields = (): boolean => true } = {}
-  ) {
+  constructor(world: World, partition: Partition, { groupsMax = HELD_GROUPS_MAX } = {}) {
     const { topic } = partition
     this.#world = world
     this.#groupsMax = groupsMax
-    this.#hasRetryFields = hasRetryFields
     this.#partition = partition
-    this.#held = new HeldRecords(world, partition, hasRetryFields)
+    this.#held = new HeldRecords(world, partition)
     this.#moves = new RetentionMoves(this.#held)
     const mayHaveIds = partition.partition === JOB_ID_PARTITION && findQueueCandidate(topic)?.topic === topic
     this.releases = mayHaveIds ? new JobReleases(this.#held, () => this.#wakeIn(this.#nextDelay())) : undefined
@@ -105,7 +98,6 @@ export class PartitionDelivery {
         outcome = holdEarly(checked, {
           now: options.now,
           leaderEpoch,
-          hasRetryFields: this.#hasRetryFields(),
           decompressedBytesMax: decompressedBytesMax(log.config),
           groupsMax: this.#groupsMax - this.#countOpen(),
           capacity: this.#groupsMax,
@@ -155,10 +147,7 @@ export class PartitionDelivery {
 
   /** Undefined while the state is being loaded. */
   get jobs():
-    | Pick<
-        JobTable,
-        'find' | 'running' | 'isEmpty' | 'findNextJobMs' | 'isHeldByGroup' | 'hasKeptRetry' | 'listKeptRetries'
-      >
+    | Pick<JobTable, 'find' | 'running' | 'isEmpty' | 'findNextJobMs' | 'isHeldByGroup' | 'hasKeptRetry'>
     | undefined {
     this.#forgetDeletedJobs()
     return this.#loadedJobs

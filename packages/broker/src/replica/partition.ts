@@ -215,8 +215,8 @@ export class Partition implements RestingSource {
   }
 
   /**
-   * The in-sync replicas that a commit needs. The controllers of Apache Kafka and of 0.11 count added replicas, so their
-   * higher minimum applies while they keep a replica eligible: it must not miss a committed record.
+   * The in-sync replicas that a commit needs. The controller of Apache Kafka counts added replicas, so its higher
+   * minimum applies while it keeps a replica eligible: it must not miss a committed record.
    */
   get effectiveMinIsr(): number {
     const { replicas, elr } = this.#state

@@ -4,7 +4,6 @@ import type { BrokerConfig } from '@odradek/config'
 import { LOG_END_PENDING, type LogEnd, type MetadataNode, NO_LEADER } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
 import type { TimerHandle, World } from '@odradek/world'
-import { supportsQueueFormats } from '../cluster/queue-formats.ts'
 import { Deliveries } from '../delivery/deliveries.ts'
 import { FollowerWakeups } from './follower-wakeups.ts'
 import { IsrChanges } from './isr-changes.ts'
@@ -87,7 +86,7 @@ export class Replication implements PartitionHost {
       remote: options.remote
     })
     this.#wakeups = new FollowerWakeups(world.timers, options.replicas)
-    this.#deliveries = new Deliveries(world, () => supportsQueueFormats(metadata.image))
+    this.#deliveries = new Deliveries(world)
 
     this.#scheduleReview()
   }

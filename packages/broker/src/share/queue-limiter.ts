@@ -15,7 +15,6 @@ import {
 } from '@odradek/protocol'
 import { endsWithin, type TimerHandle } from '@odradek/world'
 import type { ClusterView } from '../cluster/cluster-view.ts'
-import { supportsQueueFormats } from '../cluster/queue-formats.ts'
 import type { Partition } from '../replica/partition.ts'
 import { type Allowance, decideAllowance, isStoredRate, RecentStarts, type Starts } from './allowance.ts'
 import { RateStore } from './rate-store.ts'
@@ -63,7 +62,7 @@ export class QueueLimiter {
   constructor(options: QueueLimiterOptions) {
     const { cluster, partition, store } = options
     this.#options = options
-    this.#store = new RateStore(store, partition, () => supportsQueueFormats(cluster.image))
+    this.#store = new RateStore(store, partition)
     this.leaderEpoch = partition.leaderEpoch
     this.#isInherited = partition.leaderEpoch > 0
     this.#epochStartMs = cluster.world.clock.monotonicMs() - partition.leaderEpochAgeMs

@@ -27,8 +27,7 @@ async function openQueue({ topic = 'sync.jobs', groupsMax = 100 } = {}) {
   const { world } = node
   const partition = Object.assign(await node.addReplica({ replicas: [1] }), { topic })
   const { log } = partition
-  const format = { hasRetryFields: true }
-  const options = { groupsMax, hasRetryFields: () => format.hasRetryFields }
+  const options = { groupsMax }
   let delivery = new PartitionDelivery(world, partition, options)
   await world.advance(0)
 
@@ -41,7 +40,6 @@ async function openQueue({ topic = 'sync.jobs', groupsMax = 100 } = {}) {
     world,
     partition,
     log,
-    format,
     readBatches,
     delivery: () => delivery,
     send(command: string, value: string, { id = 'a', ...producer }: Record<string, unknown> = {}) {
@@ -157,7 +155,7 @@ test('the kept retries of records that ran without a release all run, one at a t
   assert.deepEqual(await bench.fetch(FINISHED), ['retry of 1000', 'retry of 1001', 'job'])
 })
 
-test('the retry of a worker of release 0.11 is kept, and precedes the jobs of retryFailed', async () => {
+test('a retry without a command header is kept, and precedes the jobs of retryFailed', async () => {
   const bench = await openQueue()
   const failed = await startJob(bench)
   bench.send('keep', 'pending')
@@ -436,29 +434,27 @@ test('a due job stays pending while it could not overtake the backlog', async ()
   assert.deepEqual(await isPending(FINISHED), [false, false])
 })
 
-test('kept retries are stored under their names until all brokers read their fields, and both forms keep their order', async () => {
+test('kept retries are stored with their fields, and keep their order under every leader', async () => {
   const bench = await openQueue()
   const readLabels = async () => {
     const records = (await bench.readBatches()).flatMap((batch) => (batch.isControl ? decodeRecords(batch) : []))
     return records.flatMap(({ headers }) => headers.map(({ key, value }) => `${key}=${value}`))
   }
   bench.delivery().workers = { isLoaded: true, isFinished: () => false }
-  bench.format.hasRetryFields = false
-  bench.keepRetry('named', 7)
-  bench.format.hasRetryFields = true
+  bench.keepRetry('earlier', 7)
   bench.send('keep', 'pending')
   bench.keepRetry('same record', 7)
-  bench.keepRetry('with fields', 8)
+  bench.keepRetry('later', 8)
   assert.deepEqual(await readLabels(), [
-    `id=${'ahead 7'.padEnd(128)}a`,
+    ...['retryOf=a', 'failedOffset=7'],
     ...['id=a', 'retryOf=a', 'failedOffset=7', 'retryOf=a', 'failedOffset=8']
   ])
 
-  const runs = ['named', 'with fields', 'pending']
+  const runs = ['earlier', 'later', 'pending']
   for (const count of [1, 2, 3]) {
     await bench.fetch(count === 1 ? UNFINISHED : FINISHED)
     bench.elect()
     assert.deepEqual(await bench.fetch(UNFINISHED), runs.slice(0, count))
   }
-  assert.deepEqual((await readLabels()).slice(6, 9), ['id=', 'retryOf=a', 'failedOffset=7'])
+  assert.deepEqual((await readLabels()).slice(7, 10), ['id=', 'retryOf=a', 'failedOffset=7'])
 })

@@ -201,8 +201,8 @@ test('a list of ids has the fields of kept retries instead of their names, unles
   ]
   for (const priority of [undefined, 4]) {
     const groups = names.map((id, at) => ({ ...entry(id, at), rule: undefined, ...(priority && { priority }) }))
-    const list = { groups, running: new Map([['c', 1]]), hasRetryFields: true }
-    const bytes = encodeIdList(0, list, await draftIdList(groups.slice(0, 2), async () => {}, list))
+    const list = { groups, running: new Map([['c', 1]]) }
+    const bytes = encodeIdList(0, list, await draftIdList(groups.slice(0, 2), async () => {}))
     assert.ok(!bytes.includes('ahead'))
     assert.deepEqual([...decodeIdList(bytes).groups], groups)
   }

@@ -2,45 +2,40 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { coordinatorPartition, ZERO_UUID } from '@odradek/base'
-import type { SharePartitionKey, ShareStateStore, ShareStateWrite, StateBatch } from '@odradek/coordinator'
-import { ErrorCode, QUEUE_LIMITS_FEATURE, QueueSetting, type RateState } from '@odradek/protocol'
+import type { SharePartitionKey, ShareStateStore, StateBatch } from '@odradek/coordinator'
+import { ErrorCode, QueueSetting, type RateState } from '@odradek/protocol'
 import { QueueLimiter } from '../../src/share/queue-limiter.ts'
 import { RateStore } from '../../src/share/rate-store.ts'
 import { createWorld } from '../support/virtual-node.ts'
 
 const HOUR_MS = 3_600_000
 
-function createQueue(rate: string, { hasOldBroker = false } = {}) {
+function createQueue(rate: string) {
   const world = createWorld()
-  const cluster = { hasOldBroker, record: { leaderEpoch: 0, revision: 0, window: null } as RateState }
-  const coordinator = { groupEpoch: 0, stateEpoch: 0, batches: [] as readonly StateBatch[], writes: 0, errorCode: 0 }
+  const record: RateState = { leaderEpoch: 0, revision: 0, window: null }
+  const coordinator = { groupEpoch: 0, record, batches: [] as readonly StateBatch[], writes: 0, errorCode: 0 }
   const store = {
     readSummary: async () => ({ errorCode: 0, state: { leaderEpoch: coordinator.groupEpoch } }),
     read: async () => ({ errorCode: 0, state: coordinator }),
-    async initialize(_: object, { stateEpoch }: ShareStateWrite) {
-      if (stateEpoch > coordinator.stateEpoch) Object.assign(coordinator, { stateEpoch, batches: [] })
-      return { errorCode: 0 }
-    },
-    async write(_: object, { batches }: ShareStateWrite) {
-      const isNewer = (batches[0].deliveryCount << 16) >> 16 > (coordinator.batches.at(0)?.deliveryCount ?? 0)
-      coordinator.writes++
-      if (isNewer && coordinator.errorCode === ErrorCode.NONE) coordinator.batches = batches
-      return coordinator
-    },
     async exchangeRate(_: object, change: RateState) {
-      assert.ok(!cluster.hasOldBroker, 'a broker cannot read rate records')
-      if (change.window === null) return { errorCode: 0, rate: cluster.record }
+      if (change.window === null) return { errorCode: 0, rate: coordinator.record }
 
       coordinator.writes++
       if (coordinator.errorCode !== ErrorCode.NONE) return coordinator
-      cluster.record = change
+      coordinator.record = change
       return { errorCode: 0, rate: change }
     }
   }
-  const broker = (maxVersion: number) => ({ supportedFeatures: new Map([[QUEUE_LIMITS_FEATURE, { maxVersion }]]) })
-  const image = {
-    configs: () => new Map([[QueueSetting.RATE, rate]]),
-    brokers: { values: () => [broker(2), broker(cluster.hasOldBroker ? 1 : 2)] }
+  const image = { configs: () => new Map([[QueueSetting.RATE, rate]]) }
+
+  /** Stores a complete window as release 0.11 did: each number is the length of an offset range. */
+  function storeOldWindow({ leaderEpoch, count }: { leaderEpoch: number; count: number }): void {
+    let lastOffset = -1
+    coordinator.batches = [0, leaderEpoch, leaderEpoch, 0, Math.ceil(world.clock.now()), count, 1].map((length) => {
+      const firstOffset = lastOffset + 1
+      lastOffset = firstOffset + length
+      return { firstOffset, lastOffset, deliveryState: 0, deliveryCount: 1 }
+    })
   }
 
   async function elect(leaderEpoch: number): Promise<QueueLimiter> {
@@ -60,7 +55,7 @@ function createQueue(rate: string, { hasOldBroker = false } = {}) {
     limiter.onStarted(starts)
     return starts
   }
-  return { world, cluster, coordinator, elect, start }
+  return { world, coordinator, elect, start, storeOldWindow }
 }
 
 test('the time of a leader that stored nothing is unknown, and later leaders continue to earn the window', async () => {
@@ -114,46 +109,20 @@ test('a high rate writes once for each second of its jobs, and a window of a sec
 })
 
 test('the next leader after an upgrade takes over the old window, and stores a rate record', async () => {
-  const { cluster, coordinator, elect, start } = createQueue(`10/${HOUR_MS}`, { hasOldBroker: true })
-  const first = await elect(0)
-  await start(first, 3)
-  cluster.hasOldBroker = false
-  await start(first, 1)
-  assert.equal(cluster.record.window, null)
-
-  const { batches } = coordinator
+  const { coordinator, elect, start, storeOldWindow } = createQueue(`10/${HOUR_MS}`)
+  storeOldWindow({ leaderEpoch: 0, count: 4 })
   await start(await elect(1), 2)
-  assert.equal(coordinator.batches, batches)
   assert.equal((await elect(2)).decide(0).count, 4)
+
+  coordinator.batches = []
+  assert.equal((await elect(3)).decide(0).count, 4)
 })
 
-test('a leader returns to the old window when an old broker registers, and that window counts afterwards', async () => {
-  const { cluster, elect, start } = createQueue(`10/${HOUR_MS}`)
-  const first = await elect(0)
-  await start(first, 3)
-  cluster.hasOldBroker = true
-  await start(first, 2)
-
-  cluster.hasOldBroker = false
+test('an old window replaces the rate record of the same epoch', async () => {
+  const { elect, start, storeOldWindow } = createQueue(`10/${HOUR_MS}`)
+  await start(await elect(0), 3)
+  storeOldWindow({ leaderEpoch: 0, count: 5 })
   assert.equal((await elect(1)).decide(0).count, 5)
-})
-
-test('after a rollback, a stale old window does not count as complete', async () => {
-  const { cluster, elect, start } = createQueue(`10/${HOUR_MS}`, { hasOldBroker: true })
-  await elect(0)
-  cluster.hasOldBroker = false
-  await start(await elect(1), 10)
-
-  cluster.hasOldBroker = true
-  assert.equal((await elect(2)).decide(0).count, 0)
-})
-
-test('the old window is still stored after its last revision', async () => {
-  const { coordinator, elect, start } = createQueue(`10/${HOUR_MS}`, { hasOldBroker: true })
-  await elect(0)
-  coordinator.batches = coordinator.batches.map((batch) => ({ ...batch, deliveryCount: 32_766 }))
-  await start(await elect(1), 4)
-  assert.equal((await elect(2)).decide(0).count, 6)
 })
 
 test("the old window has the coordinator of the queue's group", async () => {
@@ -162,12 +131,13 @@ test("the old window has the coordinator of the queue's group", async () => {
     async read(key: SharePartitionKey) {
       keys.push(key)
       return { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }
-    }
+    },
+    exchangeRate: async () => ({ errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE })
   } as unknown as ShareStateStore
   const findPartition = (groupId: string) => coordinatorPartition(`${groupId}:${ZERO_UUID}:0`, 50)
 
   for (const topic of ['a.jobs', 'sms.jobs', 'billing.invoices.jobs']) {
-    await new RateStore(store, { topic, topicId: ZERO_UUID, partition: 0, leaderEpoch: 0 }, () => false).read()
+    await new RateStore(store, { topic, topicId: ZERO_UUID, partition: 0, leaderEpoch: 0 }).read()
     const { groupId } = keys.pop() ?? assert.fail()
     assert.notEqual(groupId, topic)
     assert.equal(findPartition(groupId), findPartition(topic))

@@ -2,7 +2,7 @@
 // requested pause into a period of its own clock, and stores no setting that a leader would ignore.
 import {
   formatPause,
-  GROUP_LIMIT_VERSION,
+  OLDEST_MIXED_RELEASE,
   PAUSE_SETTINGS,
   parseConcurrency,
   parsePause,
@@ -93,16 +93,13 @@ function resolveValue(
 
 /** A fenced broker counts too, because it may return and become the leader. */
 export function queueSupportProblem(image: MetadataImage, changed: Changes): ApiError | undefined {
-  const name = [QueueSetting.GROUP_CONCURRENCY, ...QUEUE_SETTINGS].find((each) => changed.get(each) != null)
+  const name = QUEUE_SETTINGS.find((each) => changed.get(each) != null)
   if (name === undefined) return undefined
 
-  const [version, release] = name === QueueSetting.GROUP_CONCURRENCY ? [GROUP_LIMIT_VERSION, '0.12'] : [1, '0.11']
-  const old = image.brokers
-    .values()
-    .find(({ supportedFeatures }) => (supportedFeatures.get(QUEUE_LIMITS_FEATURE)?.maxVersion ?? 0) < version)
+  const old = image.brokers.values().find(({ supportedFeatures }) => !supportedFeatures.has(QUEUE_LIMITS_FEATURE))
   if (!old) return undefined
 
-  const problem = `Broker ${old.id} would ignore ${name}, because it does not run Odradek ${release} or later`
+  const problem = `Broker ${old.id} would ignore ${name}, because it does not run Odradek ${OLDEST_MIXED_RELEASE} or later`
   return apiError('INVALID_CONFIG', `${problem}. Upgrade it, or unregister it if it no longer exists.`)
 }
 

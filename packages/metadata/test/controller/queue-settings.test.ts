@@ -37,14 +37,6 @@ test('an older broker prevents a pause even while it is fenced, but not the end 
   assert.deepEqual(stored(controller), { 'segment.ms': '5000' })
 })
 
-test('a broker of release 0.11 prevents a limit for each group, but not the other limits', () => {
-  const controller = createController()
-  const [code, message] = alter(controller, QueueSetting.GROUP_CONCURRENCY, '2')
-  assert.equal(code, 'INVALID_CONFIG')
-  assert.match(message ?? '', /^Broker 1 would ignore odradek.queue.group.concurrency/)
-  assert.deepEqual(alter(controller, QueueSetting.CONCURRENCY, '2'), ['NONE', null])
-})
-
 test('a tool that replaces all settings of the topic does not end a pause', () => {
   const controller = createController()
   alter(controller, QueueSetting.PAUSE, '1000..')

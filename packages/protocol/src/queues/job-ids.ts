@@ -8,8 +8,8 @@ export const JOB_ID_HEADER = 'odradek.job.id'
 /** Is followed by a guard: a `deliverAt` that is not a time, so that a leader without job ids rejects the record. */
 export const JOB_COMMAND_HEADER = 'odradek.job.command'
 export const JOB_GUARD = 'a job command'
-/** Ends the command of a job with a priority or a group, so that a leader of release 0.11 rejects it. */
-export const ORDERED_SUFFIX = ' ordered'
+/** Clients of release 0.12 end the command of a job with a priority or a group with this suffix. */
+const ORDERED_SUFFIX = ' ordered'
 export const JOB_ID_BYTES_MAX = 128
 export const JOB_COMMAND_BYTES_MAX = 512
 /** All jobs with ids are in this partition of the queue's topic. */
@@ -87,7 +87,7 @@ export function readJobId(headers: readonly Header[]): string | undefined {
 }
 
 /**
- * Returns undefined for an ordinary record. A worker of release 0.11 may write a retry without a command header.
+ * Returns undefined for an ordinary record. Release 0.11 stored retries without a command header.
  * An id alone is not a command, because other clients may copy it to unrelated jobs.
  */
 export function parseJobCommand(headers: readonly Header[]): JobCommand | 'invalid' | undefined {

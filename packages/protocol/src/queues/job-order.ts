@@ -1,7 +1,7 @@
 // How a job's record carries its priority and its group (docs/internals/queue.md).
 //
 // The group is a part of the job's name, which is the value of its id header. Whatever keeps an id therefore keeps the
-// group: retries, dead letters, lists, restores, and a leader of release 0.11.
+// group: retries, dead letters, lists, and restores.
 import { isKeptRetryName, JOB_ID_BYTES_MAX, JOB_ID_HEADER } from './job-ids.ts'
 
 /** One digit. It stays with the job in its retries and dead letters, and counts only beside an id header. */

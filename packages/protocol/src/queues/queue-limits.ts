@@ -17,11 +17,7 @@ export const REMOVED_LIMIT = 'none'
 
 /** A broker that enforces the settings lists this feature in its registration. It is never finalized. */
 export const QUEUE_LIMITS_FEATURE = 'odradek.queue.limits'
-/** The version of that feature from which a broker enforces GROUP_CONCURRENCY. */
-export const GROUP_LIMIT_VERSION = 2
-/** The version from which a broker reads rate records, and the fields of kept retries. */
-export const QUEUE_FORMATS_VERSION = 2
-export const QUEUE_LIMITS_VERSIONS = { minVersion: 0, maxVersion: GROUP_LIMIT_VERSION } as const
+export const QUEUE_LIMITS_VERSIONS = { minVersion: 0, maxVersion: 2 } as const
 
 const DAY_MS = 86_400_000
 /** The largest values. A leader remembers the time of each start in a window, so `jobs` bounds its memory. */

@@ -28,9 +28,6 @@ export interface FailedJobSummary extends Pick<FailedRecord, 'id' | 'error' | 'f
 
 export const SCAN_FAILED = Symbol.for('odradek.scanFailed')
 
-/** In the report of a job with an id. Without it, `retryFailed` of release 0.11 runs only the last job of each id. */
-export const KEEP_HEADER = 'dlq.job.keep'
-
 /** Polls are short, because a poll that only skips a transaction marker does not return before its timeout. */
 const POLL_MS = 20
 

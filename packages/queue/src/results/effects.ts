@@ -33,8 +33,7 @@ export function readEffect(context: QueueContext, command: WrittenCommand): Prom
 async function readEffects(context: QueueContext, commands: WrittenCommand[]): Promise<Effect[]> {
   const ask = async () => {
     const partitions = [{ topic: context.layout.topic, partition: JOB_ID_PARTITION }]
-    // Without `jobId`, a leader of 0.11 would count its whole backlog.
-    const query = { groupId: '', limit: 0, isQueue: true, jobId: commands[0].id, commands }
+    const query = { groupId: '', limit: 0, isQueue: true, commands }
     const [report] = (await askLeaders(context.cluster, partitions, query, { timeoutMs: TIMEOUT_MS })).values()
     return report.commandEffects
   }

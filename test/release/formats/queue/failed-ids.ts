@@ -1,5 +1,4 @@
-// Jobs with ids whose handlers threw: a stored retry with its `failedOffset`, and two failed jobs of one id with the
-// header `dlq.job.keep`.
+// Jobs with ids whose handlers threw: a stored retry with its `failedOffset`, and two failed jobs of one id.
 import assert from 'node:assert/strict'
 import { eventually } from '@odradek/testkit'
 import { assertFields } from '@odradek/testkit/assert-fields'
