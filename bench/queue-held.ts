@@ -8,8 +8,8 @@ import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { Kafka, startKafka } from 'odradek'
-import { HeldRecords } from '../packages/broker/src/delivery/held-records.ts'
-import { temporaryDir } from '../test/interop/support/brokers.ts'
+import { HeldRecords } from '../packages/node/broker/src/delivery/held-records.ts'
+import { temporaryDir } from '../test/support/brokers.ts'
 import { pickOrder } from './peers/orders.ts'
 
 const GROUPS = 10_000

@@ -5,7 +5,7 @@ import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import * as current from 'odradek'
-import { RecentStarts } from '../packages/broker/src/share/allowance.ts'
+import { RecentStarts } from '../packages/node/broker/src/share/allowance.ts'
 
 type Release = Pick<typeof current, 'Kafka' | 'startKafka'>
 
@@ -91,7 +91,7 @@ console.log(`CPU in ${MEASURED_MS} ms: paused ${paused.usedCpuMs} ms, empty ${em
 const [checkout] = process.argv.slice(2)
 const releases = new Map<string, Release>([['this checkout', current]])
 if (checkout !== undefined) {
-  releases.set(checkout, await import(pathToFileURL(resolve(checkout, 'packages/odradek/src/index.ts')).href))
+  releases.set(checkout, await import(pathToFileURL(resolve(checkout, 'node_modules/odradek/src/index.ts')).href))
 }
 // The first round of each release warms it up.
 for (const round of [1, 2]) {

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { formatTicket } from '@odradek/protocol'
 import { Kafka } from '@odradek/queue'
-import { toResultRecord } from '../packages/queue/src/results/records.ts'
+import { toResultRecord } from '../packages/libraries/queue/src/results/records.ts'
 
 const RESULTS = 1_000_000
 const WAITERS = 10_000

@@ -1,12 +1,12 @@
 // End-to-end latency and CPU cost of a steady load on three nodes with TLS, alone and beside bulk work.
-// The clients are in test/interop/go/steady. Bulk work has its own process, so it cannot delay the measuring client.
+// The clients are in test/support/go/steady. Bulk work has its own process, so it cannot delay the measuring client.
 import { execFileSync } from 'node:child_process'
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { type BrokerOptions, serverJavaFlags } from '../test/interop/support/brokers.ts'
-import { kafka44ClassPath } from '../test/interop/support/toolchains.ts'
+import { type BrokerOptions, serverJavaFlags } from '../test/support/brokers.ts'
+import { kafka44ClassPath } from '../test/support/toolchains.ts'
 import { show, withSpread } from './report.ts'
 import { type Cluster, Clusters } from './steady/clusters.ts'
 import { type BulkWork, COLUMNS, type Load, measure, type Sample } from './steady/measure.ts'

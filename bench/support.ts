@@ -2,9 +2,9 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { Kafka } from '@odradek/queue'
-import type { BrokerProcess } from '../test/interop/support/brokers.ts'
-import { runProcess } from '../test/interop/support/java-tools.ts'
-import { builtGo } from '../test/interop/support/toolchains.ts'
+import type { BrokerProcess } from '../test/support/brokers.ts'
+import { runProcess } from '../test/support/java-tools.ts'
+import { builtGo } from '../test/support/toolchains.ts'
 
 export type Figures = Record<string, number>
 

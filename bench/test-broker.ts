@@ -2,9 +2,9 @@
 // to the first acknowledged record, beside a fresh Apache Kafka, and then 500 pytest tests with a broker each. Linux only.
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import { builtWheel, installPlugin } from '../test/any-language/wheel.ts'
-import { startBroker } from '../test/interop/support/brokers.ts'
-import { kafkaClassPath, pythonWithClients } from '../test/interop/support/toolchains.ts'
+import { builtWheel, installPlugin } from '../test/package/any-language/wheel.ts'
+import { startBroker } from '../test/support/brokers.ts'
+import { kafkaClassPath, pythonWithClients } from '../test/support/toolchains.ts'
 
 const FIRST_RECORD = `
 import os

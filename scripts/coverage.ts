@@ -17,7 +17,7 @@ const { status } = spawnSync(process.execPath, [join(root, 'scripts/test.mjs'), 
 })
 
 const sources = new Map(
-  globSync('packages/*/src/**/*.ts', { cwd: root, exclude: ['**/generated/**'] })
+  globSync('packages/*/*/src/**/*.ts', { cwd: root, exclude: ['**/generated/**'] })
     .sort()
     .map((file) => {
       const text = readFileSync(join(root, file), 'utf8')

@@ -83,7 +83,7 @@ export function linkSources() {
     writeFileSync(path, text, { mode: 0o755 })
   }
   for (const { types, default: file } of Object.values(exports)) {
-    const source = file.replace(/^\.\/lib\/(\w+)\/(.*)\.js$/, 'packages/$1/src/$2.ts')
+    const source = file.replace(/^\.\/lib\/(\w+)\/(.*)\.js$/, 'packages/programs/$1/src/$2.ts')
     const up = '../'.repeat(file.split('/').length - 2)
     // `export *` leaves the default export out.
     const names = source.includes('/kafkajs/') ? ['*', '{ default }'] : ['*']
@@ -94,7 +94,7 @@ export function linkSources() {
     const name = file.split('/').at(-1)
     write(
       file,
-      `#!/usr/bin/env node\nimport '../../packages/${name === 'odradek.mjs' ? 'odradek' : 'cli'}/bin/${name}'\n`
+      `#!/usr/bin/env node\nimport '../../packages/programs/${name === 'odradek.mjs' ? 'odradek' : 'cli'}/bin/${name}'\n`
     )
   }
 }

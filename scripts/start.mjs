@@ -3,4 +3,4 @@ import { join } from 'node:path'
 import { installMissing, root, runInNode } from './setup.mjs'
 
 installMissing()
-runInNode([join(root, 'packages', 'odradek', 'bin', 'odradek.mjs'), 'start', ...process.argv.slice(2)])
+runInNode([join(root, 'packages/programs/odradek/bin/odradek.mjs'), 'start', ...process.argv.slice(2)])

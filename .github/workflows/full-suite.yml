@@ -26,7 +26,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v5
         with:
-          go-version-file: test/interop/go/go.mod
+          go-version-file: test/support/go/go.mod
           cache: false
       - uses: mamba-org/setup-micromamba@v2
         with:

@@ -4,8 +4,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Admin } from 'odradek'
-import type { TestNetwork } from '../../packages/testkit/src/hosts/test-network.ts'
-import { kafkaClassPath, quickJava, repositoryRoot } from '../../test/interop/support/toolchains.ts'
+import type { TestNetwork } from '../../packages/foundation/testkit/src/hosts/test-network.ts'
+import { kafkaClassPath, quickJava, repositoryRoot } from '../../test/support/toolchains.ts'
 
 export const javaCommand = (): string[] => ['java', '-Xmx512m', ...quickJava(), '-cp', kafkaClassPath()]
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { Kafka, string, topic as typedTopic } from 'odradek'
 import { KafkaStreams, StreamsBuilder } from 'odradek/streams'
-import { builtGo, pythonWithClients } from '../../test/interop/support/toolchains.ts'
+import { builtGo, pythonWithClients } from '../../test/support/toolchains.ts'
 import { javaCommand } from './nodes.ts'
 
 interface Setup {

@@ -6,8 +6,8 @@ import { join, resolve } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import type { Uuid } from '@odradek/base'
 import { freePort } from '@odradek/testkit/ports'
-import { type BrokerKind, type BrokerProcess, startBroker } from '../../test/interop/support/brokers.ts'
-import { kafka43ClassPath } from '../../test/interop/support/toolchains.ts'
+import { type BrokerKind, type BrokerProcess, startBroker } from '../../test/support/brokers.ts'
+import { kafka43ClassPath } from '../../test/support/toolchains.ts'
 import { Connection, chunks, range } from './connection.ts'
 import type { StandIn } from './stand-in.ts'
 
@@ -122,7 +122,7 @@ export class Cluster implements AsyncDisposable {
   #linkCommands(checkout: string): void {
     this.#builtPackage = join(this.#folder.path, 'package')
     mkdirSync(join(this.#builtPackage, 'lib'), { recursive: true })
-    symlinkSync(resolve(checkout, 'packages/cli/bin'), join(this.#builtPackage, 'lib/bin'))
+    symlinkSync(resolve(checkout, 'node_modules/@odradek/cli/bin'), join(this.#builtPackage, 'lib/bin'))
   }
 
   /** Kills the node, and resolves when it serves all groups again. */

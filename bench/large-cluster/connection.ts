@@ -1,7 +1,7 @@
 // A connection that sends requests by the name of their API, and fails if a response contains an error.
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto'
 import * as protocol from '@odradek/protocol'
-import { RawClient } from '../../test/interop/support/raw-client.ts'
+import { RawClient } from '../../test/support/raw-client.ts'
 
 type Codecs = typeof protocol
 export type Api = { [Name in keyof Codecs]: Name extends `${infer Prefix}Request` ? Prefix : never }[keyof Codecs]

@@ -5,8 +5,8 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import type { Uuid } from '@odradek/base'
 import * as protocol from '@odradek/protocol'
-import { interopClusterId } from '../../test/interop/support/brokers.ts'
-import { RawClient } from '../../test/interop/support/raw-client.ts'
+import { interopClusterId } from '../../test/support/brokers.ts'
+import { RawClient } from '../../test/support/raw-client.ts'
 import type { Connection, Request, Response } from './connection.ts'
 
 export const randomUuid = (): Uuid => `A${randomBytes(16).toString('base64url').slice(1)}` as Uuid

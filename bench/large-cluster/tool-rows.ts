@@ -18,7 +18,8 @@ const REPORT_CPU = 'data:text/javascript,process.on("exit", () => console.error(
 
 function startTool({ ports }: Cluster, words: readonly string[], ...nodeFlags: string[]) {
   const built = process.env.ODRADEK_PACKAGE
-  const bin = built === undefined ? join(import.meta.dirname, '../../packages/odradek/bin') : join(built, 'lib/bin')
+  const bin =
+    built === undefined ? join(import.meta.dirname, '../../packages/programs/odradek/bin') : join(built, 'lib/bin')
   const args = [...nodeFlags, join(bin, 'odradek.mjs'), ...words, '--brokers', `127.0.0.1:${ports.broker}`]
   return spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] })
 }

@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { postgresStore } from '@odradek/outbox'
 import { Kafka } from '@odradek/queue'
-import { Server, TestDatabase } from '../../test/connect/postgres/instance.ts'
-import { freePort, startBroker } from '../../test/interop/support/brokers.ts'
-import { postgresPrograms } from '../../test/interop/support/toolchains.ts'
 import { inTransaction, openPool } from '../../test/outbox/support.ts'
+import { freePort, startBroker } from '../../test/support/brokers.ts'
+import { Server, TestDatabase } from '../../test/support/postgres/instance.ts'
+import { postgresPrograms } from '../../test/support/toolchains.ts'
 import { cpuSeconds, median } from '../support.ts'
 
 const QUOTA = 102_400

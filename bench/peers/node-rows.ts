@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { startBroker } from '../../test/interop/support/brokers.ts'
+import { startBroker } from '../../test/support/brokers.ts'
 import { createReadyTopic } from '../support.ts'
 import type { Load } from './meter.ts'
 import { pickOrder } from './orders.ts'

@@ -2,8 +2,8 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { freePort, temporaryDir } from '../../test/interop/support/brokers.ts'
-import { cached, hashOf, run } from '../../test/interop/support/toolchains.ts'
+import { freePort, temporaryDir } from '../../test/support/brokers.ts'
+import { cached, hashOf, run } from '../../test/support/toolchains.ts'
 import { startProcess } from './row.ts'
 
 export interface Redis {

@@ -3,7 +3,7 @@ import { readdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { queryObjects } from 'node:v8'
-import { defaultStorageLimits } from '../../packages/storage/src/directory/storage-node.ts'
+import { defaultStorageLimits } from '../../packages/node/storage/src/directory/storage-node.ts'
 
 export interface ProcessSample {
   readonly heapBytes: number

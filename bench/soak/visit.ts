@@ -1,6 +1,6 @@
 // What a short-lived application does to a cluster. Every name is new, and most of what it leaves has to expire.
 import assert from 'node:assert/strict'
-import { Kafka } from '../../packages/client/src/index.ts'
+import { Kafka } from '../../packages/libraries/client/src/index.ts'
 
 /** A topic that stays, so that the offsets and producer ids in it go only by expiry. */
 export const LASTING_TOPIC = 'lasting'

@@ -5,17 +5,17 @@ import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { type BrokerOptions, type BrokerProcess, freePort } from '../../test/interop/support/brokers.ts'
-import { ProcessCluster, type ReplicationListener } from '../../test/interop/support/cluster.ts'
-import { issue } from '../../test/interop/support/secured.ts'
-import { builtGo } from '../../test/interop/support/toolchains.ts'
+import { type BrokerOptions, type BrokerProcess, freePort } from '../../test/support/brokers.ts'
+import { ProcessCluster, type ReplicationListener } from '../../test/support/cluster.ts'
+import { issue } from '../../test/support/secured.ts'
+import { builtGo } from '../../test/support/toolchains.ts'
 
 export interface Cluster {
   readonly name: string
   readonly pids: readonly number[]
   /** Undefined for the floor, which serves only the live load. */
   readonly brokers?: readonly BrokerProcess[]
-  /** See test/interop/go/steady for the modes and their arguments. */
+  /** See test/support/go/steady for the modes and their arguments. */
   runClient(mode: string, ...numbers: number[]): PromiseWithChild<{ stdout: string }>
   setRoundTrip(ms: number): void
 }

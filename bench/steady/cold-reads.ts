@@ -1,6 +1,6 @@
 // Makes the next read of a topic come from the disk.
 import { execFileSync } from 'node:child_process'
-import type { BrokerProcess } from '../../test/interop/support/brokers.ts'
+import type { BrokerProcess } from '../../test/support/brokers.ts'
 
 /** GNU dd drops the pages of one file without special rights. Pages that are not written yet would stay. */
 export function dropFromPageCache({ dataDir }: BrokerProcess, topic: string): void {

@@ -8,7 +8,7 @@
 // record to its partition's file. There are no indexes, epochs, timeouts or limits.
 //
 // A node prints a line once it listens, and follows the others after a line of input. `live` has the input and output
-// of test/interop/go/steady.
+// of test/support/go/steady.
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { openSync, readFileSync, writeSync } from 'node:fs'

@@ -1,6 +1,6 @@
 // Warms Apache Kafka and Odradek, and then gives them and the floor the same loads in turn.
-import { type BrokerOptions, serverJavaFlags } from '../../test/interop/support/brokers.ts'
-import { kafka44ClassPath } from '../../test/interop/support/toolchains.ts'
+import { type BrokerOptions, serverJavaFlags } from '../../test/support/brokers.ts'
+import { kafka44ClassPath } from '../../test/support/toolchains.ts'
 import { show } from '../report.ts'
 import { createReadyTopic } from '../support.ts'
 import { floorPass } from './floor.ts'

@@ -1,7 +1,7 @@
 // One pass of a broker or a cluster over the loads.
 import { globSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
-import { Kafka } from '../../packages/client/src/index.ts'
+import { Kafka } from '../../packages/libraries/client/src/index.ts'
 import { librdkafka } from '../support.ts'
 import { type ClientLoad, type Load, type RawLoad, RECORD_BYTES } from './rows.ts'
 import { type Pass, type Sample, sample } from './sample.ts'

@@ -1,9 +1,9 @@
 // What takes the loads: one broker with a second listener for TLS, a node with several cores, or a cluster of three.
 import assert from 'node:assert/strict'
 import { eventually } from '@odradek/testkit'
-import { Kafka } from '../../packages/client/src/index.ts'
-import { type BrokerOptions, type BrokerProcess, freePort, startBroker } from '../../test/interop/support/brokers.ts'
-import { ProcessCluster } from '../../test/interop/support/cluster.ts'
+import { Kafka } from '../../packages/libraries/client/src/index.ts'
+import { type BrokerOptions, type BrokerProcess, freePort, startBroker } from '../../test/support/brokers.ts'
+import { ProcessCluster } from '../../test/support/cluster.ts'
 
 export interface Target extends AsyncDisposable {
   readonly bootstrapServers: string

@@ -34,7 +34,7 @@ const bundle = await rolldown({
       name: 'browser-tab',
       resolveId(source, importer = '') {
         if (source.startsWith('node:')) return `\0${source}`
-        if (source === 'odradek') return here('../../packages/odradek/src/index.ts')
+        if (source === 'odradek') return here('../../packages/programs/odradek/src/index.ts')
         const path = join(dirname(importer), source)
         // A tab cannot listen for HTTP, so the servers of the console and the registry stay out of the page.
         if (source === '@odradek/server/registry') return '\0node:http'

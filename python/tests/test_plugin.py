@@ -1,4 +1,4 @@
-"""Tests of the installed wheel. test/any-language/wheel.e2e.ts runs them."""
+"""Tests of the installed wheel. test/package/any-language/wheel.e2e.ts runs them."""
 
 import os
 import signal

@@ -10,6 +10,7 @@ import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rm
 import { dirname, join, relative, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
+import { packageFolders } from '../packages.mjs'
 import { installMissing, root } from '../setup.mjs'
 import { bundle, bundledPackages, bundleServers, serverLoader } from './bundle.mjs'
 import { kafkajsEntry, writeKafkajsPaths } from './kafkajs-paths.mjs'
@@ -57,12 +58,12 @@ async function emit(to) {
   const options = ['-p', join(root, 'tsconfig.build.json'), '--checkers', '1', '--outDir', emitted]
   run(process.execPath, [join(root, 'node_modules/typescript/bin/tsc'), ...options], root)
   // tsc does not emit JSON modules.
-  const generated = 'packages/protocol/src/generated'
+  const generated = 'packages/foundation/protocol/src/generated'
   cpSync(join(root, generated), join(emitted, generated), { recursive: true, filter: (file) => !file.endsWith('.ts') })
   for (const folder of bundledPackages)
     await bundle(
-      join(emitted, 'packages', folder),
-      Object.values(readJson(root, 'packages', folder, 'package.json').exports)
+      join(emitted, packageFolders[folder]),
+      Object.values(readJson(root, packageFolders[folder], 'package.json').exports)
     )
   return emitted
 }
@@ -73,8 +74,8 @@ const moduleOf = (folder, source) => `${folder}/${source.replace(/^\.\/src\//, '
 /** `@odradek/world/node` → `world/node/index.js`, for every entry of every package. */
 function readEntries() {
   const entries = new Map()
-  for (const folder of readdirSync(join(root, 'packages'))) {
-    const { name, exports } = readJson(root, 'packages', folder, 'package.json')
+  for (const folder of Object.keys(packageFolders)) {
+    const { name, exports } = readJson(root, packageFolders[folder], 'package.json')
     for (const [entry, source] of Object.entries(exports))
       entries.set(
         join(name, entry).replaceAll(sep, '/'),
@@ -110,7 +111,10 @@ function writeModules(emitted, lib, modules) {
     const [folder, ...rest] = file.split('/')
     const to = join(lib, file.endsWith('.d.ts') ? 'cjs' : '', file)
     mkdirSync(dirname(to), { recursive: true })
-    writeFileSync(to, readFileSync(join(emitted, 'packages', folder, 'src', ...rest), 'utf8').replace(specifiers, link))
+    writeFileSync(
+      to,
+      readFileSync(join(emitted, packageFolders[folder], 'src', ...rest), 'utf8').replace(specifiers, link)
+    )
   }
   return new Set([...found].map((file) => file.split('/')[0]))
 }
@@ -120,9 +124,9 @@ function writeCommands(lib, folders) {
   const modules = []
   mkdirSync(join(lib, 'bin'), { recursive: true })
   for (const folder of folders)
-    for (const name of readdirSync(join(root, 'packages', folder, 'bin'))) {
+    for (const name of readdirSync(join(root, packageFolders[folder], 'bin'))) {
       if (name.endsWith('.d.mts')) continue
-      const text = readFileSync(join(root, 'packages', folder, 'bin', name), 'utf8')
+      const text = readFileSync(join(root, packageFolders[folder], 'bin', name), 'utf8')
         .replace('@odradek/cli/launch', './launch.mjs')
         .replace(/'\.\.\/src\/(.*)\.ts'/, (_, path) => {
           modules.push(`${folder}/${path}.js`)
@@ -170,7 +174,7 @@ async function writeLib(emitted, to, modules, folders) {
  * is taken from `entryFolder`.
  */
 async function buildOther(emitted, to, folder, changes = {}, entryFolder = folder) {
-  const source = { ...readJson(root, 'packages', folder, 'package.json'), ...changes }
+  const source = { ...readJson(root, packageFolders[folder], 'package.json'), ...changes }
   const { name, version, description, license, type, bin = {} } = source
   const exports = changes.exports ?? ('.' in source.exports ? { '.': source.exports['.'] } : {})
   const modules = [...new Set(Object.values(exports))]
@@ -183,7 +187,7 @@ async function buildOther(emitted, to, folder, changes = {}, entryFolder = folde
   /** The external dependencies of the bundled sources. */
   const needs = (kind) => {
     const all = [...parts].flatMap((part) =>
-      Object.entries(readJson(root, 'packages', part, 'package.json')[kind] ?? {})
+      Object.entries(readJson(root, packageFolders[part], 'package.json')[kind] ?? {})
     )
     return Object.fromEntries(all.filter(([dependency]) => !dependency.startsWith('@odradek/')))
   }
@@ -211,7 +215,7 @@ async function buildOther(emitted, to, folder, changes = {}, entryFolder = folde
     peerDependenciesMeta: changes.name === undefined ? source.peerDependenciesMeta : undefined
   }
   writeFileSync(join(to, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)
-  const readme = join(root, 'packages', folder, 'README.md')
+  const readme = join(root, packageFolders[folder], 'README.md')
   const text = `# ${name}\n\n${description}. A part of Odradek, Apache Kafka in TypeScript.\n`
   writeFileSync(join(to, 'README.md'), existsSync(readme) && changes.name === undefined ? readFileSync(readme) : text)
   for (const file of ['LICENSE', 'NOTICE']) cpSync(join(root, file), join(to, file))

@@ -58,7 +58,7 @@ const brokerScript = new RegExp(
 
 /**
  * Joins the server entries of a built package with all that they import, at once or later, into scripts in
- * `lib`/scripts, and replaces each entry by a call of their loader (packages/cli/src/server-scripts.ts). Only a script
+ * `lib`/scripts, and replaces each entry by a call of their loader (packages/programs/cli/src/server-scripts.ts). Only a script
  * can cache the code that it has compiled while it ran.
  */
 export async function bundleServers(lib) {

@@ -1,7 +1,7 @@
 // Under `exactOptionalPropertyTypes`, `clientId?: string` rejects `clientId: process.env.ID`. Odradek treats an undefined
 // option as absent, so the build adds `| undefined` to the optional properties of its inputs. Results keep their exact
 // types, because programs assign them to types of their own.
-// test/interop/node/tarball.ts checks the inputs.
+// test/package/tarball.ts checks the inputs.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, sep } from 'node:path'
 

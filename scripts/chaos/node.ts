@@ -4,7 +4,7 @@ import type { BrokerServer } from '@odradek/broker'
 import { formatStorage } from '@odradek/metadata'
 import { makePrivateFolder, runServer } from '@odradek/server/run-server'
 import { createRuntimeMetrics } from '@odradek/world/node'
-import { formatNewDirectories } from '../../packages/server/src/format.ts'
+import { formatNewDirectories } from '../../packages/programs/server/src/format.ts'
 
 const clusterId = 'Y2hhb3MtY2x1c3Rlci0wMQ'
 const properties = JSON.parse(process.argv[2]) as Record<string, string>

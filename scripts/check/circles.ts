@@ -27,4 +27,4 @@ export function findCircles(graph: ReadonlyMap<string, readonly string[]>): stri
   })
 }
 
-if (import.meta.main) console.log(findImportCircles('.', process.argv[2] ?? 'packages/*/src'))
+if (import.meta.main) console.log(findImportCircles('.', process.argv[2] ?? 'packages/*/*/src'))

@@ -1,61 +1,72 @@
-// The table of the layers (see ARCHITECTURE.md), and the check of imports against it. test/house/layers.test.ts runs
-// it.
+// Which package may import which (see ARCHITECTURE.md), and the check of imports against that table.
+// test/house/layers.test.ts runs it.
 import { globSync, readFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
+import { packageFolders } from '../packages.mjs'
+
+/** The folders of `packages`. None imports from a later one. */
+export const PARTS: readonly string[] = ['foundation', 'node', 'libraries', 'services', 'plugins', 'programs']
 
 /**
- * The lowest layer comes first. A package may import the packages named here and their imports. `testkit` is for tests
+ * A package may import the packages named here and their imports, which all stand above it. `testkit` is for tests
  * only.
  */
-export const layers: Readonly<Record<string, { layer: number; mayImport: readonly string[] }>> = {
-  base: { layer: 0, mayImport: [] },
-  opentelemetry: { layer: 0, mayImport: [] },
-  http: { layer: 0, mayImport: [] },
-  java: { layer: 1, mayImport: ['base'] },
-  protocol: { layer: 1, mayImport: ['base'] },
-  world: { layer: 1, mayImport: ['base'] },
-  placement: { layer: 2, mayImport: ['world'] },
-  aws: { layer: 2, mayImport: ['world'] },
-  config: { layer: 2, mayImport: ['java'] },
-  security: { layer: 2, mayImport: ['protocol', 'java'] },
-  transport: { layer: 3, mayImport: ['security', 'world', 'config'] },
-  storage: { layer: 3, mayImport: ['protocol', 'world', 'config'] },
-  raft: { layer: 3, mayImport: ['protocol', 'world', 'config'] },
-  remote: { layer: 4, mayImport: ['protocol', 'aws', 'config'] },
-  metadata: { layer: 4, mayImport: ['raft', 'storage', 'security', 'placement'] },
-  coordinator: { layer: 4, mayImport: ['storage', 'metadata'] },
-  client: { layer: 4, mayImport: ['transport', 'aws'] },
-  'schema-registry': { layer: 5, mayImport: ['client'] },
-  broker: { layer: 5, mayImport: ['transport', 'coordinator', 'remote'] },
-  queue: { layer: 5, mayImport: ['client'] },
-  streams: { layer: 5, mayImport: ['client'] },
-  connect: { layer: 5, mayImport: ['http', 'client', 'placement'] },
-  zookeeper: { layer: 5, mayImport: ['metadata', 'transport'] },
-  operations: { layer: 6, mayImport: ['queue', 'placement'] },
-  outbox: { layer: 6, mayImport: ['queue'] },
-  'registry-server': { layer: 6, mayImport: ['http', 'schema-registry', 'placement'] },
-  connectors: { layer: 6, mayImport: ['connect', 'schema-registry'] },
-  kafkajs: { layer: 6, mayImport: ['client'] },
-  mirror: { layer: 7, mayImport: ['connect', 'operations'] },
-  console: { layer: 7, mayImport: ['http', 'operations'] },
-  'rest-server': { layer: 7, mayImport: ['http', 'operations', 'schema-registry'] },
-  backup: { layer: 7, mayImport: ['operations', 'remote', 'registry-server'] },
-  'connect-postgres': { layer: 7, mayImport: ['connectors'] },
-  iceberg: { layer: 8, mayImport: ['connect-postgres'] },
-  server: { layer: 9, mayImport: ['broker', 'console', 'registry-server', 'rest-server', 'iceberg', 'mirror'] },
-  embedded: { layer: 10, mayImport: ['server', 'streams'] },
-  cli: { layer: 10, mayImport: ['server', 'streams', 'zookeeper'] },
-  odradek: { layer: 11, mayImport: ['cli', 'embedded', 'kafkajs', 'backup', 'outbox'] }
+export const mayImport: Readonly<Record<string, readonly string[]>> = {
+  base: [],
+  http: [],
+  java: ['base'],
+  protocol: ['base'],
+  world: ['base'],
+  aws: ['world'],
+  config: ['java'],
+  security: ['protocol', 'java'],
+  transport: ['security', 'world', 'config'],
+
+  placement: ['world'],
+  storage: ['protocol', 'world', 'config'],
+  raft: ['protocol', 'world', 'config'],
+  remote: ['protocol', 'aws', 'config'],
+  metadata: ['raft', 'storage', 'security', 'placement'],
+  coordinator: ['storage', 'metadata'],
+  broker: ['transport', 'coordinator', 'remote'],
+
+  opentelemetry: [],
+  client: ['transport', 'aws'],
+  'schema-registry': ['client'],
+  queue: ['client'],
+  streams: ['client'],
+  outbox: ['queue'],
+  kafkajs: ['client'],
+
+  connect: ['http', 'client', 'placement'],
+  operations: ['queue', 'placement'],
+  'registry-server': ['http', 'schema-registry', 'placement'],
+  mirror: ['connect', 'operations'],
+  console: ['http', 'operations'],
+  'rest-server': ['http', 'operations', 'schema-registry'],
+  backup: ['operations', 'remote', 'registry-server'],
+
+  connectors: ['connect', 'schema-registry'],
+  'connect-postgres': ['connectors'],
+  iceberg: ['connect-postgres'],
+  zookeeper: ['metadata', 'transport'],
+
+  server: ['broker', 'console', 'registry-server', 'rest-server', 'iceberg', 'mirror'],
+  embedded: ['server', 'streams'],
+  cli: ['server', 'streams', 'zookeeper'],
+  odradek: ['cli', 'embedded', 'kafkajs', 'backup', 'outbox']
 }
 
 // The outside world is reached through ports: in sources only world/src/node may touch it, and the entry files of the
 // commands.
-const outsideAllowed = /^packages\/(world\/src\/node|(server|embedded|kafkajs|cli|odradek|testkit)\/src)\//
+const outsideAllowed = /^packages\/(programs|foundation\/(world\/src\/node|testkit)|libraries\/kafkajs)\//
 // The simulated world drives the real event loop and guards the globals, so it needs the real functions.
-const globalsAllowed = /^packages\/world\/src\/sim\//
-const knowsWholeBroker = /^packages\/broker\/src\/(node\/|handlers\/|index\.ts)/
-/** The tests of all packages share the simulated cluster in this folder. */
-const SIMULATED_CLUSTER = 'test/cluster/'
+const globalsAllowed = /^packages\/foundation\/world\/src\/sim\//
+const knowsWholeBroker = /^packages\/node\/broker\/src\/(node\/|handlers\/|index\.ts)/
+/** The tests of all packages share the simulated clusters. */
+const SIMULATED_CLUSTERS = /^test\/(cluster|tiered)\//
+/** These run a plug-in with the rest of the product, so they may import what the tests in test/ may. */
+const PLUGIN_INTEGRATION = /^packages\/plugins\/[^/]+\/test\/integration\//
 const outsideModules =
   /^(node:)?(fs|fs\/promises|net|tls|dgram|http|http2|https|dns|timers|timers\/promises|child_process|worker_threads|os|readline|process|cluster)$/
 const outsideGlobals =
@@ -63,7 +74,7 @@ const outsideGlobals =
 
 /** Every violation in the sources and tests of the packages, one line each. */
 export function findViolations(root: string): string[] {
-  const files = globSync(['packages/*/{src,test}/**/*.ts', 'test/**/*.ts'], {
+  const files = globSync(['packages/*/*/{src,test}/**/*.ts', 'test/**/*.ts'], {
     cwd: root,
     exclude: ['**/node_modules/**']
   }).sort()
@@ -76,7 +87,7 @@ function exportsOf(root: string): (name: string) => readonly string[] {
   return (name) => {
     const folder = name.replace('@odradek/', '')
     try {
-      return Object.keys(JSON.parse(readFileSync(join(root, 'packages', folder, 'package.json'), 'utf8')).exports)
+      return Object.keys(JSON.parse(readFileSync(join(root, packageFolders[folder], 'package.json'), 'utf8')).exports)
     } catch {
       return []
     }
@@ -85,7 +96,7 @@ function exportsOf(root: string): (name: string) => readonly string[] {
 
 /** Exported for its own test: violations of one file. `entriesOf` gives the exports of a package by its npm name. */
 export function violationsOf(file: string, text: string, entriesOf: (name: string) => readonly string[]): string[] {
-  const [, owner, kind] = /^packages\/([^/]+)\/(src|test)\//.exec(file) ?? [undefined, undefined, 'test']
+  const [, owner, kind] = /^packages\/[^/]+\/([^/]+)\/(src|test)\//.exec(file) ?? [undefined, undefined, 'test']
   const isSource = kind === 'src'
   const violations = importsOf(text).flatMap((specifier) =>
     wrongImport({ file, owner, isSource, specifier, entriesOf })
@@ -110,7 +121,7 @@ function wrongImport({ file, owner, isSource, specifier, entriesOf }: Import): s
   const [, name, subpath] = /^(@odradek\/[^/]+|odradek)(\/.*)?$/.exec(specifier) ?? []
   if (name === undefined) {
     const isOutside = isSource && outsideModules.test(specifier) && !outsideAllowed.test(file)
-    return isOutside ? [`imports ${specifier}, which only packages/world/src/node may`] : []
+    return isOutside ? [`imports ${specifier}, which only packages/foundation/world/src/node may`] : []
   }
   const target = name.replace('@odradek/', '')
   const wrong: string[] = []
@@ -124,10 +135,10 @@ function wrongImport({ file, owner, isSource, specifier, entriesOf }: Import): s
 
 function wrongRelative(file: string, owner: string, isSource: boolean, specifier: string): string[] {
   const target = relative('.', join(dirname(file), specifier)).replaceAll('\\', '/')
-  if (!isSource && target.startsWith(SIMULATED_CLUSTER)) return []
-  if (!target.startsWith(`packages/${owner}/`)) return [`imports ${specifier}, which is outside of its package`]
-  if (isSource && target === `packages/${owner}/src/index.ts`) return ['imports the index.ts of its own package']
-  if (target.startsWith('packages/broker/src/node/') && isSource && !knowsWholeBroker.test(file))
+  if (!isSource && (SIMULATED_CLUSTERS.test(target) || PLUGIN_INTEGRATION.test(file))) return []
+  if (!target.startsWith(`${packageFolders[owner]}/`)) return [`imports ${specifier}, which is outside of its package`]
+  if (isSource && target === `${packageFolders[owner]}/src/index.ts`) return ['imports the index.ts of its own package']
+  if (target.startsWith('packages/node/broker/src/node/') && isSource && !knowsWholeBroker.test(file))
     return [`imports ${specifier}: a part of the broker names what it needs in an interface of its own`]
   return []
 }
@@ -135,7 +146,7 @@ function wrongRelative(file: string, owner: string, isSource: boolean, specifier
 function reachable(owner: string): ReadonlySet<string> {
   const found = new Set<string>()
   const visit = (name: string) => {
-    for (const next of layers[name]?.mayImport ?? []) {
+    for (const next of mayImport[name] ?? []) {
       if (found.has(next)) continue
       found.add(next)
       visit(next)

@@ -28,7 +28,7 @@ const isCode = (line: string): boolean => !/^\s*($|\/\/|\/\*|\*[ /]|\*$)/.test(l
 
 export function measure(): Ratchet {
   const ratchet: Ratchet = {}
-  for (const file of globSync('{packages/*/{src,test,bin},scripts,test,bench}/**/*.{ts,mjs}', {
+  for (const file of globSync('{packages/*/*/{src,test,bin},scripts,test,bench}/**/*.{ts,mjs}', {
     cwd: root,
     exclude: ['**/node_modules/**', '**/generated/**']
   }).sort()) {
@@ -38,10 +38,10 @@ export function measure(): Ratchet {
   const findings = lint()
   for (const [file, functionLines] of longestFunctions(findings)) ratchet[file] = { ...ratchet[file], functionLines }
   for (const file of new Set(findings.filter(({ rule }) => rule === CIRCLES).map(({ file }) => file))) {
-    const folder = /^packages\/[^/]+|^[^/]+/.exec(file)?.[0] ?? file
+    const folder = /^packages\/[^/]+\/[^/]+|^[^/]+/.exec(file)?.[0] ?? file
     ratchet[folder] = { filesInCircles: (ratchet[folder]?.filesInCircles ?? 0) + 1 }
   }
-  for (const folder of globSync('packages/*', { cwd: root }).sort()) {
+  for (const folder of globSync('packages/*/*', { cwd: root }).sort()) {
     const filesInTypeCircles = findImportCircles(root, `${folder}/src`).flat().length
     if (filesInTypeCircles > 0) ratchet[folder] = { ...ratchet[folder], filesInTypeCircles }
   }

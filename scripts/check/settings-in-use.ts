@@ -1,22 +1,25 @@
-// Lists the settings that the sources read, to be compared with packages/config/src/effects.ts.
+// Lists the settings that the sources read, to be compared with packages/foundation/config/src/effects.ts.
 
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ConfigDefinition } from '@odradek/config'
 import { brokerConfigDefinitions, groupConfigDefinitions, topicConfigDefinitions } from '@odradek/config'
 import { CommandSetting, QueueSetting } from '@odradek/protocol'
-import { effectsByProperty } from '../../packages/config/src/effects.ts'
-import { boundNames } from '../../packages/config/src/resource-configs.ts'
+import { effectsByProperty } from '../../packages/foundation/config/src/effects.ts'
+import { boundNames } from '../../packages/foundation/config/src/resource-configs.ts'
 
 const root = join(import.meta.dirname, '../..')
 
-/** Names of broker, topic and group settings that a source outside of packages/config reads. */
+/** Names of broker, topic and group settings that a source outside of packages/foundation/config reads. */
 export function settingsInUse(): { broker: string[]; topic: string[]; group: string[] } {
-  const files = globSync('packages/*/src/**/*.ts', { cwd: root }).filter(
-    (file) => !file.startsWith('packages/config/') && !file.includes('generated')
+  const files = globSync('packages/*/*/src/**/*.ts', { cwd: root }).filter(
+    (file) => !file.startsWith('packages/foundation/config/') && !file.includes('generated')
   )
   // The broker asks the functions of these files, instead of reading their settings itself.
-  files.push('packages/config/src/broker/remote-settings.ts', 'packages/config/src/cluster/growth.ts')
+  files.push(
+    'packages/foundation/config/src/broker/remote-settings.ts',
+    'packages/foundation/config/src/cluster/growth.ts'
+  )
   let text = files.map((file) => readFileSync(join(root, file), 'utf8')).join('\n')
   for (const [key, name] of Object.entries(CommandSetting)) text = text.replaceAll(`CommandSetting.${key}`, `'${name}'`)
   for (const [key, name] of Object.entries(QueueSetting)) text = text.replaceAll(`QueueSetting.${key}`, `'${name}'`)

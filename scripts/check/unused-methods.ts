@@ -10,7 +10,7 @@ const KEYWORDS = new Set(['constructor', 'if', 'for', 'while', 'switch', 'super'
  * dead.
  */
 const LIBRARIES =
-  /^packages\/(client|queue|streams|outbox|kafkajs|embedded|schema-registry|opentelemetry|testkit|world\/src\/sim)\//
+  /^packages\/\w+\/(client|queue|streams|outbox|kafkajs|embedded|schema-registry|opentelemetry|testkit|world\/src\/sim)\//
 const TESTS = /(^|\/)test\/|^scripts\/mutants\//
 
 /**
@@ -19,7 +19,7 @@ const TESTS = /(^|\/)test\/|^scripts\/mutants\//
  */
 export function findUnusedMethods(texts: ReadonlyMap<string, string>): string[] {
   const methods = [...texts]
-    .filter(([file]) => /^packages\/[^/]+\/src\//.test(file) && !file.includes('/generated/'))
+    .filter(([file]) => /^packages\/[^/]+\/[^/]+\/src\//.test(file) && !file.includes('/generated/'))
     .flatMap(([file, text]) => declaredMethods(text).map((name) => ({ file, name })))
   const uses = new Map(methods.map(({ name }) => [name, { product: 0, tests: 0 }]))
   const count = (name: string, where: 'product' | 'tests', by: number): void => {

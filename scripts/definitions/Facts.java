@@ -105,7 +105,7 @@ public class Facts {
       Map<String, Object> row = row("name", key.name, "type", key.type.name());
       if (key.hasDefault()) row.put("default", key.defaultValue instanceof Class<?> type ? type.getName() : plain(key.defaultValue));
       else row.put("required", true);
-      // Only ranges have a text that packages/config can parse.
+      // Only ranges have a text that packages/foundation/config can parse.
       row.putAll(row("valid", key.validator instanceof ConfigDef.Range ? key.validator.toString() : null, "importance", key.importance.name(),
           "dynamic", isBroker ? modes.getOrDefault(key.name, "read-only") : null, "internal", key.internalConfig ? true : null));
       rows.add(row);

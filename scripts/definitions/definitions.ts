@@ -8,7 +8,7 @@ import { execFileSync } from 'node:child_process'
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { kafkaReleaseClassPath } from '../../test/interop/support/toolchains.ts'
+import { kafkaReleaseClassPath } from '../../test/support/toolchains.ts'
 
 type Row = Record<string, unknown>
 interface Facts {

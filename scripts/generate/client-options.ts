@@ -1,11 +1,11 @@
-// Generates packages/client/src/generated/options.ts: the settings of the clients and of topics as their users write
+// Generates packages/libraries/client/src/generated/options.ts: the settings of the clients and of topics as their users write
 // them, each with the values that it may have and a description for editors. Made from the definitions and docs of
-// packages/config.
+// packages/foundation/config.
 //
 //   node scripts/generate/client-options.ts [--check]
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { clientDocs } from '../../packages/config/src/docs/client.ts'
+import { clientDocs } from '../../packages/foundation/config/src/docs/client.ts'
 import {
   adminConfigDefinitions,
   type ConfigDefinition,
@@ -13,9 +13,9 @@ import {
   producerConfigDefinitions,
   shareConsumerConfigDefinitions,
   topicConfigDefinitions
-} from '../../packages/config/src/index.ts'
+} from '../../packages/foundation/config/src/index.ts'
 
-const path = join(import.meta.dirname, '../../packages/client/src/generated/options.ts')
+const path = join(import.meta.dirname, '../../packages/libraries/client/src/generated/options.ts')
 
 const quote = (text: string): string => `'${text}'`
 const union = (values: readonly string[]): string => values.map(quote).join(' | ')

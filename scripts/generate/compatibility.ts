@@ -26,13 +26,13 @@ import {
   topicEffects
 } from '@odradek/config'
 import { apiKeys } from '@odradek/protocol'
-import { brokerHandlers, controllerHandlers } from '../../packages/broker/src/node/handler-tables.ts'
-import { SAFE_DEFAULTS } from '../../packages/client/src/consumer/options.ts'
-import { allowedClasses } from '../../packages/config/src/allow-list.ts'
-import { toDefinitions } from '../../packages/config/src/definition.ts'
-import { clientDocs } from '../../packages/config/src/docs/client.ts'
-import { limitedSettings } from '../../packages/config/src/next-settings.ts'
-import { ownRows, ownTopicRows } from '../../packages/config/src/own-settings.ts'
+import { allowedClasses } from '../../packages/foundation/config/src/allow-list.ts'
+import { toDefinitions } from '../../packages/foundation/config/src/definition.ts'
+import { clientDocs } from '../../packages/foundation/config/src/docs/client.ts'
+import { limitedSettings } from '../../packages/foundation/config/src/next-settings.ts'
+import { ownRows, ownTopicRows } from '../../packages/foundation/config/src/own-settings.ts'
+import { SAFE_DEFAULTS } from '../../packages/libraries/client/src/consumer/options.ts'
+import { brokerHandlers, controllerHandlers } from '../../packages/node/broker/src/node/handler-tables.ts'
 import { conformanceSection, upstreamFixesSection } from './conformance-counts.ts'
 
 const root = join(import.meta.dirname, '../..')

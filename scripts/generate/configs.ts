@@ -1,9 +1,9 @@
-// Generates packages/config/src/generated/* from a folder with the facts about Kafka's settings.
+// Generates packages/foundation/config/src/generated/* from a folder with the facts about Kafka's settings.
 //
 //   node scripts/generate/configs.ts [--check] [CONFIGS_DIR]
 //
 // `*-rows.ts` hold one row per setting (data only), `settings.ts` the type of every setting by its name (erased at run
-// time). Doc lines are not generated: packages/config/src/docs has them, in our own words. With --check nothing is
+// time). Doc lines are not generated: packages/foundation/config/src/docs has them, in our own words. With --check nothing is
 // written and the exit code says whether the committed files are fresh.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -28,7 +28,7 @@ const check = process.argv.includes('--check')
 const factsDir =
   process.argv.slice(2).find((argument) => !argument.startsWith('--')) ??
   join(import.meta.dirname, '../../definitions/configs')
-const outDir = join(import.meta.dirname, '../../packages/config/src/generated')
+const outDir = join(import.meta.dirname, '../../packages/foundation/config/src/generated')
 
 if (!existsSync(factsDir)) {
   console.error(`No setting facts at ${factsDir}: pass the folder as an argument.`)

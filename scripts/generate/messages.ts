@@ -1,4 +1,4 @@
-// Generates packages/protocol/src/generated/* from a folder of Kafka message schemas.
+// Generates packages/foundation/protocol/src/generated/* from a folder of Kafka message schemas.
 //
 //   node scripts/generate/messages.ts [--check] [SCHEMA_DIR]
 //
@@ -35,7 +35,7 @@ const check = process.argv.includes('--check')
 const schemaDir =
   process.argv.slice(2).find((argument) => !argument.startsWith('--')) ??
   join(import.meta.dirname, '../../definitions/messages')
-const outDir = join(import.meta.dirname, '../../packages/protocol/src/generated')
+const outDir = join(import.meta.dirname, '../../packages/foundation/protocol/src/generated')
 
 if (!existsSync(schemaDir)) {
   console.error(`generate-messages: no schemas at ${schemaDir}; pass the folder that holds them`)

@@ -8,8 +8,8 @@ import { join } from 'node:path'
 import { Kafka } from '@odradek/queue'
 import { Browser } from '@odradek/testkit/browser'
 import { startConsole } from '@odradek/testkit/console'
-import { ordersOf, shopPages, startShop } from '../../packages/console/test/support/shop.ts'
-import { startKafka } from '../../packages/odradek/src/index.ts'
+import { startKafka } from '../../packages/programs/odradek/src/index.ts'
+import { ordersOf, shopPages, startShop } from '../../packages/services/console/test/support/shop.ts'
 
 const inGuide = ['cluster-light-1100', 'records-dark-1100', 'rebalances-light-400', 'topology-dark-400']
 const folder = process.argv[2] ?? join(import.meta.dirname, '../../docs/images')

@@ -1,4 +1,4 @@
-// Generates packages/protocol/src/generated/tables/* from Kafka's tables of APIs, errors, enumerations and features.
+// Generates packages/foundation/protocol/src/generated/tables/* from Kafka's tables of APIs, errors, enumerations and features.
 //
 //   node scripts/generate/tables.ts [--check] [DEFINITIONS_DIR [GOLDEN_TABLES_JSON]]
 //
@@ -10,7 +10,7 @@ const check = process.argv.includes('--check')
 const [factsArgument, goldenArgument] = process.argv.slice(2).filter((argument) => !argument.startsWith('--'))
 const factsDir = factsArgument ?? join(import.meta.dirname, '../../definitions')
 const goldenTables = goldenArgument ?? join(import.meta.dirname, '../../test/goldens/tables.json')
-const outDir = join(import.meta.dirname, '../../packages/protocol/src/generated/tables')
+const outDir = join(import.meta.dirname, '../../packages/foundation/protocol/src/generated/tables')
 
 for (const path of [factsDir, goldenTables]) {
   if (existsSync(path)) continue

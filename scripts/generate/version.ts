@@ -10,9 +10,9 @@ const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 
 /** For each pattern of files, the text that stands before a copy of the version. */
 const prefixes: Readonly<Record<string, string>> = {
-  '{package.json,packages/*/package.json}': '^  "version": "',
-  'package-lock.json': '(?:"name": "(?:odradek|@odradek/[a-z-]+)",|"packages/odradek": \\{)\\s+"version": "',
-  'packages/base/src/version.ts': "VERSION = '",
+  '{package.json,packages/*/*/package.json}': '^  "version": "',
+  'package-lock.json': '(?:"name": "(?:odradek|@odradek/[a-z-]+)",|"packages/programs/odradek": \\{)\\s+"version": "',
+  'packages/foundation/base/src/version.ts': "VERSION = '",
   'deploy/helm/odradek/Chart.yaml': '^(?:version: |appVersion: ")',
   'deploy/Dockerfile': 'image\\.version=',
   'docs/**/*.md': '(?:\\bodradek(?:-[a-z-]+)?[-:](?=0\\.)|^npm version |"protocol":\\d+,"version":")'

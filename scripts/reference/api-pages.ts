@@ -28,41 +28,47 @@ export const optionsPage = (): string =>
     'Options',
     "Clients also take [Kafka's settings](settings.md#every-client). A name with dots can be written in camelCase: `application.id` is `applicationId`. A setting that is only named here has the same meaning as in Java.",
     {
-      Kafka: options('client/src/kafka.ts KafkaOptions', 'client/src/security/security.ts TypedSecurity'),
-      TLS: options('client/src/security/security.ts TlsClientOptions'),
-      'Every call': options('client/src/types.ts CallOptions'),
-      Topic: options('client/src/topic.ts TopicOptions'),
-      Producer: options('client/src/producer/producer.ts ProducerOptions'),
-      Record: options('client/src/producer/types.ts ProducerRecord'),
-      Consumer: options('client/src/consumer/options.ts ConsumerOptions'),
-      stream: options('client/src/consumer/run/stream.ts StreamOptions'),
-      run: options('client/src/consumer/run/run-options.ts RunOptions'),
-      runBatch: options('client/src/consumer/run/run-options.ts BatchOptions'),
-      replayDeadLetters: options('client/src/failures/replay.ts ReplayOptions'),
-      describeGroupLag: options('client/src/admin/group-lag.ts GroupLagOptions'),
-      retryTopics: options('client/src/consumer/run/run-options.ts RetryTopicsOptions'),
-      'run of a share consumer': options('client/src/share/options.ts ShareRunOptions'),
-      queue: options('queue/src/options.ts QueueOptions'),
-      'add of a queue': options('queue/src/options.ts JobOptions', 'queue/src/options.ts AddManyOptions'),
-      'work of a queue': options('queue/src/work-options.ts WorkOptions'),
-      'results of a queue': options('queue/src/results/options.ts ResultsOptions'),
-      'result of a queue': options('queue/src/results/options.ts WaitOptions'),
+      Kafka: options(
+        'libraries/client/src/kafka.ts KafkaOptions',
+        'libraries/client/src/security/security.ts TypedSecurity'
+      ),
+      TLS: options('libraries/client/src/security/security.ts TlsClientOptions'),
+      'Every call': options('libraries/client/src/types.ts CallOptions'),
+      Topic: options('libraries/client/src/topic.ts TopicOptions'),
+      Producer: options('libraries/client/src/producer/producer.ts ProducerOptions'),
+      Record: options('libraries/client/src/producer/types.ts ProducerRecord'),
+      Consumer: options('libraries/client/src/consumer/options.ts ConsumerOptions'),
+      stream: options('libraries/client/src/consumer/run/stream.ts StreamOptions'),
+      run: options('libraries/client/src/consumer/run/run-options.ts RunOptions'),
+      runBatch: options('libraries/client/src/consumer/run/run-options.ts BatchOptions'),
+      replayDeadLetters: options('libraries/client/src/failures/replay.ts ReplayOptions'),
+      describeGroupLag: options('libraries/client/src/admin/group-lag.ts GroupLagOptions'),
+      retryTopics: options('libraries/client/src/consumer/run/run-options.ts RetryTopicsOptions'),
+      'run of a share consumer': options('libraries/client/src/share/options.ts ShareRunOptions'),
+      queue: options('libraries/queue/src/options.ts QueueOptions'),
+      'add of a queue': options(
+        'libraries/queue/src/options.ts JobOptions',
+        'libraries/queue/src/options.ts AddManyOptions'
+      ),
+      'work of a queue': options('libraries/queue/src/work-options.ts WorkOptions'),
+      'results of a queue': options('libraries/queue/src/results/options.ts ResultsOptions'),
+      'result of a queue': options('libraries/queue/src/results/options.ts WaitOptions'),
       SchemaRegistry: options(
-        'schema-registry/src/registry-connection.ts ConnectionOptions',
-        'schema-registry/src/schema-registry.ts SchemaRegistryOptions'
+        'libraries/schema-registry/src/registry-connection.ts ConnectionOptions',
+        'libraries/schema-registry/src/schema-registry.ts SchemaRegistryOptions'
       ),
       'Registry serdes': options(
-        'schema-registry/src/schema-serde.ts SerdeOptions',
-        'schema-registry/src/avro/serde.ts AvroOptions',
-        'schema-registry/src/protobuf/serde.ts ProtobufOptions',
-        'schema-registry/src/json-schema/serde.ts JsonSchemaOptions'
+        'libraries/schema-registry/src/schema-serde.ts SerdeOptions',
+        'libraries/schema-registry/src/avro/serde.ts AvroOptions',
+        'libraries/schema-registry/src/protobuf/serde.ts ProtobufOptions',
+        'libraries/schema-registry/src/json-schema/serde.ts JsonSchemaOptions'
       ),
       KafkaStreams: options(
-        'streams/src/runtime/settings.ts StreamsSettings',
-        'streams/src/runtime/options.ts StreamsOptions'
+        'libraries/streams/src/runtime/settings.ts StreamsSettings',
+        'libraries/streams/src/runtime/options.ts StreamsOptions'
       ),
-      'Tables and stores': options('streams/src/dsl/options.ts StoreOptions MaterializedOptions'),
-      startKafka: options('embedded/src/start-kafka.ts StartKafkaOptions'),
-      simulateKafka: options('embedded/src/simulate-kafka.ts SimulateKafkaOptions')
+      'Tables and stores': options('libraries/streams/src/dsl/options.ts StoreOptions MaterializedOptions'),
+      startKafka: options('programs/embedded/src/start-kafka.ts StartKafkaOptions'),
+      simulateKafka: options('programs/embedded/src/simulate-kafka.ts SimulateKafkaOptions')
     }
   )

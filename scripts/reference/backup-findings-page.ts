@@ -1,7 +1,7 @@
 // The reference of the findings of backup and restore, from their table.
-import { BACKUP_RULES } from '../../packages/backup/src/findings/backup.ts'
-import { RESTORE_RULES } from '../../packages/backup/src/findings/restore.ts'
-import type { Rule } from '../../packages/backup/src/findings/rule.ts'
+import { BACKUP_RULES } from '../../packages/services/backup/src/findings/backup.ts'
+import { RESTORE_RULES } from '../../packages/services/backup/src/findings/restore.ts'
+import type { Rule } from '../../packages/services/backup/src/findings/rule.ts'
 
 function table(rules: Readonly<Record<string, Rule<never>>>): string {
   const rows = Object.entries(rules).map(

@@ -2,7 +2,7 @@
 import { members } from './doc-comments.ts'
 import { code, page, table } from './markdown.ts'
 
-const FILE = 'base/src/error-codes.ts'
+const FILE = 'foundation/base/src/error-codes.ts'
 
 const INTRODUCTION = `An operational failure is an \`OdradekError\`. Test its \`code\` and \`reason\`, which are stable across releases. Do not match its \`message\`, whose wording can change.
 \`retriable\` indicates whether a retry can succeed, and \`cause\` holds the underlying error.
@@ -19,7 +19,10 @@ export function errorsPage(): string {
     doc.replace(' Remedy:', '')
   ])
   const ofClients = members(FILE, 'ClientCodes').map(({ name, doc }) => [code(name), doc])
-  const reasons = members('base/src/error-reasons.ts', 'ErrorReasons').map(({ name, doc }) => [code(name), doc])
+  const reasons = members('foundation/base/src/error-reasons.ts', 'ErrorReasons').map(({ name, doc }) => [
+    code(name),
+    doc
+  ])
   return page('Error codes', INTRODUCTION, {
     Everywhere: table(['code', 'cause and remedy'], operational),
     'Only in clients': table(['code', 'when'], ofClients),

@@ -1,4 +1,4 @@
-// What Odradek adds to Kafka: the lists of protocol/src/extensions.ts and storage/src/directory/own-files.ts.
+// What Odradek adds to Kafka: the lists of foundation/protocol/src/extensions.ts and node/storage/src/directory/own-files.ts.
 import assert from 'node:assert/strict'
 import {
   ClusterMetric,
@@ -12,7 +12,7 @@ import { OWN_FILES, type OwnFile } from '@odradek/storage'
 import { members } from './doc-comments.ts'
 import { code, page, table } from './markdown.ts'
 
-const FILE = 'protocol/src/extensions.ts'
+const FILE = 'foundation/protocol/src/extensions.ts'
 const LABELS = ['Writer', 'Reader', 'Without it']
 
 /** A row for each entry of the list: its value, then the parts of its comment. */

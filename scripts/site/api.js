@@ -12,10 +12,15 @@ function write(name, text) {
 
 /** A module for each name that a program can import. */
 function stageEntryPoints() {
-  const { exports } = JSON.parse(readFileSync(join(import.meta.dirname, '../../packages/odradek/package.json'), 'utf8'))
+  const { exports } = JSON.parse(
+    readFileSync(join(import.meta.dirname, '../../packages/programs/odradek/package.json'), 'utf8')
+  )
   const modules = [
-    ...Object.entries(exports).map(([name, file]) => [`odradek${name.slice(1)}`, `odradek/${file.default ?? file}`]),
-    ...['schema-registry', 'opentelemetry'].map((name) => [`@odradek/${name}`, `${name}/src/index.ts`])
+    ...Object.entries(exports).map(([name, file]) => [
+      `odradek${name.slice(1)}`,
+      `programs/odradek/${file.default ?? file}`
+    ]),
+    ...['schema-registry', 'opentelemetry'].map((name) => [`@odradek/${name}`, `libraries/${name}/src/index.ts`])
   ]
   return modules.map(([name, file], index) =>
     write(`module-${index}.mts`, `/** @module ${name} */\nexport * from '../../../packages/${file}'\n`)

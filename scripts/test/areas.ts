@@ -12,28 +12,30 @@ const FRAGMENTS: Readonly<Record<string, string>> = {
   iceberg: 'iceberg commands/table',
   cdc: 'postgres /keyed',
   connect:
-    '/connect/ /connectors/ packages/connect-postgres/ packages/iceberg/ /connect- odradek/src/connect.ts examples/collaboration/',
-  http: 'packages/http/ packages/rest-server/ server/src/rest/ ^test/rest/ odradek/src/http/ odradek/test/http/ /live/ /live-',
+    '/connect/ /connectors/ packages/plugins/connect-postgres/ packages/plugins/iceberg/ /connect- odradek/src/connect.ts examples/collaboration/',
+  http: 'packages/foundation/http/ packages/services/rest-server/ server/src/rest/ ^test/http/ odradek/src/http/ odradek/test/http/ /live/ /live-',
   apply: '/apply /declar commands/export',
   deploy: '^deploy/ test/deploy/ build/image',
   zookeeper: 'zookeeper commands/migrate',
   registry: 'registry /schema/ /schema- commands/schema',
-  tiered: 'tiered /remote packages/aws/',
+  tiered: 'tiered /remote packages/foundation/aws/',
   console:
-    'packages/console/ server/src/console/ server/test/console- node-console odradek/test/console/ operations/test/console/ operations/shop/',
+    'packages/services/console/ server/src/console/ server/test/console- node-console odradek/test/console/ operations/test/console/ operations/shop/',
   security: 'security /restricted/ /access/ /authentication/ /tls/ /secure /certificates hostile',
   kafkajs: 'kafkajs',
-  client: '/client/ packages/kafkajs/ packages/opentelemetry/',
-  storage: 'packages/storage/ /disks/ /repair /crashes/ /disk-swap /damage cluster/copies/',
-  groups: 'packages/coordinator/ /groups/ -groups. /group- /transactions /transaction-answers',
-  cluster: 'packages/raft/ packages/metadata/ packages/placement/ ^test/cluster/ test/hosts/ quorum /join/ /replica/',
+  client: '/client/ packages/libraries/kafkajs/ packages/libraries/opentelemetry/',
+  storage: 'packages/node/storage/ /disks/ /repair /crashes/ /disk-swap /damage cluster/copies/',
+  groups: 'packages/node/coordinator/ /groups/ -groups. /group- /transactions /transaction-answers',
+  cluster:
+    'packages/node/raft/ packages/node/metadata/ packages/node/placement/ ^test/cluster/ test/deploy/hosts/ quorum /join/ /replica/',
   operations: '/operations/ /doctor',
   broker:
-    'packages/broker/ packages/transport/ packages/protocol/ packages/config/ ^definitions/ test/interop/ test/conformance/ test/goldens/',
+    'packages/node/broker/ packages/foundation/transport/ packages/foundation/protocol/ packages/foundation/config/ ^definitions/ ^test/broker/ ^test/support/ test/conformance/ test/goldens/',
   commands:
-    'packages/cli/ packages/odradek/ packages/server/ packages/embedded/ test/any-language/ ^python/ pyproject ^bin/ ^config/',
-  foundation: 'packages/base/ packages/java/ packages/world/ packages/testkit/',
-  release: '/release/ scripts/build/ interop/publish',
+    '^test/commands/ packages/programs/cli/ packages/programs/odradek/ packages/programs/server/ packages/programs/embedded/ test/package/any-language/ ^python/ pyproject ^bin/ ^config/',
+  foundation:
+    'packages/foundation/base/ packages/foundation/java/ packages/foundation/world/ packages/foundation/testkit/',
+  release: '/release/ scripts/build/ ^test/package/',
   house: 'test/house/ ^scripts/ ^bench/ ^examples/ .md'
 }
 

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { cacheDir } from '../../test/interop/support/toolchains.ts'
+import { cacheDir } from '../../test/support/toolchains.ts'
 import { SavedResults } from './saved-results.ts'
 import { STATIC_CHECKS } from './static-checks.ts'
 import { findTestFiles, root } from './test-files.ts'

@@ -16,7 +16,7 @@ const MENTIONS = {
 } as const
 
 /** The product reads no document and no fixture. */
-const PRODUCT = /^packages\/[^/]+\/(src|bin)\//
+const PRODUCT = /^packages\/[^/]+\/[^/]+\/(src|bin)\//
 /** These walk through the checkout, or clone it. */
 const READS_EVERYTHING = /^test\/(house|release)\//
 

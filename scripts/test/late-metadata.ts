@@ -1,7 +1,7 @@
 // With METADATA_DELAY_MS, each broker in the process of a test learns of the controller's decisions that late, from its
 // first request on.
 import { BrokerServer } from '@odradek/broker'
-import { MetadataDelay } from '../../packages/embedded/src/metadata-delay.ts'
+import { MetadataDelay } from '../../packages/programs/embedded/src/metadata-delay.ts'
 
 const start = BrokerServer.start.bind(BrokerServer)
 

@@ -8,7 +8,7 @@ import type { TestMap } from './measured/test-map.ts'
 import { root, withSlashes } from './test-files.ts'
 import { isInGate } from './tiers.ts'
 
-const MODULES = '{packages/*/src,packages/*/test,test}/**/*.ts'
+const MODULES = '{packages/*/*/src,packages/*/*/test,test}/**/*.ts'
 
 /**
  * A file that is not in the map is new, has no functions, or runs only in other processes. It also gets the tests of the

@@ -21,7 +21,7 @@ function typeCheck(project: string): string[] {
 const COMMANDS: Readonly<Record<string, readonly string[]>> = {
   types: typeCheck('tsconfig.json'),
   lint: ['node_modules/@biomejs/biome/bin/biome', 'check', '--reporter=github', root],
-  'browser types': typeCheck('packages/console/browser'),
+  'browser types': typeCheck('packages/services/console/browser'),
   '.mjs types': typeCheck('tsconfig.mjs.json')
 }
 

@@ -11,7 +11,7 @@ export const withSlashes = (path: string): string => path.replaceAll('\\', '/')
 
 export const isSlowUnitTest = (file: string): boolean => file.endsWith('.slow.test.ts')
 
-const PATTERN = '{packages/*/test,test}/**/*.{test,sim,fuzz,e2e}.ts'
+const PATTERN = '{packages/*/*/test,test}/**/*.{test,sim,fuzz,e2e}.ts'
 
 export const isTestFile = (file: string): boolean => file.endsWith('.ts') && posix.matchesGlob(file, PATTERN)
 

@@ -4,7 +4,7 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { getPriority, setPriority } from 'node:os'
 import { isMainThread, Worker } from 'node:worker_threads'
-import { resolveSourcesQuickly } from '../../packages/cli/bin/launch.mjs'
+import { resolveSourcesQuickly } from '../../packages/programs/cli/bin/launch.mjs'
 
 /** Threads and forked children of a test load this file too. */
 const isTestFile = isMainThread && /(\.(test|sim|fuzz|e2e)|batch)\.ts$/.test(process.argv[1])

@@ -2,7 +2,7 @@
 // unit tests run, so that a download does not count against the timeout of a test.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import * as tools from '../../test/interop/support/toolchains.ts'
+import * as tools from '../../test/support/toolchains.ts'
 import type { Tier } from './selection.ts'
 
 type Step = () => unknown

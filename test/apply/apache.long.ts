@@ -7,11 +7,11 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { Kafka } from '@odradek/client'
 import { eventually } from '@odradek/testkit'
-import { type BrokerKind, freePort, startBroker } from '../interop/support/brokers.ts'
-import { ProcessCluster } from '../interop/support/cluster.ts'
-import { javaTools, runProcess } from '../interop/support/java-tools.ts'
-import { ToolRunner } from '../interop/support/tool-runner.ts'
-import { jikkouClassPath, lightJava, repositoryRoot, run } from '../interop/support/toolchains.ts'
+import { type BrokerKind, freePort, startBroker } from '../support/brokers.ts'
+import { ProcessCluster } from '../support/cluster.ts'
+import { javaTools, runProcess } from '../support/java-tools.ts'
+import { ToolRunner } from '../support/tool-runner.ts'
+import { jikkouClassPath, lightJava, repositoryRoot, run } from '../support/toolchains.ts'
 
 const SCRAM = 'org.apache.kafka.common.security.scram.ScramLoginModule required'
 const ACLS = 'org.apache.kafka.tools.AclCommand'
@@ -179,7 +179,7 @@ for (const kind of ['apache', 'odradek'] as const) {
         topic('orders', '{ partitions: 3, replicas: 1, configs: { retention.ms: -1 } }') +
         topic('Stock_EU', '{ partitions: 2, replicas: 1 }')
 
-      const program = join(repositoryRoot, 'test/interop/java/JikkouJudge.java')
+      const program = join(repositoryRoot, 'test/support/java/JikkouJudge.java')
       const args = [program, cluster.clientFile('admin', 'admin'), write('jikkou.yaml', wanted)]
       const plan = run('java', [...lightJava, '-cp', jikkouClassPath(), ...args]).match(/(?<=^plan: ).*/gm)
       assert.deepEqual(plan?.sort(), ['Stock_EU UPDATE', 'orders NONE'])

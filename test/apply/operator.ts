@@ -2,11 +2,11 @@
 import type { AclBinding } from '@odradek/client'
 import { apiKeys } from '@odradek/protocol'
 import type { SimulatedCluster } from '@odradek/testkit/cluster'
-import { memoryIo } from '../../packages/cli/test/support/memory-io.ts'
-import { main } from '../../packages/odradek/src/main.ts'
+import { memoryIo } from '../../packages/programs/cli/test/support/memory-io.ts'
+import { main } from '../../packages/programs/odradek/src/main.ts'
 // The commands load these on use, which would take real time in the middle of a simulation.
-import '../../packages/odradek/src/commands/export.ts'
-import '../../packages/odradek/src/commands/support/apply-clients.ts'
+import '../../packages/programs/odradek/src/commands/export.ts'
+import '../../packages/programs/odradek/src/commands/support/apply-clients.ts'
 import '@odradek/operations/apply'
 import '@odradek/schema-registry'
 

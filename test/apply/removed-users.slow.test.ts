@@ -5,9 +5,9 @@ import { after, test } from 'node:test'
 import { removeUser } from '@odradek/operations'
 import { Kafka } from '@odradek/queue'
 import { clientsOf } from '@odradek/server/console'
-import { memoryIo } from '../../packages/cli/test/support/memory-io.ts'
-import { startKafka } from '../../packages/odradek/src/index.ts'
-import { main } from '../../packages/odradek/src/main.ts'
+import { memoryIo } from '../../packages/programs/cli/test/support/memory-io.ts'
+import { startKafka } from '../../packages/programs/odradek/src/index.ts'
+import { main } from '../../packages/programs/odradek/src/main.ts'
 import { user } from './resources.ts'
 
 const cluster = await startKafka({

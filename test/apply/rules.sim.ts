@@ -8,7 +8,7 @@ import { assertFields } from '@odradek/testkit/assert-fields'
 import type { SimulatedCluster } from '@odradek/testkit/cluster'
 import { partial } from '@odradek/testkit/partial'
 // odradek config loads this on use.
-import '../../packages/odradek/src/commands/config.ts'
+import '../../packages/programs/odradek/src/commands/config.ts'
 import { Services } from './model/services.ts'
 import { countRecords, odradek, parseAcl, readFacts, sendOldRecords, watch } from './operator.ts'
 import { allowing, connector, subject, topic, user } from './resources.ts'

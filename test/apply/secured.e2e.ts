@@ -12,8 +12,8 @@ import { parseProperties } from '@odradek/config'
 import { Kafka } from '@odradek/queue'
 import { eventually } from '@odradek/testkit'
 import { freePort } from '@odradek/testkit/ports'
-import { memoryIo } from '../../packages/cli/test/support/memory-io.ts'
-import { main } from '../../packages/odradek/src/main.ts'
+import { memoryIo } from '../../packages/programs/cli/test/support/memory-io.ts'
+import { main } from '../../packages/programs/odradek/src/main.ts'
 import { allowing, connector, subject, topic, user } from './resources.ts'
 
 const root = join(import.meta.dirname, '../..')
@@ -47,7 +47,7 @@ before(async () => {
   symlinkSync(join(root, 'node_modules'), join(cwd, 'node_modules'), 'junction')
   const options = `--secure --console off --port ${await freePort()} --override odradek.schema.registry.listener=127.0.0.1:0`
   const args = [
-    join(root, 'packages/odradek/bin/odradek.mjs'),
+    join(root, 'packages/programs/odradek/bin/odradek.mjs'),
     'start',
     ...options.split(' '),
     '--override',
@@ -308,7 +308,10 @@ test('connectors are validated, changed and exported without their secrets', { t
   const own = [`bootstrap.servers=${brokers}`, `listeners=${url}`, `key.${converter}`, `value.${converter}`]
   const settings = [login, login.replace(/^(?=\w)/gm, 'consumer.'), ...own, 'offset.storage.file.filename=offsets']
   writeFileSync(join(cwd, 'worker.properties'), settings.join('\n'))
-  await start([join(root, 'packages/cli/bin/connect-standalone.mjs'), 'worker.properties'], /Kafka Connect started/)
+  await start(
+    [join(root, 'packages/programs/cli/bin/connect-standalone.mjs'), 'worker.properties'],
+    /Kafka Connect started/
+  )
 
   const flags = `--connect ${url}`
   const sink = (config: object, more = {}) =>
@@ -369,7 +372,7 @@ test('a source that was changed during a pause continues with its new settings',
   ]
   writeFileSync(join(cwd, 'distributed.properties'), settings.join('\n'))
   await start(
-    [join(root, 'packages/cli/bin/connect-distributed.mjs'), 'distributed.properties'],
+    [join(root, 'packages/programs/cli/bin/connect-distributed.mjs'), 'distributed.properties'],
     /Kafka Connect started/
   )
 

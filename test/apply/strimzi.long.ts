@@ -15,8 +15,8 @@ import { type Declarations, executePlan, formatProblems, planApply, readDeclarat
 import { eventually } from '@odradek/testkit'
 import { createNodeWorld } from '@odradek/world/node'
 import { Kafka, startKafka } from 'odradek'
-import { runProcess } from '../interop/support/java-tools.ts'
-import { lightJava, repositoryRoot, run, strimziClassPath } from '../interop/support/toolchains.ts'
+import { runProcess } from '../support/java-tools.ts'
+import { lightJava, repositoryRoot, run, strimziClassPath } from '../support/toolchains.ts'
 
 /** A line of StrimziJudge.java. */
 interface Reading {
@@ -41,7 +41,7 @@ const SECURED = {
 const KUBERNETES_NAME = /^(?=.{1,253}$)[a-z\d]([a-z\d-]*[a-z\d])?(\.[a-z\d]([a-z\d-]*[a-z\d])?)*$/
 
 function judge(files: readonly string[]): Reading[] {
-  const program = join(repositoryRoot, 'test/interop/java/StrimziJudge.java')
+  const program = join(repositoryRoot, 'test/support/java/StrimziJudge.java')
   const lines = run('java', [...lightJava, '-cp', strimziClassPath(), program, ...files]).trim()
   return lines.split('\n').map((line) => JSON.parse(line))
 }

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { Kafka, startKafka } from 'odradek'
-import { repositoryRoot as root } from '../interop/support/toolchains.ts'
+import { repositoryRoot as root } from '../support/toolchains.ts'
 import { LONG, shell } from './shell.ts'
 
 test('the commands of the guide print what it shows', LONG, async () => {

@@ -7,16 +7,16 @@ import type { AclBinding } from '@odradek/client'
 import { eventually } from '@odradek/testkit'
 import { Kafka as KafkaJS, logLevel, Partitioners } from 'kafkajs'
 import { Kafka, startKafka } from 'odradek'
-import { freePort, startBroker } from '../interop/support/brokers.ts'
-import { runProcess } from '../interop/support/java-tools.ts'
-import { startSeaweed } from '../interop/support/seaweed.ts'
+import { freePort, startBroker } from '../support/brokers.ts'
+import { runProcess } from '../support/java-tools.ts'
+import { startSeaweed } from '../support/seaweed.ts'
 import {
   kafkaClassPath,
   pythonWithClients,
   repositoryRoot as root,
   seaweedProgram,
   toolchain
-} from '../interop/support/toolchains.ts'
+} from '../support/toolchains.ts'
 import { cwd, LONG, shell } from './shell.ts'
 
 test('schemas come back from S3 with their ids, after pruning', LONG, async (t) => {
@@ -212,7 +212,7 @@ test(
       await using odradek = await startBroker({ kind: 'odradek', ...place })
       await shell('odradek restore apache', odradek)
       for (const client of ['confluent-kafka', 'kafka-python', 'aiokafka']) {
-        const script = join(root, 'test/interop/python/read_values.py')
+        const script = join(root, 'test/support/python/read_values.py')
         const { stdout, stderr } = await runProcess(python, [script, client, odradek.bootstrapServers, 'orders', '3'])
         assert.equal(stdout, 'a\nb\nc\n', `${client}: ${stderr}`)
       }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { restore } from '@odradek/backup'
 import { sweepSeeds } from '@odradek/testkit'
-import { BackupFixture } from '../../packages/backup/test/support/backup-fixture.ts'
+import { BackupFixture } from '../../packages/services/backup/test/support/backup-fixture.ts'
 import { refuseEach } from '../operations/refusals.ts'
 
 const ORDERS = { topic: 'orders', partition: 0 }

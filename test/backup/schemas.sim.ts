@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { Registry } from '@odradek/registry-server'
 import { frame } from '@odradek/schema-registry/wire-format'
-import { type Fixture, scenario } from '../../packages/backup/test/support/restore-fixture.ts'
+import { type Fixture, scenario } from '../../packages/services/backup/test/support/restore-fixture.ts'
 // A simulation cannot wait for these modules to load.
 import '@odradek/schema-registry'
-import '../../packages/registry-server/src/formats/avro.ts'
+import '../../packages/services/registry-server/src/formats/avro.ts'
 
 const record = (name: string, type = 'int') => JSON.stringify({ type: 'record', name, fields: [{ name: 'n', type }] })
 const ORDERS = { topics: ['orders'] }

@@ -8,8 +8,8 @@ import { after, test } from 'node:test'
 import { eventually } from '@odradek/testkit'
 import { Kafka as KafkaJS, logLevel, Partitioners } from 'kafkajs'
 import { Kafka } from 'odradek'
-import { runCommand } from '../../packages/odradek/test/support/run-command.ts'
-import { freePort, quickHeartbeats, startBroker } from '../interop/support/brokers.ts'
+import { runCommand } from '../../packages/programs/odradek/test/support/run-command.ts'
+import { freePort, quickHeartbeats, startBroker } from '../support/brokers.ts'
 
 const cwd = mkdtempSync(join(tmpdir(), 'odradek-backup-'))
 after(() => rmSync(cwd, { recursive: true, force: true }))

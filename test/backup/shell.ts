@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after } from 'node:test'
 import { promisify } from 'node:util'
-import { repositoryRoot as root } from '../interop/support/toolchains.ts'
+import { repositoryRoot as root } from '../support/toolchains.ts'
 
 export const cwd = mkdtempSync(join(tmpdir(), 'odradek-backup-'))
 after(() => rmSync(cwd, { recursive: true, force: true }))

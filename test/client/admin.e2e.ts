@@ -9,8 +9,8 @@ import {
   InitProducerIdResponse
 } from '@odradek/protocol'
 import { createNodeWorld } from '@odradek/world/node'
-import { Cluster } from '../../packages/client/src/network/cluster.ts'
-import { defaultKind } from '../interop/support/brokers.ts'
+import { Cluster } from '../../packages/libraries/client/src/network/cluster.ts'
+import { defaultKind } from '../support/brokers.ts'
 import { brokerOfSuite, withoutKafka } from './broker-of-suite.ts'
 import { eventually } from './eventually.ts'
 import { joinClassic, joinShare, joinStreams } from './members.ts'

@@ -8,8 +8,8 @@ import {
   type BrokerProcess,
   defaultKind,
   startBroker
-} from '../interop/support/brokers.ts'
-import { kafkaClassPath, toolchain } from '../interop/support/toolchains.ts'
+} from '../support/brokers.ts'
+import { kafkaClassPath, toolchain } from '../support/toolchains.ts'
 
 export interface BrokerOfSuite {
   /** A test that restarts the broker replaces this field. */

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { json, Kafka, topic } from '@odradek/client'
 import { createSimulation } from '@odradek/world/sim'
 import { z } from 'zod'
-import { SimulatedCluster } from '../../packages/streams/test/simulated.ts'
+import { SimulatedCluster } from '../../packages/libraries/streams/test/simulated.ts'
 
 interface Fixture {
   readonly cluster: SimulatedCluster

@@ -10,7 +10,7 @@ import { createPrng } from '@odradek/base'
 import { Kafka } from '@odradek/client'
 import { readLog } from '@odradek/testkit/delivery'
 import { createNodeLogger, createNodeWorld } from '@odradek/world/node'
-import { type BrokerProcess, freePort, startBroker, temporaryDir } from '../interop/support/brokers.ts'
+import { type BrokerProcess, freePort, startBroker, temporaryDir } from '../support/brokers.ts'
 
 const records = Number(process.env.COPIED_RECORDS ?? 4_000)
 const seed = Number(process.env.SEED ?? 1)

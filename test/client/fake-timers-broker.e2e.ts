@@ -4,8 +4,8 @@ import { execFile } from 'node:child_process'
 import { before, test } from 'node:test'
 import { promisify } from 'node:util'
 import { VERSION } from '@odradek/base'
-import { toolProject } from '../interop/node/tool-project.ts'
-import { sharedBuild } from '../interop/support/shared-build.ts'
+import { toolProject } from '../package/tool-project.ts'
+import { sharedBuild } from '../support/shared-build.ts'
 
 const tools = ['jest@30.5.2', 'kafkajs@2.2.4', 'vitest@5.1.2']
 const runners = {

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { type ApiInfo, ApiKey, apiKeys, decodeRequestHeader, encodeResponseFrame } from '@odradek/protocol'
-import { freePort, startBroker } from '../interop/support/brokers.ts'
+import { freePort, startBroker } from '../support/brokers.ts'
 
 export interface FrontOptions {
   /** The highest version of requests; -1 for one that is not offered. */

@@ -5,10 +5,10 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join, relative } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
-import { type FakeRegistry, startFakeRegistry } from '../../packages/schema-registry/test/fake-registry.ts'
+import { type FakeRegistry, startFakeRegistry } from '../../packages/libraries/schema-registry/test/fake-registry.ts'
 import { parseSnippets, runSnippet, saveSnippet } from '../house/snippets.ts'
-import { type BrokerProcess, defaultKind, startBroker } from '../interop/support/brokers.ts'
-import { kafkaClassPath, repositoryRoot, toolchain } from '../interop/support/toolchains.ts'
+import { type BrokerProcess, defaultKind, startBroker } from '../support/brokers.ts'
+import { kafkaClassPath, repositoryRoot, toolchain } from '../support/toolchains.ts'
 
 const run = promisify(execFile)
 const pages = [

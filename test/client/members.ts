@@ -11,8 +11,8 @@ import {
   SyncGroupRequest,
   SyncGroupResponse
 } from '@odradek/protocol'
-import { errorForCode, type KafkaError } from '../../packages/client/src/errors.ts'
-import type { Cluster } from '../../packages/client/src/network/cluster.ts'
+import { errorForCode, type KafkaError } from '../../packages/libraries/client/src/errors.ts'
+import type { Cluster } from '../../packages/libraries/client/src/network/cluster.ts'
 import { eventually } from './eventually.ts'
 
 const check = ({

@@ -1,7 +1,7 @@
 // A consumer that stops reading under full load stays near the memory that it has when idle.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import { type BrokerProcess, startBroker } from '../interop/support/brokers.ts'
+import { type BrokerProcess, startBroker } from '../support/brokers.ts'
 import { type Mode, measure } from './consumer/stopped-consumer.ts'
 
 const LIMIT_MEGABYTES = 100

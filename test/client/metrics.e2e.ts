@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { Kafka } from '@odradek/client'
-import { compiledJava, quickJava, toolchain } from '../interop/support/toolchains.ts'
+import { compiledJava, quickJava, toolchain } from '../support/toolchains.ts'
 
 test("every metric except one has a counterpart in Java's clients", { timeout: 120_000 }, async (t) => {
   const classPath = toolchain(t, 'Java with Maven', () => compiledJava('MetricNames'))

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { inspect } from 'node:util'
 import { backoff, json, Kafka, string, type Transaction, topic } from '@odradek/client'
-import { startBroker } from '../../packages/broker/test/support/test-broker.ts'
+import { startBroker } from '../../packages/node/broker/test/support/test-broker.ts'
 
 const broker = await startBroker()
 const kafka = new Kafka({ brokers: `127.0.0.1:${broker.port}`, logger: { error: console.error } })

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { after, describe, test } from 'node:test'
 import { Kafka, KafkaError } from '@odradek/client'
-import { defaultKind, freePort, startBroker, temporaryDir } from '../interop/support/brokers.ts'
+import { defaultKind, freePort, startBroker, temporaryDir } from '../support/brokers.ts'
 import { brokerOfSuite, withoutKafka } from './broker-of-suite.ts'
 import { eventually } from './eventually.ts'
 

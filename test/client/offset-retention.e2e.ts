@@ -7,7 +7,7 @@ import { Kafka, string, topic } from '@odradek/client'
 import { KafkaStreams, StreamsBuilder } from '@odradek/streams'
 import type { World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
-import { startBroker } from '../interop/support/brokers.ts'
+import { startBroker } from '../support/brokers.ts'
 import { eventually } from './eventually.ts'
 
 const SALES = topic('sales', { key: string(), value: string() })

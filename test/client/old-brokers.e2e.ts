@@ -8,8 +8,8 @@ import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { type Admin, Kafka } from '@odradek/client'
 import { ApiKey } from '@odradek/protocol'
-import { kafka21ClassPath, kafka28ClassPath, repositoryRoot, toolchain } from '../interop/support/toolchains.ts'
-import { oldBroker, type Server, startZooKeeper } from '../interop/support/zookeeper.ts'
+import { kafka21ClassPath, kafka28ClassPath, repositoryRoot, toolchain } from '../support/toolchains.ts'
+import { oldBroker, type Server, startZooKeeper } from '../support/zookeeper.ts'
 import { eventually } from './eventually.ts'
 import { startBehindFront } from './front.ts'
 
@@ -243,7 +243,7 @@ for (const [release, classPath] of [
     for (const [line, output] of commands)
       test(line, async () => {
         const [command, ...args] = line.split(' ')
-        const program = join(repositoryRoot, `packages/cli/bin/${command}.mjs`)
+        const program = join(repositoryRoot, `packages/programs/cli/bin/${command}.mjs`)
         const { stdout } = await promisify(execFile)(process.execPath, [
           program,
           ...args,

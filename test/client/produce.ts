@@ -1,7 +1,7 @@
 // Records for tests that do not test the producer: one request, straight to the leader.
 import { encodeBatch, ProduceRequest, ProduceResponse } from '@odradek/protocol'
 import type { World } from '@odradek/world'
-import { Cluster } from '../../packages/client/src/network/cluster.ts'
+import { Cluster } from '../../packages/libraries/client/src/network/cluster.ts'
 
 export async function produceText(
   world: World,

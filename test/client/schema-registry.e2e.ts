@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { topic } from '@odradek/client'
 import { avro, jsonSchema, loadSchemas, protobuf, SchemaRegistry, withSchemas } from '@odradek/schema-registry'
-import { type FakeRegistry, startFakeRegistry } from '../../packages/schema-registry/test/fake-registry.ts'
+import { type FakeRegistry, startFakeRegistry } from '../../packages/libraries/schema-registry/test/fake-registry.ts'
 import { brokerOfSuite } from './broker-of-suite.ts'
 
 interface Order {

@@ -2,9 +2,9 @@
 // OAUTHBEARER Apache Kafka accepts any unsigned token, which Odradek never does.
 import { readFileSync, rmSync } from 'node:fs'
 import { Kafka } from '@odradek/client'
-import { type BrokerKind, type BrokerProcess, freePort, startBroker, temporaryDir } from '../interop/support/brokers.ts'
-import { type Certificates, makeCertificates, storePassword } from '../interop/support/certificates.ts'
-import { kafkaClassPath } from '../interop/support/toolchains.ts'
+import { type BrokerKind, type BrokerProcess, freePort, startBroker, temporaryDir } from '../support/brokers.ts'
+import { type Certificates, makeCertificates, storePassword } from '../support/certificates.ts'
+import { kafkaClassPath } from '../support/toolchains.ts'
 import { eventually } from './eventually.ts'
 
 export const listenerNames = ['SSL', 'MTLS', 'ELSEWHERE', 'SASL_SSL', 'SASL_PLAINTEXT', 'REAUTH'] as const

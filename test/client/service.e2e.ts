@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/client'
-import { type BrokerProcess, startBroker } from '../interop/support/brokers.ts'
+import { type BrokerProcess, startBroker } from '../support/brokers.ts'
 import { withoutKafka } from './broker-of-suite.ts'
 
 const kinds = ['run consumer', 'run kafka', 'loop consumer', 'loop kafka']

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { Kafka } from '@odradek/client'
-import { type BrokerProcess, startBroker } from '../interop/support/brokers.ts'
-import { compiledJava, toolchain } from '../interop/support/toolchains.ts'
+import { type BrokerProcess, startBroker } from '../support/brokers.ts'
+import { compiledJava, toolchain } from '../support/toolchains.ts'
 import { eventually } from './eventually.ts'
 
 interface Pushed {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/client'
-import { startBroker } from '../../packages/broker/test/support/test-broker.ts'
+import { startBroker } from '../../packages/node/broker/test/support/test-broker.ts'
 
 test('a successor aborts the transaction whose offsets keep its consumer from reading', {
   timeout: 60_000

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import { after, before, describe, type TestContext, test } from 'node:test'
 import { eventually } from '@odradek/testkit'
 import { type HostProcess, missingForHosts, type TestHost, TestNetwork } from '@odradek/testkit/hosts'
-import { cached, hashOf, repositoryRoot, run, toolchain } from '../interop/support/toolchains.ts'
+import { cached, hashOf, repositoryRoot, run, toolchain } from '../support/toolchains.ts'
 
 const TOOLS = ['nodemon@3.1.15', 'tsx@4.23.18']
 const CTRL_C = '\x03'

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { mock } from 'node:test'
 import { Kafka } from '@odradek/client'
 import { encodeBatch, FetchRequest } from '@odradek/protocol'
-import { Dispatcher } from '../../packages/broker/src/node/dispatcher.ts'
+import { Dispatcher } from '../../packages/node/broker/src/node/dispatcher.ts'
 import { type Incident, incident, ORDERS } from './incident.ts'
 import { hostOf, PORT } from './sim-cluster.ts'
 

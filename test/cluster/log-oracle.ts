@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { readBatchHeader } from '@odradek/protocol'
 import type { PartitionLog, Segment } from '@odradek/storage'
 import type { SimStorage } from '@odradek/world/sim'
-import type { Partition } from '../../packages/broker/src/replica/partition.ts'
+import type { Partition } from '../../packages/node/broker/src/replica/partition.ts'
 
 interface Batch {
   readonly baseOffset: number

@@ -10,7 +10,7 @@ import type { SimulatedStore } from '@odradek/remote/sim'
 import { SimClient } from '@odradek/testkit/client'
 import type { World } from '@odradek/world'
 import type { SimNode, Simulation } from '@odradek/world/sim'
-import type { Partition } from '../../packages/broker/src/replica/partition.ts'
+import type { Partition } from '../../packages/node/broker/src/replica/partition.ts'
 import { watchConfirmations } from './leadership/confirmation-oracle.ts'
 import { LogOracle, type Registration, type WatchedReplica } from './log-oracle.ts'
 

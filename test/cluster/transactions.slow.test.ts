@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/client'
-import { TestCluster } from '../../packages/broker/test/support/test-cluster.ts'
+import { TestCluster } from '../../packages/node/broker/test/support/test-cluster.ts'
 import { eventually } from '../client/eventually.ts'
 
 const NODES = ['broker,controller', 'broker,controller', 'broker,controller'] as const

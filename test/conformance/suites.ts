@@ -10,7 +10,7 @@ import {
   javaVersion,
   lightJava,
   run
-} from '../interop/support/toolchains.ts'
+} from '../support/toolchains.ts'
 
 const ADAPTER = join(import.meta.dirname, 'adapter')
 const EXTENSIONS = ['conformance.Variants', 'conformance.Attempt$Phases']

@@ -15,8 +15,8 @@ import {
 } from '@odradek/connect'
 import { createNodeWorld, TestClock } from '@odradek/world/node'
 import { startKafka } from 'odradek'
-import { eventually, TestWorker } from '../../packages/connect/test/support/test-worker.ts'
-import { RestServer } from '../../packages/server/src/connect/rest-server.ts'
+import { RestServer } from '../../packages/programs/server/src/connect/rest-server.ts'
+import { eventually, TestWorker } from '../../packages/services/connect/test/support/test-worker.ts'
 
 const broker = await startKafka()
 after(() => broker.stop())

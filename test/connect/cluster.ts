@@ -7,8 +7,8 @@ import { Kafka } from '@odradek/queue'
 import { ownConnectors } from '@odradek/server/connect/own-connectors'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
-import { JSON_CONVERTERS } from '../../packages/connect/test/support/test-worker.ts'
-import { openRest, type Rest } from '../../packages/server/src/connect/rest-listeners.ts'
+import { openRest, type Rest } from '../../packages/programs/server/src/connect/rest-listeners.ts'
+import { JSON_CONVERTERS } from '../../packages/services/connect/test/support/test-worker.ts'
 
 export interface Answered {
   readonly status: number

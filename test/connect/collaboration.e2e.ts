@@ -10,9 +10,9 @@ import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { Browser, program } from '@odradek/testkit/browser'
 import { Kafka } from 'odradek'
-import { eventually } from '../../packages/connect/test/support/test-worker.ts'
-import { freePort } from '../interop/support/brokers.ts'
-import { repositoryRoot } from '../interop/support/toolchains.ts'
+import { eventually } from '../../packages/services/connect/test/support/test-worker.ts'
+import { freePort } from '../support/brokers.ts'
+import { repositoryRoot } from '../support/toolchains.ts'
 
 const GROUPS = ['search', 'notifications', 'analytics', 'archive']
 const readme = readFileSync(join(repositoryRoot, 'examples/collaboration/README.md'), 'utf8')

@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, type TestContext, test } from 'node:test'
-import { freePort } from '../interop/support/brokers.ts'
-import { repositoryRoot } from '../interop/support/toolchains.ts'
+import { freePort } from '../support/brokers.ts'
+import { repositoryRoot } from '../support/toolchains.ts'
 
 const cwd = mkdtempSync(join(tmpdir(), 'odradek-command-ends-'))
 after(() => rmSync(cwd, { recursive: true }))
@@ -40,7 +40,9 @@ async function start(t: TestContext, line: string) {
   writeFileSync(join(cwd, 'settings'), (line.includes('mirror') ? ofMirror : ofWorker).join('\n'))
 
   const [name, ...args] = line.split(' ')
-  const child = spawn(process.execPath, [join(repositoryRoot, `packages/cli/bin/${name}.mjs`), ...args], { cwd })
+  const child = spawn(process.execPath, [join(repositoryRoot, `packages/programs/cli/bin/${name}.mjs`), ...args], {
+    cwd
+  })
   t.after(() => child.kill('SIGKILL'))
   const ended = Promise.all([once(child, 'exit'), text(child.stdout), text(child.stderr)])
   return { broker, child, ended: ended.then(([[code], out, err]) => ({ code, output: out + err })) }

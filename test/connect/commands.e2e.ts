@@ -8,10 +8,10 @@ import { join } from 'node:path'
 import { after, describe, test } from 'node:test'
 import { Kafka } from '@odradek/queue'
 import { startKafka } from 'odradek'
-import { eventually } from '../../packages/connect/test/support/test-worker.ts'
-import { freePort } from '../interop/support/brokers.ts'
-import { repositoryRoot } from '../interop/support/toolchains.ts'
+import { eventually } from '../../packages/services/connect/test/support/test-worker.ts'
 import { read } from '../mirror/clusters.ts'
+import { freePort } from '../support/brokers.ts'
+import { repositoryRoot } from '../support/toolchains.ts'
 import { Shell } from './shell.ts'
 
 const broker = await startKafka()
@@ -113,7 +113,7 @@ describe('commands', { concurrency: 2 }, () => {
     await assertEnds(secure, shell, 'SIGINT')
 
     mkdirSync(file('node_modules'))
-    symlinkSync(join(repositoryRoot, 'packages/odradek'), file('node_modules/odradek'))
+    symlinkSync(join(repositoryRoot, 'packages/programs/odradek'), file('node_modules/odradek'))
     writeFileSync(file('try.mts'), harness)
     await assertEnds(shell.start('node try.mts'), shell)
     assert.match(shell.output, /tick: 1/)

@@ -4,7 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { SourceConnector } from '@odradek/connect'
-import { eventually } from '../../packages/connect/test/support/test-worker.ts'
+import { eventually } from '../../packages/services/connect/test/support/test-worker.ts'
 import { type ClusterWorker, TestCluster } from './cluster.ts'
 
 const STRINGS = { 'value.converter': 'org.apache.kafka.connect.storage.StringConverter' }

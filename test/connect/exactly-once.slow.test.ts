@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ConnectObject, SourceConnector } from '@odradek/connect'
-import { eventually } from '../../packages/connect/test/support/test-worker.ts'
+import { eventually } from '../../packages/services/connect/test/support/test-worker.ts'
 import { type ClusterWorker, TestCluster } from './cluster.ts'
 
 const ENABLED = { 'exactly.once.source.support': 'enabled', 'value.converter.schemas.enable': 'false' }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
 import type { SourceConnector } from '@odradek/connect'
-import { eventually } from '../../packages/connect/test/support/test-worker.ts'
+import { eventually } from '../../packages/services/connect/test/support/test-worker.ts'
 import { TestCluster } from './cluster.ts'
 
 const single: SourceConnector = {

@@ -12,9 +12,9 @@ import { join } from 'node:path'
 import { after, before, type TestContext, test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { freePortWithQuorum } from '@odradek/testkit/ports'
-import { eventually } from '../../packages/connect/test/support/test-worker.ts'
-import { routes as registryRoutes } from '../../packages/registry-server/src/routes.ts'
-import { freePort } from '../interop/support/brokers.ts'
+import { eventually } from '../../packages/services/connect/test/support/test-worker.ts'
+import { routes as registryRoutes } from '../../packages/services/registry-server/src/routes.ts'
+import { freePort } from '../support/brokers.ts'
 
 const seconds = Number(process.env.FUZZ_SECONDS ?? 3)
 const seed = process.env.FUZZ_SEED ?? '1'
@@ -200,7 +200,7 @@ async function startNode(settings: readonly string[], auth?: string): Promise<No
   const [kafkaPort, consolePort, registryPort] = [await freePortWithQuorum(), await freePort(), await freePort()]
   const overrides = [...settings, `odradek.schema.registry.listener=127.0.0.1:${registryPort}`]
   const options = ['--ephemeral', '--port', `${kafkaPort}`, '--console', `${consolePort}`]
-  const broker = start('odradek/bin/odradek.mjs', [
+  const broker = start('programs/odradek/bin/odradek.mjs', [
     'start',
     ...options,
     ...overrides.flatMap((each) => ['--override', each])
@@ -245,7 +245,7 @@ test(`no request crashes or stalls a Connect worker, FUZZ_SEED=${seed}`, options
     )
   ]
   writeFileSync(file, lines.join('\n'))
-  const worker = start('cli/bin/connect-distributed.mjs', [file], {
+  const worker = start('programs/cli/bin/connect-distributed.mjs', [file], {
     KAFKA_OPTS: `-Djava.security.auth.login.config=${jaas}`
   })
   const auth = 'admin:secret'

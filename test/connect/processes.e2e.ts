@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { eventually } from '../../packages/connect/test/support/test-worker.ts'
+import { eventually } from '../../packages/services/connect/test/support/test-worker.ts'
 import { Processes, put } from './processes.ts'
 
 async function placesOf(url: string, name: string): Promise<string[]> {

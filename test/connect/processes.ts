@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Kafka } from '@odradek/client'
 import { startKafka } from 'odradek'
-import { eventually } from '../../packages/connect/test/support/test-worker.ts'
-import { freePort } from '../interop/support/brokers.ts'
+import { eventually } from '../../packages/services/connect/test/support/test-worker.ts'
+import { freePort } from '../support/brokers.ts'
 
-const command = join(import.meta.dirname, '../../packages/cli/bin/connect-distributed.mjs')
+const command = join(import.meta.dirname, '../../packages/programs/cli/bin/connect-distributed.mjs')
 
 /** Each task counts to `until`, a few hundred numbers a second. */
 const numbers = `export default {

@@ -6,7 +6,7 @@ import { type Herder, handleRequest } from '@odradek/connect'
 import { mirrorConnectors } from '@odradek/mirror'
 import { openGoldens } from '@odradek/testkit'
 import { createNodeWorld } from '@odradek/world/node'
-import { eventually, TestWorker } from '../../packages/connect/test/support/test-worker.ts'
+import { eventually, TestWorker } from '../../packages/services/connect/test/support/test-worker.ts'
 import { TestCluster } from './cluster.ts'
 
 interface Line {

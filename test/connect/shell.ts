@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { repositoryRoot } from '../interop/support/toolchains.ts'
+import { repositoryRoot } from '../support/toolchains.ts'
 
 export class Shell implements Disposable {
   readonly folder = mkdtempSync(join(tmpdir(), 'odradek-connect-'))

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RetriableError, type Sink } from '@odradek/connect'
 import { startKafka } from 'odradek'
-import { eventually, TestWorker } from '../../packages/connect/test/support/test-worker.ts'
+import { eventually, TestWorker } from '../../packages/services/connect/test/support/test-worker.ts'
 
 const PATIENCE_MS = 40_000
 

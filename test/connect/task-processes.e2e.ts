@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/queue'
 import { startKafka } from 'odradek'
-import { eventually } from '../../packages/connect/test/support/test-worker.ts'
-import { freePort } from '../interop/support/brokers.ts'
+import { eventually } from '../../packages/services/connect/test/support/test-worker.ts'
 import { read } from '../mirror/clusters.ts'
+import { freePort } from '../support/brokers.ts'
 import { Shell } from './shell.ts'
 
 const PACKAGE = `

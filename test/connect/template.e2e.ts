@@ -8,8 +8,8 @@ import { delimiter, dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { startKafka } from 'odradek'
-import { eventually } from '../../packages/connect/test/support/test-worker.ts'
-import { repositoryRoot } from '../interop/support/toolchains.ts'
+import { eventually } from '../../packages/services/connect/test/support/test-worker.ts'
+import { repositoryRoot } from '../support/toolchains.ts'
 
 test('a copy of the template passes its tests, is installed, and runs in a worker', { timeout: 240_000 }, async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'odradek-template-'))

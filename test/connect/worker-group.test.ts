@@ -4,14 +4,14 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { FakeCalls } from '@odradek/testkit/fake-calls'
 import { partial } from '@odradek/testkit/partial'
-import { ClassicSession } from '../../packages/client/src/group/classic-session.ts'
+import { ClassicSession } from '../../packages/libraries/client/src/group/classic-session.ts'
 import {
   decodeAssignment,
   encodeWorkerState,
   protocolNamed
-} from '../../packages/connect/src/distributed/group-protocol.ts'
-import { toWork, type Work } from '../../packages/connect/src/distributed/work.ts'
-import { WorkerGroup } from '../../packages/connect/src/distributed/worker-group.ts'
+} from '../../packages/services/connect/src/distributed/group-protocol.ts'
+import { toWork, type Work } from '../../packages/services/connect/src/distributed/work.ts'
+import { WorkerGroup } from '../../packages/services/connect/src/distributed/worker-group.ts'
 
 interface Join {
   protocols(): { name: string; metadata: Buffer }[]

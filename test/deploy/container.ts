@@ -4,7 +4,7 @@ import { chownSync, existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSyn
 import { dirname, join } from 'node:path'
 import { eventually } from '@odradek/testkit'
 import { HostProcess, type TestHost } from '@odradek/testkit/hosts'
-import { sharedBuild } from '../interop/support/shared-build.ts'
+import { sharedBuild } from '../support/shared-build.ts'
 
 const repository = join(import.meta.dirname, '../..')
 const dockerfile = readFileSync(join(repository, 'deploy/Dockerfile'), 'utf8')

@@ -3,8 +3,8 @@
 import { randomBytes } from 'node:crypto'
 import { eventually } from '@odradek/testkit'
 import type { TestHost, TestNetwork } from '@odradek/testkit/hosts'
-import { curl } from '../hosts/programs.ts'
 import { Container } from './container.ts'
+import { curl } from './hosts/programs.ts'
 import type { Service } from './manifests.ts'
 
 export class Deployment implements AsyncDisposable {

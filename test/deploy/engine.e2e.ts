@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { VERSION } from '@odradek/base'
-import { sharedBuild } from '../interop/support/shared-build.ts'
+import { sharedBuild } from '../support/shared-build.ts'
 
 const hasPodman = spawnSync('unshare', ['--net', '--mount', 'sh', '-c', 'command -v podman']).status === 0
 

@@ -18,8 +18,8 @@ import { join } from 'node:path'
 import { after, afterEach, before, describe, test } from 'node:test'
 import { Kafka } from '@odradek/client'
 import { freePortWithQuorum } from '@odradek/testkit/ports'
-import { freePort } from '../interop/support/brokers.ts'
-import { znodeAt } from '../interop/support/zookeeper.ts'
+import { freePort } from '../support/brokers.ts'
+import { znodeAt } from '../support/zookeeper.ts'
 import { unpackImage } from './container.ts'
 
 const root = join(import.meta.dirname, '../..')

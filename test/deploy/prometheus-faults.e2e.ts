@@ -13,7 +13,7 @@ import { skipWithout } from './prometheus-server.ts'
 import { startTargets, type Targets } from './prometheus-targets.ts'
 
 const run = promisify(execFile)
-const ODRADEK = join(import.meta.dirname, '../../packages/odradek/bin/odradek.mjs')
+const ODRADEK = join(import.meta.dirname, '../../packages/programs/odradek/bin/odradek.mjs')
 
 let targets: Targets
 

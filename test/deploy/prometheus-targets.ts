@@ -9,8 +9,8 @@ import { join } from 'node:path'
 import { Kafka } from '@odradek/client'
 import { eventually } from '@odradek/testkit'
 import { freePorts } from '@odradek/testkit/ports'
-import { startKafka } from '../../packages/odradek/src/index.ts'
-import { ProcessCluster } from '../interop/support/cluster.ts'
+import { startKafka } from '../../packages/programs/odradek/src/index.ts'
+import { ProcessCluster } from '../support/cluster.ts'
 import { WAIT_MS } from './prometheus-alerts.ts'
 import { startPrometheus } from './prometheus-server.ts'
 
@@ -44,7 +44,7 @@ export function startCommand(folder: string, command: string, properties: Proper
   const file = join(folder, `${command}.properties`)
   const lines = Object.entries(properties).map(([name, value]) => `${name}=${value}\n`)
   writeFileSync(file, lines.join(''))
-  const program = join(import.meta.dirname, `../../packages/cli/bin/${command}.mjs`)
+  const program = join(import.meta.dirname, `../../packages/programs/cli/bin/${command}.mjs`)
   const child = spawn(process.execPath, ['--expose-gc', `--max-old-space-size=${HEAP_MEGABYTES}`, program, file])
   const exited = once(child, 'exit')
   let output = ''

@@ -18,7 +18,7 @@ function findBareNesting(text: string): number[] {
 }
 
 test('a loop or condition around another one has braces', () => {
-  const files = globSync('packages/*/src/**/*.ts', { cwd: root, exclude: ['**/generated/**'] })
+  const files = globSync('packages/*/*/src/**/*.ts', { cwd: root, exclude: ['**/generated/**'] })
   const places = files.flatMap((file) =>
     findBareNesting(readFileSync(join(root, file), 'utf8')).map((line) => `${file}:${line}`)
   )

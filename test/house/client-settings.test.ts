@@ -13,7 +13,7 @@ import {
 } from '@odradek/config'
 
 const root = join(import.meta.dirname, '../..')
-const sources = globSync('packages/{client,transport}/src/**/*.ts', { cwd: root })
+const sources = globSync('packages/*/{client,transport}/src/**/*.ts', { cwd: root })
   // Generated files name every setting, used or not.
   .filter((file) => !file.includes('generated'))
   .map((file) => readFileSync(join(root, file), 'utf8'))

@@ -9,9 +9,9 @@ import { promisify } from 'node:util'
 import { Kafka } from '@odradek/client'
 import { freePort, freePortWithQuorum } from '@odradek/testkit/ports'
 import { eventually } from '../client/eventually.ts'
-import { temporaryDir } from '../interop/support/brokers.ts'
-import { repositoryRoot } from '../interop/support/toolchains.ts'
-import { isServing, Server } from '../interop/support/zookeeper.ts'
+import { temporaryDir } from '../support/brokers.ts'
+import { repositoryRoot } from '../support/toolchains.ts'
+import { isServing, Server } from '../support/zookeeper.ts'
 
 const CLUSTER_ID = 'KAFKA_CLUSTER_ID=5L6g3nShT-eMCtK--X86sw'
 

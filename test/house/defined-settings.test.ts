@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { restSettings } from '../../packages/rest-server/src/settings.ts'
-import { registrySettings } from '../../packages/server/src/registry/standalone.ts'
-import { serviceSettings } from '../../packages/zookeeper/src/settings.ts'
+import { serviceSettings } from '../../packages/plugins/zookeeper/src/settings.ts'
+import { registrySettings } from '../../packages/programs/server/src/registry/standalone.ts'
+import { restSettings } from '../../packages/services/rest-server/src/settings.ts'
 
 const guides = {
   'reference/zookeeper.md': serviceSettings,

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 
 const root = join(import.meta.dirname, '../..')
-const sources = globSync('{packages/*/{src,test},test,scripts,bench}/**/*.ts', {
+const sources = globSync('{packages/*/*/{src,test},test,scripts,bench}/**/*.ts', {
   cwd: join(import.meta.dirname, '../..'),
   exclude: ['**/node_modules/**', '**/generated/**']
 }).map((file) => ({ file, text: readFileSync(join(root, file), 'utf8') }))
@@ -16,7 +16,7 @@ const PRIVATE_KEYWORD = /^ +(declare )?private (?!constructor\()/m
 const BLOCK_HEAD = /^(?:#!.*\n)?\/\*(?:(?!\*\/)[\s\S])*\*\/\n(?:\n|import |export (?:type )?[{*]|\/[/*])/
 
 test('private members are #private, except in ConsumerRecord, which users compare with deepEqual', () => {
-  assert.deepEqual(filesWith(PRIVATE_KEYWORD), ['packages/client/src/consumer/record.ts'])
+  assert.deepEqual(filesWith(PRIVATE_KEYWORD), ['packages/libraries/client/src/consumer/record.ts'])
 })
 
 test('file heads are // comments', () => {

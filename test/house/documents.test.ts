@@ -69,7 +69,10 @@ test('the index has every page for users', () => {
 })
 
 test('the runbook has an entry for each check of odradek doctor, and no other', () => {
-  const sources = find('packages/operations/src/checkup/*.ts', 'packages/odradek/src/examine-directory.ts').map(read)
+  const sources = find(
+    'packages/services/operations/src/checkup/*.ts',
+    'packages/programs/odradek/src/examine-directory.ts'
+  ).map(read)
   const checks = Array.from(sources.join().matchAll(/'([a-z-]+)',\s+(?:severity: |\w+ \? )?'(?:error|warning)'/g))
   checks.push(...sources.join().matchAll(/\bcheck: '([a-z-]+)'/g))
   const entries = Array.from(read('docs/runbook.md').matchAll(/^### ([a-z-]+)$/gm), ([, name]) => name)

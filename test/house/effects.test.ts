@@ -13,7 +13,7 @@ const lists = [
 for (const [list, listed, read] of lists) {
   test(`every setting in ${list} is read by a source outside of config`, () => {
     const unread = listed.filter((name) => !read.includes(name))
-    assert.deepEqual(unread, [], `remove them from packages/config/src/effects.ts: nothing reads them`)
+    assert.deepEqual(unread, [], `remove them from packages/foundation/config/src/effects.ts: nothing reads them`)
   })
 
   test(`every setting that a source reads is in ${list}`, () => {
@@ -21,7 +21,7 @@ for (const [list, listed, read] of lists) {
     assert.deepEqual(
       read.filter((name) => !names.includes(name)),
       [],
-      `add them to packages/config/src/effects.ts`
+      `add them to packages/foundation/config/src/effects.ts`
     )
   })
 }

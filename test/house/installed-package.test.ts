@@ -15,6 +15,8 @@ interface Manifest {
   readonly bin: Readonly<Record<string, string>>
 }
 
+import { packageFolders } from '../../scripts/packages.mjs'
+
 const root = join(import.meta.dirname, '../..')
 const readManifest = (folder: string) =>
   JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8')) as Manifest
@@ -23,8 +25,8 @@ after(() => rmSync(folder, { recursive: true }))
 
 test('the package has every entry point and every command of the sources', () => {
   const { exports, bin } = readManifest('.')
-  assert.deepEqual(Object.keys(exports), Object.keys(readManifest('packages/odradek').exports))
-  const commands = { ...readManifest('packages/odradek').bin, ...readManifest('packages/cli').bin }
+  assert.deepEqual(Object.keys(exports), Object.keys(readManifest('packages/programs/odradek').exports))
+  const commands = { ...readManifest('packages/programs/odradek').bin, ...readManifest('packages/programs/cli').bin }
   assert.deepEqual(
     bin,
     Object.fromEntries(Object.entries(commands).map(([name, file]) => [name, file.replace('./bin/', './lib/bin/')]))
@@ -34,10 +36,10 @@ test('the package has every entry point and every command of the sources', () =>
 test('the package lists every dependency of its sources', () => {
   const folders = new Set(['odradek'])
   for (const folder of folders)
-    for (const name of Object.keys(readManifest(`packages/${folder}`).dependencies ?? {}))
+    for (const name of Object.keys(readManifest(packageFolders[folder]).dependencies ?? {}))
       if (name.startsWith('@odradek/')) folders.add(name.replace('@odradek/', ''))
   for (const kind of ['dependencies', 'optionalDependencies'] as const) {
-    const needed = [...folders].flatMap((folder) => Object.entries(readManifest(`packages/${folder}`)[kind] ?? {}))
+    const needed = [...folders].flatMap((folder) => Object.entries(readManifest(packageFolders[folder])[kind] ?? {}))
     const foreign = Object.fromEntries(needed.filter(([name]) => !name.startsWith('@odradek/')))
     assert.deepEqual(readManifest('.')[kind] ?? {}, foreign, kind)
   }
@@ -46,9 +48,9 @@ test('the package lists every dependency of its sources', () => {
 test('npm creates Windows commands that run Node', async () => {
   const cmdShim = createRequire(import.meta.url)('cmd-shim') as (from: string, to: string) => Promise<void>
   for (const room of ['odradek', 'cli'])
-    for (const file of new Set(Object.values(readManifest(`packages/${room}`).bin))) {
+    for (const file of new Set(Object.values(readManifest(packageFolders[room]).bin))) {
       const shim = join(folder, file.replace(/.*\/|\.mjs$/g, ''))
-      await cmdShim(join(root, 'packages', room, file), shim)
+      await cmdShim(join(root, packageFolders[room], file), shim)
       assert.match(readFileSync(`${shim}.cmd`, 'utf8'), /SET "_prog=node"\r\n/, file)
     }
   // The shell script for Git Bash and Cygwin runs everywhere.

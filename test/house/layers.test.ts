@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
-import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, globSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { test } from 'node:test'
 import { findCircles, findImportCircles } from '../../scripts/check/circles.ts'
-import { findViolations, importsOf, layers, violationsOf } from '../../scripts/check/layers.ts'
+import { findViolations, importsOf, mayImport, PARTS, violationsOf } from '../../scripts/check/layers.ts'
+import { packageFolders } from '../../scripts/packages.mjs'
 
 const root = join(import.meta.dirname, '../..')
 
@@ -11,16 +12,18 @@ test('imports point down the layers, stay inside their package and use its index
   assert.deepEqual(findViolations(root), [])
 })
 
-test('every arrow of the table points to a lower layer, and every package is in it', () => {
-  for (const [name, { layer, mayImport }] of Object.entries(layers)) {
-    for (const target of mayImport) {
-      // The only import within a layer: coordinator reads the metadata image.
-      const isLower = layers[target].layer < layer || (name === 'coordinator' && target === 'metadata')
-      assert.ok(isLower, `${name} → ${target}`)
+const partOf = (name: string) => packageFolders[name].split('/')[1]
+
+test('the table has every package, and its arrows point to earlier packages of the same or an earlier part', () => {
+  const names = Object.keys(mayImport)
+  assert.deepEqual([...names, 'testkit'].sort(), Object.keys(packageFolders).sort())
+  assert.deepEqual([...new Set(names.map(partOf))], PARTS)
+  for (const [name, targets] of Object.entries(mayImport)) {
+    for (const target of targets) {
+      assert.ok(names.indexOf(target) < names.indexOf(name), `${name} → ${target}`)
+      assert.ok(PARTS.indexOf(partOf(target)) <= PARTS.indexOf(partOf(name)), `${name} → ${target}`)
     }
   }
-  for (const name of readdirSync(join(root, 'packages')))
-    assert.ok(name === 'testkit' || name in layers, `${name} is not in the table of scripts/check/layers.ts`)
 })
 
 interface Manifest {
@@ -45,15 +48,15 @@ function findUndeclared(folder: string, manifest: Manifest): string[] {
 }
 
 test('a package declares the packages that its sources import', () => {
-  for (const name of readdirSync(join(root, 'packages'))) {
-    const folder = join(root, 'packages', name)
+  for (const path of Object.values(packageFolders)) {
+    const folder = join(root, path)
     const manifest = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
-    assert.deepEqual(findUndeclared(folder, manifest), [], `packages/${name}/package.json does not declare them`)
+    assert.deepEqual(findUndeclared(folder, manifest), [], `${path}/package.json does not declare them`)
   }
 })
 
 test('a removed declaration is reported, of a package of the repository and of npm', () => {
-  const folder = join(root, 'packages/coordinator')
+  const folder = join(root, 'packages/node/coordinator')
   const { dependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
   for (const name of ['@odradek/metadata', 're2js']) {
     const { [name]: removed, ...others } = dependencies
@@ -64,16 +67,15 @@ test('a removed declaration is reported, of a package of the repository and of n
 
 const architecture = readFileSync(join(root, 'ARCHITECTURE.md'), 'utf8')
 
-test('ARCHITECTURE.md shows every package in its layer', () => {
-  const shown = [...architecture.matchAll(/^\| (\d+) \|(.*)/gm)].flatMap(([, layer, cells]) =>
-    Array.from(cells.matchAll(/`(.+?)`/g), ([, name]) => `${layer} ${name}`)
+test('ARCHITECTURE.md shows every package in its part', () => {
+  const shown = [...architecture.matchAll(/^\| `(\w+)` \|.*\|(.*)\|$/gm)].flatMap(([, part, cell]) =>
+    Array.from(cell.matchAll(/`(.+?)`/g), ([, name]) => `packages/${part}/${name}`)
   )
-  const defined = Object.entries(layers).map(([name, { layer }]) => `${layer} ${name}`)
-  assert.deepEqual(shown.sort(), defined.sort())
+  assert.deepEqual(shown.sort(), Object.values(packageFolders).sort())
 })
 
 test('the source files that ARCHITECTURE.md names exist', () => {
-  const files = architecture.match(/(?<=`)[\w-]+\/src\/[\w/-]+\.ts/g) ?? []
+  const files = architecture.match(/(?<=`)\w+\/[\w-]+\/src\/[\w/-]+\.ts/g) ?? []
   assert.ok(files.length > 10)
   for (const file of files) assert.ok(existsSync(join(root, 'packages', file)), file)
 })
@@ -82,60 +84,68 @@ const entriesOf = (name: string) => (name === '@odradek/world' ? ['.', './node']
 const wrong = (file: string, text: string) => violationsOf(file, text, entriesOf).length
 
 test('the import reader sees each kind of violation', () => {
-  assert.equal(wrong('packages/storage/src/log.ts', "import type { X } from '@odradek/broker'"), 1)
-  assert.equal(wrong('packages/storage/src/log.ts', "import {\n  a,\n  b\n} from '@odradek/testkit'\n"), 1)
-  assert.equal(wrong('packages/storage/src/log.ts', "import { a } from '@odradek/protocol/src/codec.ts'"), 1)
-  assert.equal(wrong('packages/storage/src/log.ts', "import { a } from '../../protocol/src/codec.ts'"), 1)
-  assert.equal(wrong('packages/storage/src/log/a.ts', "export { a } from '../index.ts'"), 1)
-  assert.equal(wrong('packages/storage/src/log.ts', "const fs = await import('node:fs')"), 1)
-  assert.equal(wrong('packages/storage/src/log.ts', 'const now = Date.now()'), 1)
-  assert.equal(wrong('packages/storage/test/log.test.ts', "import { a } from '../../protocol/src/codec.ts'"), 1)
+  assert.equal(wrong('packages/node/storage/src/log.ts', "import type { X } from '@odradek/broker'"), 1)
+  assert.equal(wrong('packages/node/storage/src/log.ts', "import {\n  a,\n  b\n} from '@odradek/testkit'\n"), 1)
+  assert.equal(wrong('packages/node/storage/src/log.ts', "import { a } from '@odradek/protocol/src/codec.ts'"), 1)
+  assert.equal(wrong('packages/node/storage/src/log.ts', "import { a } from '../../protocol/src/codec.ts'"), 1)
+  assert.equal(wrong('packages/node/storage/src/log/a.ts', "export { a } from '../index.ts'"), 1)
+  assert.equal(wrong('packages/node/storage/src/log.ts', "const fs = await import('node:fs')"), 1)
+  assert.equal(wrong('packages/node/storage/src/log.ts', 'const now = Date.now()'), 1)
+  assert.equal(wrong('packages/node/storage/test/log.test.ts', "import { a } from '../../protocol/src/codec.ts'"), 1)
 })
 
 test('the import reader accepts valid imports', () => {
   assert.equal(
     wrong(
-      'packages/storage/src/log.ts',
+      'packages/node/storage/src/log.ts',
       "import { a } from '@odradek/base'\nimport { b } from '@odradek/world'\nimport './c.ts'"
     ),
     0
   )
-  assert.equal(wrong('packages/world/src/node/disk.ts', "import { open } from 'node:fs/promises'\nDate.now()"), 0)
+  assert.equal(
+    wrong('packages/foundation/world/src/node/disk.ts', "import { open } from 'node:fs/promises'\nDate.now()"),
+    0
+  )
   assert.equal(
     wrong(
-      'packages/storage/src/log.ts',
+      'packages/node/storage/src/log.ts',
       "// Date.now() and import x from '@odradek/broker'\nimport { zstdCompressSync } from 'node:zlib'"
     ),
     0
   )
   assert.equal(
     wrong(
-      'packages/storage/test/log.test.ts',
+      'packages/node/storage/test/log.test.ts',
       "import { a } from '@odradek/testkit'\nimport { b } from '../src/index.ts'\nimport fs from 'node:fs'"
     ),
     0
   )
 })
 
-test("a package's tests may import from test/cluster, but its sources may not, and no other folder of test/ is shared", () => {
-  const importOf = (path: string) => `import { a } from '../../../${path}'`
-  assert.equal(wrong('packages/backup/test/a.sim.ts', importOf('test/cluster/sim-cluster.ts')), 0)
-  assert.equal(wrong('packages/backup/test/a.sim.ts', importOf('test/cluster/model/nodes.ts')), 0)
-  assert.equal(wrong('packages/backup/src/a.ts', importOf('test/cluster/sim-cluster.ts')), 1)
-  assert.equal(wrong('packages/backup/test/a.sim.ts', importOf('test/interop/support/brokers.ts')), 1)
-  assert.equal(wrong('packages/backup/test/a.sim.ts', importOf('test/cluster/../client/eventually.ts')), 1)
-  assert.equal(wrong('packages/backup/test/a.sim.ts', importOf('packages/client/test/cluster/a.ts')), 1)
+test("a package's tests may import the simulated clusters, and only a plug-in's integration tests the rest of test/", () => {
+  const importOf = (path: string) => `import { a } from '../../../../${path}'`
+  assert.equal(wrong('packages/services/backup/test/a.sim.ts', importOf('test/cluster/sim-cluster.ts')), 0)
+  assert.equal(wrong('packages/services/backup/test/a.sim.ts', importOf('test/cluster/model/nodes.ts')), 0)
+  assert.equal(wrong('packages/services/backup/src/a.ts', importOf('test/cluster/sim-cluster.ts')), 1)
+  assert.equal(wrong('packages/plugins/iceberg/test/a.sim.ts', importOf('test/support/brokers.ts')), 1)
+  assert.equal(wrong('packages/plugins/iceberg/test/integration/a.sim.ts', importOf('../test/support/brokers.ts')), 0)
+  assert.equal(wrong('packages/services/backup/test/a.sim.ts', importOf('test/support/brokers.ts')), 1)
+  assert.equal(wrong('packages/services/backup/test/a.sim.ts', importOf('test/cluster/../client/eventually.ts')), 1)
+  assert.equal(
+    wrong('packages/services/backup/test/a.sim.ts', importOf('packages/libraries/client/test/cluster/a.ts')),
+    1
+  )
 })
 
 test('only node/ and handlers/ know the whole broker', () => {
   const text = "import type { BrokerContext } from '../node/broker-context.ts'"
-  assert.equal(wrong('packages/broker/src/share/sharing.ts', text), 1)
-  assert.equal(wrong('packages/broker/src/handlers/00-produce.ts', text), 0)
+  assert.equal(wrong('packages/node/broker/src/share/sharing.ts', text), 1)
+  assert.equal(wrong('packages/node/broker/src/handlers/00-produce.ts', text), 0)
 })
 
 test('the broker has no import cycle, not even of types', () => {
   assert.deepEqual(findCircles(new Map(Object.entries({ a: ['b'], b: ['c', 'd'], c: ['a'], d: [] }))), [
     ['a', 'b', 'c']
   ])
-  assert.deepEqual(findImportCircles(root, 'packages/broker/src'), [])
+  assert.deepEqual(findImportCircles(root, 'packages/node/broker/src'), [])
 })

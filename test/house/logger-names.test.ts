@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { LOGGER_NAMES } from '../../packages/broker/src/cluster/logger-names.ts'
+import { LOGGER_NAMES } from '../../packages/node/broker/src/cluster/logger-names.ts'
 
-const SOURCES = '../../packages/{broker,coordinator,metadata,raft,storage,transport}/src/**/*.ts'
+const SOURCES = '../../packages/*/{broker,coordinator,metadata,raft,storage,transport}/src/**/*.ts'
 /** A name of a logger, as a constant or after a level. */
 const LOGGER_NAME = /(?:LOGGER =|'(?:TRACE|DEBUG|INFO|WARN|ERROR|FATAL)',)\s+'((?:kafka|org\.apache\.kafka)\.[\w.]+)'/g
 

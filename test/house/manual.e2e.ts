@@ -10,7 +10,7 @@ import { promisify } from 'node:util'
 import type { BrokerInProcess } from '@odradek/embedded/embedded-broker'
 import { eventually } from '@odradek/testkit'
 import { startKafka } from 'odradek'
-import { freePort } from '../interop/support/brokers.ts'
+import { freePort } from '../support/brokers.ts'
 
 const root = join(import.meta.dirname, '../..')
 const read = (page: string): string => readFileSync(join(root, 'docs', page), 'utf8')

@@ -21,20 +21,20 @@ const PATTERNS = [
 
 /** The number of other matching lines that a file may have, and why. */
 const EXCEPTIONS: Readonly<Record<string, readonly [count: number, why: string]>> = {
-  'base/src/topic-partition.ts': [1, 'parses a wire format that the same file writes'],
-  'config/src/validators.ts': [1, "parses Apache Kafka's descriptions of validators"],
-  'connect/src/herder/secrets.ts': [1, 'redacts passwords'],
-  'connect/src/rest/api.ts': [1, 'redacts a value'],
-  'odradek/src/commands/cluster-events.ts': [1, 'escapes control characters'],
-  'operations/src/typed-values.ts': [1, "parses a user's input"],
-  'protocol/src/reader.ts': [1, 'tests the name of a protocol message'],
-  'protocol/src/schema.ts': [1, 'tests the name of a protocol message'],
-  'security/src/sasl/oauthbearer-server.ts': [1, 'parses a SASL message'],
-  'security/src/sasl/scram-server.ts': [2, 'parses SASL messages'],
-  'server/src/rest/node-rest.ts': [1, 'adds a prefix to setting names'],
-  'server/src/run-server.ts': [1, 'parses /proc'],
-  'streams/src/assignment/group-member.ts': [1, "matches a broker's message"],
-  'zookeeper/src/brokers/discovery.ts': [1, 'removes a final period']
+  'foundation/base/src/topic-partition.ts': [1, 'parses a wire format that the same file writes'],
+  'foundation/config/src/validators.ts': [1, "parses Apache Kafka's descriptions of validators"],
+  'services/connect/src/herder/secrets.ts': [1, 'redacts passwords'],
+  'services/connect/src/rest/api.ts': [1, 'redacts a value'],
+  'programs/odradek/src/commands/cluster-events.ts': [1, 'escapes control characters'],
+  'services/operations/src/typed-values.ts': [1, "parses a user's input"],
+  'foundation/protocol/src/reader.ts': [1, 'tests the name of a protocol message'],
+  'foundation/protocol/src/schema.ts': [1, 'tests the name of a protocol message'],
+  'foundation/security/src/sasl/oauthbearer-server.ts': [1, 'parses a SASL message'],
+  'foundation/security/src/sasl/scram-server.ts': [2, 'parses SASL messages'],
+  'programs/server/src/rest/node-rest.ts': [1, 'adds a prefix to setting names'],
+  'programs/server/src/run-server.ts': [1, 'parses /proc'],
+  'libraries/streams/src/assignment/group-member.ts': [1, "matches a broker's message"],
+  'plugins/zookeeper/src/brokers/discovery.ts': [1, 'removes a final period']
 }
 
 /** A "Foreign text:" comment covers the next three lines. */
@@ -63,7 +63,7 @@ test('the check finds each kind of branch on wording, unless the text is declare
 })
 
 test('no source file depends on the wording of our own messages', () => {
-  const files = globSync('*/src/**/*.ts', { cwd: join(root, 'packages') })
+  const files = globSync('*/*/src/**/*.ts', { cwd: join(root, 'packages') })
     .map((file) => file.replaceAll(sep, '/'))
     .filter((file) => !/^testkit\/|\/generated\//.test(file))
   assert.ok(files.length > 0)
@@ -75,6 +75,6 @@ test('no source file depends on the wording of our own messages', () => {
   assert.deepEqual(
     found,
     [],
-    `Add a reason to base/src/error-reasons.ts, and test it with hasReason:\n${found.join('\n')}`
+    `Add a reason to foundation/base/src/error-reasons.ts, and test it with hasReason:\n${found.join('\n')}`
   )
 })

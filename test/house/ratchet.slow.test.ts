@@ -21,10 +21,10 @@ const LOOSE_FILES_MAX = 30
 /** Folders that are a list, with one file for each API, command, peer, area or port. */
 const LISTS = [
   'scripts/mutants/by-package',
-  'packages/broker/src/handlers',
-  'packages/cli/bin',
-  'packages/cli/src/commands',
-  'test/interop/java'
+  'packages/node/broker/src/handlers',
+  'packages/programs/cli/bin',
+  'packages/programs/cli/src/commands',
+  'test/support/java'
 ]
 
 test(`a folder of code has at most ${LOOSE_FILES_MAX} loose files, unless it is a list`, () => {

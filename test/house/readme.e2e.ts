@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync,
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { type BrokerProcess, freePort, startBroker } from '../interop/support/brokers.ts'
+import { type BrokerProcess, freePort, startBroker } from '../support/brokers.ts'
 
 const root = join(import.meta.dirname, '../..')
 const readme = readFileSync(join(root, 'README.md'), 'utf8')
@@ -79,9 +79,11 @@ for (const [what, isMeant, printed] of [
       blocks.find((block) => isMeant.test(block.text))?.text.replaceAll('localhost:9092', broker.bootstrapServers) ?? ''
     const bin = mkdtempSync(join(folder, 'bin-'))
     for (const room of ['odradek', 'cli'])
-      for (const file of readdirSync(join(root, 'packages', room, 'bin')).filter((name) => name.endsWith('.mjs')))
+      for (const file of readdirSync(join(root, 'packages/programs', room, 'bin')).filter((name) =>
+        name.endsWith('.mjs')
+      ))
         for (const suffix of ['', '.sh'])
-          symlinkSync(join(root, 'packages', room, 'bin', file), join(bin, file.replace('.mjs', suffix)))
+          symlinkSync(join(root, 'packages/programs', room, 'bin', file), join(bin, file.replace('.mjs', suffix)))
     // Below the checkout, from where a program finds the client.
     const program = join(root, '.cache', `readme-${process.pid}.ts`)
     mkdirSync(join(root, '.cache'), { recursive: true })

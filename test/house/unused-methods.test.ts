@@ -9,8 +9,10 @@ test('every public method of a class is named by code or a page, or by a test of
 
 test('a method without a caller is found', () => {
   const source = 'export class A {\n  called(): void {}\n  async forgotten<T>(): Promise<T> {}\n  #own() {}\n}\n'
-  const texts = new Map(Object.entries({ 'packages/a/src/a.ts': source, 'packages/b/src/b.ts': 'a.called()' }))
-  assert.deepEqual(findUnusedMethods(texts), ['packages/a/src/a.ts: forgotten'])
+  const texts = new Map(
+    Object.entries({ 'packages/node/a/src/a.ts': source, 'packages/node/b/src/b.ts': 'a.called()' })
+  )
+  assert.deepEqual(findUnusedMethods(texts), ['packages/node/a/src/a.ts: forgotten'])
 })
 
 test('a test counts as the caller of a getter and of a method of a library, and of no other method', () => {
@@ -18,9 +20,9 @@ test('a test counts as the caller of a getter and of a method of a library, and 
   const unusedIn = (name: string) =>
     findUnusedMethods(
       new Map([
-        [`packages/${name}/src/a.ts`, source],
-        [`packages/${name}/test/a.test.ts`, 'a.fence(a.size)']
+        [`packages/node/${name}/src/a.ts`, source],
+        [`packages/node/${name}/test/a.test.ts`, 'a.fence(a.size)']
       ])
     )
-  assert.deepEqual([unusedIn('broker'), unusedIn('client')], [['packages/broker/src/a.ts: fence'], []])
+  assert.deepEqual([unusedIn('broker'), unusedIn('client')], [['packages/node/broker/src/a.ts: fence'], []])
 })

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { failOver, type MirrorMaker } from '@odradek/mirror'
 import { sweepSeeds } from '@odradek/testkit'
 import { CALM, SimulatedCluster } from '@odradek/testkit/cluster'
-import { main as resetApplication } from '../../packages/cli/src/commands/kafka-streams-application-reset.ts'
-import { processIo } from '../../packages/cli/src/tool/tool.ts'
-import { Flow, MIGRATION, OFFSETS, OFTEN, SYNCS } from '../../packages/mirror/test/flow.ts'
+import { main as resetApplication } from '../../packages/programs/cli/src/commands/kafka-streams-application-reset.ts'
+import { processIo } from '../../packages/programs/cli/src/tool/tool.ts'
+import { Flow, MIGRATION, OFFSETS, OFTEN, SYNCS } from '../../packages/services/mirror/test/flow.ts'
 import { type Application, deploy, numbers, put, serdes } from './applications.ts'
 
 const SETTINGS = { ...MIGRATION, ...OFTEN, 'odradek.gaps.accepted.until': String(2 ** 52) }

@@ -1,9 +1,9 @@
 // Follows both choices that a failover offers for a chain of two Streams applications, and compares their results.
 import assert from 'node:assert/strict'
 import { failOver } from '@odradek/mirror'
-import { main as reset } from '../../packages/cli/src/commands/kafka-streams-application-reset.ts'
-import { processIo } from '../../packages/cli/src/tool/tool.ts'
-import { type Flow, MIGRATION, scenario } from '../../packages/mirror/test/flow.ts'
+import { main as reset } from '../../packages/programs/cli/src/commands/kafka-streams-application-reset.ts'
+import { processIo } from '../../packages/programs/cli/src/tool/tool.ts'
+import { type Flow, MIGRATION, scenario } from '../../packages/services/mirror/test/flow.ts'
 import { type Application, deploy, last, numbers, put, serdes } from './applications.ts'
 
 const summing = (id: string, { from, to }: { from: string; to: string }): Application => ({

@@ -1,6 +1,6 @@
 // A deployment fills a new count from a table that gets no further record. The count must survive a migration.
 import assert from 'node:assert/strict'
-import { type Flow, MIGRATION, OFTEN, scenario } from '../../packages/mirror/test/flow.ts'
+import { type Flow, MIGRATION, OFTEN, scenario } from '../../packages/services/mirror/test/flow.ts'
 import { type Application, deploy, last, numbers, put, serdes } from './applications.ts'
 
 const SETTINGS = { ...MIGRATION, ...OFTEN }

@@ -13,8 +13,8 @@ import { json, Kafka, startKafka, string, topic } from 'odradek'
 import { KafkaStreams, StreamsBuilder } from 'odradek/streams'
 import { Shell } from '../connect/shell.ts'
 import { saveFiles } from '../house/transcript.ts'
-import { freePort, startBroker } from '../interop/support/brokers.ts'
-import { kafkaClassPath, repositoryRoot, toolchain } from '../interop/support/toolchains.ts'
+import { freePort, startBroker } from '../support/brokers.ts'
+import { kafkaClassPath, repositoryRoot, toolchain } from '../support/toolchains.ts'
 import { read } from './clusters.ts'
 
 const WAIT_MS = 120_000

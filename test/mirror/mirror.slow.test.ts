@@ -4,7 +4,7 @@ import { listWarnings, mirrorConnectors, parseHeartbeat, parseRoutes } from '@od
 import { Kafka } from '@odradek/queue'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
-import { eventually } from '../../packages/connect/test/support/test-worker.ts'
+import { eventually } from '../../packages/services/connect/test/support/test-worker.ts'
 import { TestCluster } from '../connect/cluster.ts'
 import { clusters, quiet, read } from './clusters.ts'
 

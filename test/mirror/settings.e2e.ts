@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { parseCheckpoint, parseRoutes, statusOfFlow } from '@odradek/mirror'
 import { createNodeWorld } from '@odradek/world/node'
-import { eventually } from '../../packages/connect/test/support/test-worker.ts'
-import { formatCheckpoint } from '../../packages/mirror/src/formats.ts'
+import { eventually } from '../../packages/services/connect/test/support/test-worker.ts'
+import { formatCheckpoint } from '../../packages/services/mirror/src/formats.ts'
 import { clusters, quiet, read } from './clusters.ts'
 
 const oneWay = {

@@ -6,9 +6,9 @@ import { imageHash } from '@odradek/metadata'
 import { apiKeys, ErrorCode } from '@odradek/protocol'
 import { Kafka } from '@odradek/queue'
 import { clientsOf } from '@odradek/server/console'
-import { startBroker } from '../../packages/broker/test/support/test-broker.ts'
-import { memoryIo } from '../../packages/cli/test/support/memory-io.ts'
-import { main } from '../../packages/odradek/src/main.ts'
+import { startBroker } from '../../packages/node/broker/test/support/test-broker.ts'
+import { memoryIo } from '../../packages/programs/cli/test/support/memory-io.ts'
+import { main } from '../../packages/programs/odradek/src/main.ts'
 
 const WRITE = /^(Create|Delete|Alter|Incremental|Update|Produce|OffsetCommit|OffsetDelete|Unregister|Remove|Add)/
 /** Clients send these on their own, and repeat them. */
@@ -103,7 +103,7 @@ async function runCommand(brokers: string, [command, ...args]: string[]) {
   const code =
     command === 'odradek'
       ? await main([...args, '--brokers', brokers], { ...io, ...terminal })
-      : await (await import(`../../packages/cli/src/commands/${command}.ts`)).main(
+      : await (await import(`../../packages/programs/cli/src/commands/${command}.ts`)).main(
           ['--bootstrap-server', brokers, ...args],
           io
         )

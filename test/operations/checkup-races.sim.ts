@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { mock } from 'node:test'
 import { examineCluster } from '@odradek/operations'
-import { findHanging } from '../../packages/cli/src/commands/kafka-transactions-hanging.ts'
-import { groupFindings } from '../../packages/operations/src/checkup/groups.ts'
-import { scenario } from '../../packages/operations/test/support/site.ts'
+import { findHanging } from '../../packages/programs/cli/src/commands/kafka-transactions-hanging.ts'
+import { groupFindings } from '../../packages/services/operations/src/checkup/groups.ts'
+import { scenario } from '../../packages/services/operations/test/support/site.ts'
 import { TOPIC } from '../cluster/sim-cluster.ts'
 
 const ONE = { brokers: 1, isCombined: true }

@@ -8,11 +8,11 @@ import { schemaClients } from '@odradek/server/console'
 import { eventually } from '@odradek/testkit'
 import { startConsole } from '@odradek/testkit/console'
 import { Kafka, startKafka } from 'odradek'
-import { shopPages, startShop } from '../../packages/console/test/support/shop.ts'
+import { shopPages, startShop } from '../../packages/services/console/test/support/shop.ts'
 import { TestCluster } from '../connect/cluster.ts'
-import { startBroker } from '../interop/support/brokers.ts'
-import { startApicurio } from '../interop/support/registry.ts'
-import { apicurioJar, kafkaClassPath, toolchain } from '../interop/support/toolchains.ts'
+import { startBroker } from '../support/brokers.ts'
+import { startApicurio } from '../support/registry.ts'
+import { apicurioJar, kafkaClassPath, toolchain } from '../support/toolchains.ts'
 
 const patient = { timeout: 300_000 }
 const logger = { isEnabled: () => false, log: () => {} }

@@ -8,8 +8,8 @@ import { test } from 'node:test'
 import { eventually } from '@odradek/testkit'
 import { Kafka, retryTopics, startKafka, string, topic } from 'odradek'
 import { KafkaStreams, StreamsBuilder } from 'odradek/streams'
+import { runToSuccess } from '../../packages/plugins/iceberg/test/integration/support/run-command.ts'
 import { parseSteps } from '../house/transcript.ts'
-import { runToSuccess } from '../iceberg/support/run-command.ts'
 
 const DAY_MS = 86_400_000
 /** The checks of the cleaner and of retention, and file.delete.delay.ms. */

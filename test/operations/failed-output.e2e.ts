@@ -8,7 +8,7 @@ import { after, test } from 'node:test'
 import { promisify } from 'node:util'
 import { Kafka, startKafka } from 'odradek'
 
-const bin = join(import.meta.dirname, '../../packages/odradek/bin/odradek.mjs')
+const bin = join(import.meta.dirname, '../../packages/programs/odradek/bin/odradek.mjs')
 const folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-output-'))
 const broker = await startKafka()
 const kafka = new Kafka({ brokers: broker.bootstrapServers })
@@ -48,7 +48,7 @@ test('a group commits no record that was not written', async () => {
 })
 
 test('kafka-storage fails when its new cluster id was not written', async () => {
-  const storage = join(import.meta.dirname, '../../packages/cli/bin/kafka-storage.mjs')
+  const storage = join(import.meta.dirname, '../../packages/programs/cli/bin/kafka-storage.mjs')
   const line = `ulimit -f 0; '${process.execPath}' '${storage}' random-uuid > out`
 
   await assert.rejects(promisify(execFile)('sh', ['-c', line], { cwd: folder.path }), {

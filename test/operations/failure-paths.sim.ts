@@ -12,9 +12,9 @@ import {
   type Task
 } from '@odradek/operations/tasks'
 import type { ErrorName } from '@odradek/protocol'
-import { listPartitions, parseCursor } from '../../packages/operations/src/records/read.ts'
-import { moveSteps } from '../../packages/operations/src/tasks/move-step.ts'
-import { type Site, scenario } from '../../packages/operations/test/support/site.ts'
+import { listPartitions, parseCursor } from '../../packages/services/operations/src/records/read.ts'
+import { moveSteps } from '../../packages/services/operations/src/tasks/move-step.ts'
+import { type Site, scenario } from '../../packages/services/operations/test/support/site.ts'
 import { TOPIC } from '../cluster/sim-cluster.ts'
 import { refuseEach } from './refusals.ts'
 

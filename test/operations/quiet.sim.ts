@@ -10,7 +10,7 @@ import { string, topic } from '@odradek/client'
 import { examineCluster, listReaders, readCluster } from '@odradek/operations'
 import { KafkaStreams, StreamsBuilder } from '@odradek/streams'
 import { stringify } from 'yaml'
-import { type Site, scenario } from '../../packages/operations/test/support/site.ts'
+import { type Site, scenario } from '../../packages/services/operations/test/support/site.ts'
 import { FILES, skipWithout } from '../deploy/prometheus-server.ts'
 
 const MINUTE_MS = 60_000

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { examineCluster } from '@odradek/operations/checkup'
 import { sweepSeeds } from '@odradek/testkit'
-import { openSalvage } from '../../packages/odradek/src/salvage.ts'
-import { follow } from '../../packages/operations/test/support/follow-remedy.ts'
-import { Site } from '../../packages/operations/test/support/site.ts'
+import { openSalvage } from '../../packages/programs/odradek/src/salvage.ts'
+import { follow } from '../../packages/services/operations/test/support/follow-remedy.ts'
+import { Site } from '../../packages/services/operations/test/support/site.ts'
 import { SimCluster, TOPIC } from '../cluster/sim-cluster.ts'
 import { DATA, Disaster } from '../quorum/disaster.ts'
 

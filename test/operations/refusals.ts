@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { KafkaError } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
-import { KeyedResult } from '../../packages/client/src/admin/keyed-result.ts'
+import { KeyedResult } from '../../packages/libraries/client/src/admin/keyed-result.ts'
 
 /** The result of any call: it rejects when it is awaited, and its outcomes have one failed item. */
 function refusal(): KeyedResult<never> {

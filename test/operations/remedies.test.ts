@@ -15,19 +15,19 @@ function findNames(files: string, name: RegExp): string[] {
 test('a scenario follows the remedy of every finding', () => {
   // A name that is no literal is found too, and has no scenario.
   const finding = /(?:(?<!function )createFinding\(\s*|\bcheck: (?='))'?([^',]+)/g
-  const findings = findNames('packages/{operations,odradek,console}/src/**/*.ts', finding)
+  const findings = findNames('packages/*/{operations,odradek,console}/src/**/*.ts', finding)
   assert.ok(findings.length > 30)
   const followed = [
     ...findNames(
-      '{packages/operations/test,test/operations}/**/*remedies.sim.ts',
+      '{packages/services/operations/test,test/operations}/**/*remedies.sim.ts',
       /await follow\(\s*\w+,\s*'([\w-]+)'/g
     ),
     // These remedies are followed on real brokers.
-    ...findNames('packages/odradek/test/secure/rotation.e2e.ts', /(certificate-expiry)/g),
-    ...findNames('test/interop/security/service-listeners.e2e.ts', /(service-without-login)/g),
+    ...findNames('packages/programs/odradek/test/secure/rotation.e2e.ts', /(certificate-expiry)/g),
+    ...findNames('test/security/service-listeners.e2e.ts', /(service-without-login)/g),
     ...findNames('test/cluster/copies/long-copies.sim.ts', /(partitions-copied-again)/g),
     ...findNames('test/operations/queues.slow.test.ts', /(jobs-failed)/g),
-    ...findNames('packages/console/test/absences.test.ts', /(connectors-failed)/g),
+    ...findNames('packages/services/console/test/absences.test.ts', /(connectors-failed)/g),
     ...findNames('test/apply/users.sim.ts', /(roles-administer)/g),
     ...findNames('test/apply/last-applied.sim.ts', /(password-hashes-readable)/g)
   ]

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { mock } from 'node:test'
 import { examineCluster } from '@odradek/operations'
-import { UnreadRecords } from '../../packages/broker/src/backlog/unread-records.ts'
-import { type Site, scenario } from '../../packages/operations/test/support/site.ts'
-import { hideProgress } from '../../packages/operations/test/support/without-progress.ts'
+import { UnreadRecords } from '../../packages/node/broker/src/backlog/unread-records.ts'
+import { type Site, scenario } from '../../packages/services/operations/test/support/site.ts'
+import { hideProgress } from '../../packages/services/operations/test/support/without-progress.ts'
 import { TOPIC } from '../cluster/sim-cluster.ts'
 
 const settings = {

@@ -1,10 +1,10 @@
 // The doctor's remedies for disks, folders, damaged records and tiered storage.
 import assert from 'node:assert/strict'
 import { examineCluster, giveUpRecords, scrubCluster } from '@odradek/operations/checkup'
-import { examineDirectories } from '../../packages/odradek/src/examine-directory.ts'
-import { assertHealthy, examinedBy, follow } from '../../packages/operations/test/support/follow-remedy.ts'
-import { type Site, scenario } from '../../packages/operations/test/support/site.ts'
-import { TIERED_SETTINGS } from '../cluster/tiered/requests.ts'
+import { examineDirectories } from '../../packages/programs/odradek/src/examine-directory.ts'
+import { assertHealthy, examinedBy, follow } from '../../packages/services/operations/test/support/follow-remedy.ts'
+import { type Site, scenario } from '../../packages/services/operations/test/support/site.ts'
+import { TIERED_SETTINGS } from '../tiered/requests.ts'
 
 const QUICK = {
   'log.retention.check.interval.ms': '1000',

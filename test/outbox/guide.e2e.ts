@@ -5,10 +5,10 @@ import { once } from 'node:events'
 import { mkdtempDisposableSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createSchemaSql } from '../../packages/outbox/src/schema.ts'
-import { PASSWORD, postgresTest, soon } from '../connect/postgres/server.ts'
+import { createSchemaSql } from '../../packages/libraries/outbox/src/schema.ts'
 import { parseSteps, saveFiles } from '../house/transcript.ts'
-import { cached, hashOf, repositoryRoot, run, toolchain } from '../interop/support/toolchains.ts'
+import { PASSWORD, postgresTest, soon } from '../support/postgres/server.ts'
+import { cached, hashOf, repositoryRoot, run, toolchain } from '../support/toolchains.ts'
 import { startService } from './support.ts'
 
 const DRIZZLE_KIT = ['drizzle-kit@0.31.4', 'drizzle-orm@0.45.4', 'pg@8.23.1']

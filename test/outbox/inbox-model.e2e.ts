@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { createRequire } from 'node:module'
 import type { ConsumerRecord } from '@odradek/client'
 import { postgresStore } from '@odradek/outbox'
-import type { PlainClient } from '../../packages/outbox/src/connection.ts'
-import { postgresTest } from '../connect/postgres/server.ts'
+import type { PlainClient } from '../../packages/libraries/outbox/src/connection.ts'
+import { postgresTest } from '../support/postgres/server.ts'
 import { connectionOptions, startService, write } from './inbox-service.ts'
 
 const pg = createRequire(import.meta.url)('pg')

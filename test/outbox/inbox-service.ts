@@ -2,8 +2,8 @@
 import { createRequire } from 'node:module'
 import { postgresStore } from '@odradek/outbox'
 import { Kafka } from '@odradek/queue'
-import { startKafka } from '../../packages/odradek/src/index.ts'
-import { PASSWORD, type TestDatabase } from '../connect/postgres/server.ts'
+import { startKafka } from '../../packages/programs/odradek/src/index.ts'
+import { PASSWORD, type TestDatabase } from '../support/postgres/server.ts'
 
 const pg = createRequire(import.meta.url)('pg')
 const silent = { debug() {}, info() {}, warn() {}, error() {} }

@@ -8,7 +8,7 @@ import { replayAll } from '@odradek/operations'
 import { isDatabaseOutage } from '@odradek/outbox'
 import type { Job, JobHandler } from '@odradek/queue'
 import { clientsOf } from '@odradek/server/clients'
-import { postgresTest, soon } from '../connect/postgres/server.ts'
+import { postgresTest, soon } from '../support/postgres/server.ts'
 import { startService, write } from './inbox-service.ts'
 
 type Service = Awaited<ReturnType<typeof startService>>

@@ -4,8 +4,8 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { postgresTest } from '../connect/postgres/server.ts'
-import { freePort } from '../interop/support/brokers.ts'
+import { freePort } from '../support/brokers.ts'
+import { postgresTest } from '../support/postgres/server.ts'
 import { inTransaction, startService } from './support.ts'
 
 const BYTES_PER_MS = 10

@@ -5,9 +5,9 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } fr
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { promisify } from 'node:util'
-import { postgresTest } from '../connect/postgres/server.ts'
-import { freePort } from '../interop/support/brokers.ts'
-import { cached, hashOf, repositoryRoot, run, toolchain } from '../interop/support/toolchains.ts'
+import { freePort } from '../support/brokers.ts'
+import { postgresTest } from '../support/postgres/server.ts'
+import { cached, hashOf, repositoryRoot, run, toolchain } from '../support/toolchains.ts'
 import { connectionOptions, startService } from './inbox-service.ts'
 
 /** docs/reference/postgres.md names the versions of these two lists. */
@@ -62,7 +62,7 @@ function createApplication(context: TestContext, packages = HIGHEST): string | u
   const folder = mkdtempSync(join(libraries, 'application-'))
   context.after(() => rmSync(folder, { recursive: true }))
   mkdirSync(join(folder, 'node_modules/@types'), { recursive: true })
-  symlinkSync(join(repositoryRoot, 'packages/odradek'), join(folder, 'node_modules/odradek'))
+  symlinkSync(join(repositoryRoot, 'packages/programs/odradek'), join(folder, 'node_modules/odradek'))
   symlinkSync(join(repositoryRoot, 'node_modules/@types/node'), join(folder, 'node_modules/@types/node'))
   cpSync(join(libraries, 'generated'), join(folder, 'generated'), { recursive: true })
   cpSync(join(import.meta.dirname, 'libraries-program.ts.txt'), join(folder, 'program.ts'))

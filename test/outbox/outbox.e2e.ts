@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { type ConsumerRecord, json, type ProducerInterceptor, string, topic } from '@odradek/client'
 import { MESSAGE_ID_HEADER, postgresStore } from '@odradek/outbox'
-import { postgresTest, soon } from '../connect/postgres/server.ts'
+import { postgresTest, soon } from '../support/postgres/server.ts'
 import { EXPIRE_LEASE, inTransaction, intercept, openPool, startService } from './support.ts'
 
 const orders = topic('orders', { key: string(), value: json<{ n: number }>(), config: { numPartitions: 3 } })

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { postgresStore } from '@odradek/outbox'
-import { postgresTest } from '../connect/postgres/server.ts'
+import { postgresTest } from '../support/postgres/server.ts'
 import { EXPIRE_LEASE, intercept, startService, type TestClient } from './support.ts'
 
 const KEYS = ['a', 'b', 'c', 'd', 'e']

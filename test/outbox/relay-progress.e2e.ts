@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { createRequire } from 'node:module'
 import { postgresStore } from '@odradek/outbox'
-import { postgresTest, soon } from '../connect/postgres/server.ts'
+import { postgresTest, soon } from '../support/postgres/server.ts'
 import { EXPIRE_LEASE, inTransaction, intercept, openPool, startService } from './support.ts'
 
 const TOPICS = [

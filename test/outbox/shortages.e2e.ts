@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { createRequire } from 'node:module'
 import type { ConsumerRecord } from '@odradek/client'
 import { postgresStore } from '@odradek/outbox'
-import { postgresTest } from '../connect/postgres/server.ts'
+import { postgresTest } from '../support/postgres/server.ts'
 import { connectionOptions, startService, write } from './inbox-service.ts'
 
 const pg = createRequire(import.meta.url)('pg')

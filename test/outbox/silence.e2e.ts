@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import type { ConsumerRecord } from '@odradek/client'
 import { postgresStore } from '@odradek/outbox'
-import { postgresTest, soon } from '../connect/postgres/server.ts'
+import { postgresTest, soon } from '../support/postgres/server.ts'
 import { startService, write } from './inbox-service.ts'
 import { openPool } from './support.ts'
 

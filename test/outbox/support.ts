@@ -4,8 +4,8 @@ import type { TestContext } from 'node:test'
 import type { ConsumerRecord } from '@odradek/client'
 import { type PostgresStoreOptions, postgresStore, type Queryable, schema } from '@odradek/outbox'
 import { Kafka } from '@odradek/queue'
-import { startKafka } from '../../packages/odradek/src/index.ts'
-import { PASSWORD, type TestDatabase } from '../connect/postgres/instance.ts'
+import { startKafka } from '../../packages/programs/odradek/src/index.ts'
+import { PASSWORD, type TestDatabase } from '../support/postgres/instance.ts'
 
 export interface TestClient extends Queryable {
   query(text: string, values?: unknown[]): Promise<{ rows: Record<string, unknown>[] }>

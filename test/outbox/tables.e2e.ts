@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { type PostgresStoreOptions, postgresStore, schema } from '@odradek/outbox'
 import { Kafka } from '@odradek/queue'
-import { createSchemaSql, STEPS } from '../../packages/outbox/src/schema.ts'
-import { postgresTest, type TestDatabase } from '../connect/postgres/server.ts'
+import { createSchemaSql, STEPS } from '../../packages/libraries/outbox/src/schema.ts'
+import { postgresTest, type TestDatabase } from '../support/postgres/server.ts'
 import { inTransaction, openPool, startService, type TestClient } from './support.ts'
 
 const INVALID = { code: 'INVALID_CONFIG' }

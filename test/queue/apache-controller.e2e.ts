@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/queue'
 import { eventually } from '@odradek/testkit'
-import { freePort, startBroker } from '../interop/support/brokers.ts'
-import { Controllers } from '../interop/support/controllers.ts'
-import { runProcess } from '../interop/support/java-tools.ts'
-import { kafkaClassPath, toolchain } from '../interop/support/toolchains.ts'
+import { freePort, startBroker } from '../support/brokers.ts'
+import { Controllers } from '../support/controllers.ts'
+import { runProcess } from '../support/java-tools.ts'
+import { kafkaClassPath, toolchain } from '../support/toolchains.ts'
 
 test("a broker joins Apache Kafka's controller, which refuses a pause", { timeout: 200_000 }, async (t) => {
   const classPath = toolchain(t, 'Java with Maven', kafkaClassPath)

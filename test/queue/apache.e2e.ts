@@ -5,9 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { PermanentError, RetryLater } from '@odradek/client'
 import { Kafka } from '@odradek/queue'
 import { eventually } from '@odradek/testkit'
-import { quickHeartbeats, startBroker } from '../interop/support/brokers.ts'
-import { javaTool } from '../interop/support/java-tools.ts'
-import { kafkaClassPath, toolchain } from '../interop/support/toolchains.ts'
+import { quickHeartbeats, startBroker } from '../support/brokers.ts'
+import { javaTool } from '../support/java-tools.ts'
+import { kafkaClassPath, toolchain } from '../support/toolchains.ts'
 
 const WAIT_MS = 90_000
 const overrides = {

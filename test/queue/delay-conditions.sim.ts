@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { ApiKey, DescribeConfigsResponse, ProduceRequest } from '@odradek/protocol'
 import type { Queue } from '@odradek/queue'
-import { type Application, scenariosOn } from '../../packages/client/test/support/application.ts'
+import { type Application, scenariosOn } from '../../packages/libraries/client/test/support/application.ts'
 import { withoutDelayConditions } from '../cluster/without-worker-extensions.ts'
 
 const scenario = scenariosOn({ settings: { 'share.coordinator.state.topic.num.partitions': '1' } })

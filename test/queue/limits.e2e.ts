@@ -4,10 +4,10 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from '@odradek/testkit'
 import { Kafka, startKafka } from 'odradek'
-import { BrokerInProcess } from '../../packages/embedded/src/embedded-broker.ts'
-import { quickHeartbeats, startBroker } from '../interop/support/brokers.ts'
-import { runProcess } from '../interop/support/java-tools.ts'
-import { compiledJava, kafkaClassPath, quickJava, toolchain } from '../interop/support/toolchains.ts'
+import { BrokerInProcess } from '../../packages/programs/embedded/src/embedded-broker.ts'
+import { quickHeartbeats, startBroker } from '../support/brokers.ts'
+import { runProcess } from '../support/java-tools.ts'
+import { compiledJava, kafkaClassPath, quickJava, toolchain } from '../support/toolchains.ts'
 
 const WAIT_MS = 90_000
 const HOUR_MS = 3_600_000

@@ -1,5 +1,5 @@
 // The service of examples/shop on three nodes, through a deployment and kills. It runs in
-// test/interop/publish-features.e2e.ts, which has a project with the installed package.
+// test/package/publish-features.e2e.ts, which has a project with the installed package.
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -8,10 +8,10 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { Kafka } from '@odradek/queue'
 import type { Order } from '../../examples/shop/service/orders.ts'
-import { PASSWORD, postgresTest, soon, type TestDatabase } from '../connect/postgres/server.ts'
-import { freePort, shortBrokerSessions } from '../interop/support/brokers.ts'
-import { ProcessCluster } from '../interop/support/cluster.ts'
-import { repositoryRoot } from '../interop/support/toolchains.ts'
+import { freePort, shortBrokerSessions } from '../support/brokers.ts'
+import { ProcessCluster } from '../support/cluster.ts'
+import { PASSWORD, postgresTest, soon, type TestDatabase } from '../support/postgres/server.ts'
+import { repositoryRoot } from '../support/toolchains.ts'
 
 const SETTINGS = {
   ...shortBrokerSessions,

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { PermanentError } from '@odradek/client'
 import { apiKeys } from '@odradek/protocol'
-import { type Application, scenariosOn } from '../../packages/client/test/support/application.ts'
+import { type Application, scenariosOn } from '../../packages/libraries/client/test/support/application.ts'
 
 export const scenario = scenariosOn({
   settings: {

@@ -9,8 +9,8 @@ import { Kafka } from '@odradek/client'
 import { tierProperties } from '@odradek/config'
 import { parsePartitionMetadata } from '@odradek/storage'
 import { eventually } from '@odradek/testkit'
-import { type BrokerOptions, startBroker, temporaryDir } from '../interop/support/brokers.ts'
-import { kafkaClassPath, repositoryRoot, toolchain } from '../interop/support/toolchains.ts'
+import { type BrokerOptions, startBroker, temporaryDir } from '../support/brokers.ts'
+import { kafkaClassPath, repositoryRoot, toolchain } from '../support/toolchains.ts'
 import { readValues } from './disaster.ts'
 
 const timeout = 300_000
@@ -18,7 +18,7 @@ const root = temporaryDir('recovery')
 after(() => rmSync(root, { recursive: true, force: true }))
 
 async function odradek(...args: string[]): Promise<string> {
-  const program = join(repositoryRoot, 'packages/odradek/bin/odradek.mjs')
+  const program = join(repositoryRoot, 'packages/programs/odradek/bin/odradek.mjs')
   return (await promisify(execFile)(process.execPath, [program, ...args])).stdout
 }
 

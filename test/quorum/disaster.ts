@@ -6,7 +6,7 @@ import { SimulatedStore } from '@odradek/remote/sim'
 import { sleep, type World } from '@odradek/world'
 import type { SimNode, Simulation } from '@odradek/world/sim'
 import { type ClusterOptions, hostOf, PORT, SimCluster, type SimServer } from '../cluster/sim-cluster.ts'
-import { TIERED_SETTINGS } from '../cluster/tiered/requests.ts'
+import { TIERED_SETTINGS } from '../tiered/requests.ts'
 
 export const DATA = '/data'
 export const METADATA = `${DATA}/__cluster_metadata-0`

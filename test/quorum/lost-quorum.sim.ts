@@ -5,7 +5,7 @@ import type { Kafka } from '@odradek/client'
 import type { MetadataImage } from '@odradek/metadata'
 import { SimulatedStore } from '@odradek/remote/sim'
 import { sweepSeeds } from '@odradek/testkit'
-import { openSalvage } from '../../packages/odradek/src/salvage.ts'
+import { openSalvage } from '../../packages/programs/odradek/src/salvage.ts'
 import { SimCluster } from '../cluster/sim-cluster.ts'
 import { DATA, Disaster, METADATA, readValues } from './disaster.ts'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { offsetName } from '@odradek/storage'
 import { sweepSeeds } from '@odradek/testkit'
-import { openSalvage, type SalvageSource } from '../../packages/odradek/src/salvage.ts'
+import { openSalvage, type SalvageSource } from '../../packages/programs/odradek/src/salvage.ts'
 import { SimCluster } from '../cluster/sim-cluster.ts'
 import { DATA, Disaster } from './disaster.ts'
 

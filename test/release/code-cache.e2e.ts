@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { chownSync, readdirSync, statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { file, installTarball, served, start } from '../interop/node/tarball.ts'
+import { file, installTarball, served, start } from '../package/tarball.ts'
 
 const caches = file('code-cache')
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { sharedBuild } from '../interop/support/shared-build.ts'
+import { sharedBuild } from '../support/shared-build.ts'
 import { compile, isPageWithFragments, parseFragments } from './compile.ts'
 import { BREAKS } from './documented/breaks.ts'
 import { listReleasedFiles, missingForPages, readReleasedFile } from './documented/pages.ts'
@@ -22,7 +22,7 @@ function findErrors(pages: readonly (readonly [string, string])[]): string[] {
 }
 
 test('the fragments of the manual compile', () => {
-  const pages = globSync(['*.md', 'docs/**/*.md', 'packages/*/*.md'], { cwd: ROOT }).filter(isPageWithFragments)
+  const pages = globSync(['*.md', 'docs/**/*.md', 'packages/*/*/*.md'], { cwd: ROOT }).filter(isPageWithFragments)
   assert.deepEqual(findErrors(pages.map((page) => [page, readFileSync(join(ROOT, page), 'utf8')])), [])
 })
 

@@ -7,7 +7,7 @@ import { eventually } from '@odradek/testkit'
 import { type HostProcess, missingForHosts, TestNetwork } from '@odradek/testkit/hosts'
 import { parseSteps, saveFiles } from '../house/transcript.ts'
 import { screen, type } from '../house/typing.ts'
-import { file, installTarball } from '../interop/node/tarball.ts'
+import { file, installTarball } from '../package/tarball.ts'
 
 const guide = readFileSync(join(import.meta.dirname, '../../docs/guides/first-application.md'), 'utf8')
 const options = { skip: missingForHosts(), timeout: 900_000 }

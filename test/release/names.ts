@@ -10,12 +10,13 @@ import { brokerEffects, topicEffects } from '@odradek/config'
 import { ownConnectors } from '@odradek/server/connect/own-connectors'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
-import { apiRoutes } from '../../packages/console/src/api/api.ts'
-import { pageRoutes } from '../../packages/console/src/pages/pages.ts'
-import { processIo } from '../../packages/odradek/src/commands/support/io.ts'
-import { main } from '../../packages/odradek/src/main.ts'
+import { processIo } from '../../packages/programs/odradek/src/commands/support/io.ts'
+import { main } from '../../packages/programs/odradek/src/main.ts'
+import { apiRoutes } from '../../packages/services/console/src/api/api.ts'
+import { pageRoutes } from '../../packages/services/console/src/pages/pages.ts'
+import { packageFolders } from '../../scripts/packages.mjs'
 
-const packages = join(import.meta.dirname, '../../packages')
+const root = join(import.meta.dirname, '../..')
 /** The packages that users install; the others are parts of these. */
 const published = ['odradek', 'client', 'cli', 'schema-registry']
 
@@ -23,11 +24,15 @@ const published = ['odradek', 'client', 'cli', 'schema-registry']
 export async function publicNames(): Promise<Record<string, string[]>> {
   const names: Record<string, string[]> = { 'broker settings': [...brokerEffects], 'topic settings': [...topicEffects] }
   for (const folder of published) {
-    const { name, exports, bin = {} } = JSON.parse(readFileSync(join(packages, folder, 'package.json'), 'utf8'))
+    const {
+      name,
+      exports,
+      bin = {}
+    } = JSON.parse(readFileSync(join(root, packageFolders[folder], 'package.json'), 'utf8'))
     names[`commands of ${name}`] = Object.keys(bin)
     for (const [entry, file] of Object.entries<string>(exports)) {
       // The published client has the entry point of the queues.
-      const path = join(packages, name + entry === '@odradek/client.' ? 'queue' : folder, file)
+      const path = join(root, packageFolders[name + entry === '@odradek/client.' ? 'queue' : folder], file)
       const module = await import(pathToFileURL(path).href)
       names[name + entry.slice(1)] = [...Object.keys(module), ...exportedTypes(path)]
       for (const [key, value] of Object.entries<object>(module))
@@ -94,9 +99,13 @@ async function optionsOfCommands(): Promise<Record<string, string[]>> {
 async function helpOf(words: readonly string[]): Promise<string> {
   // `start` prints to the standard output of its process.
   if (words[0] === 'start')
-    return execFileSync(process.execPath, [join(packages, 'odradek/bin/odradek.mjs'), 'start', '--help'], {
-      encoding: 'utf8'
-    })
+    return execFileSync(
+      process.execPath,
+      [join(root, 'packages/programs/odradek/bin/odradek.mjs'), 'start', '--help'],
+      {
+        encoding: 'utf8'
+      }
+    )
   let text = ''
   const print = { value: (more: string) => (text += more) }
   await main([...words, '--help'], Object.create(processIo, { out: print, err: print }))

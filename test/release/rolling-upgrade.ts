@@ -14,8 +14,8 @@ import { Kafka } from '@odradek/client'
 import { isTooOldToMix, OLDEST_MIXED_RELEASE } from '@odradek/protocol'
 import { eventually } from '@odradek/testkit'
 import { assertOnlyListedFiles } from '../cluster/unlisted-files.ts'
-import { temporaryDir } from '../interop/support/brokers.ts'
-import { repositoryRoot } from '../interop/support/toolchains.ts'
+import { temporaryDir } from '../support/brokers.ts'
+import { repositoryRoot } from '../support/toolchains.ts'
 
 const IDS = [1, 2, 3]
 const PARTITIONS = 6
@@ -32,7 +32,7 @@ const running = new Map<number, ChildProcess>()
 
 const port = (id: number): number => firstPort + 20 * (id - 1)
 const address = (id: number): string => `localhost:${port(id)}`
-const program = (checkout: string): string => join(checkout, 'packages/odradek/bin/odradek.mjs')
+const program = (checkout: string): string => join(checkout, 'node_modules/odradek/bin/odradek.mjs')
 
 async function odradek(checkout: string, ...args: string[]): Promise<string> {
   return (await promisify(execFile)(process.execPath, [program(checkout), ...args, '-b', address(1)])).stdout

@@ -1,10 +1,10 @@
 // Runs the tests of kafka-streams.slow.test.ts, on a broker in its own process: Odradek's, or Apache Kafka's with
 // `--broker apache`.
 
-import { testApplications } from '../../packages/streams/test/support/applications.ts'
-import { quickGroups, testStreamsGroups } from '../../packages/streams/test/support/streams-groups.ts'
+import { testApplications } from '../../packages/libraries/streams/test/support/applications.ts'
+import { quickGroups, testStreamsGroups } from '../../packages/libraries/streams/test/support/streams-groups.ts'
 import { withoutKafka } from '../client/broker-of-suite.ts'
-import { defaultKind, startBroker } from '../interop/support/brokers.ts'
+import { defaultKind, startBroker } from '../support/brokers.ts'
 
 const start = async (overrides: Record<string, string> = {}) => {
   const broker = await startBroker({ overrides })

@@ -7,9 +7,9 @@ import { after, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createPrng } from '@odradek/base'
 import { testSeeds } from '@odradek/testkit'
-import { type Machine, play, topicCounts } from '../../packages/streams/test/event-time/play.ts'
-import { chooseScenario } from '../../packages/streams/test/event-time/scenario.ts'
-import { quickGroups } from '../../packages/streams/test/support/streams-groups.ts'
+import { type Machine, play, topicCounts } from '../../packages/libraries/streams/test/event-time/play.ts'
+import { chooseScenario } from '../../packages/libraries/streams/test/event-time/scenario.ts'
+import { quickGroups } from '../../packages/libraries/streams/test/support/streams-groups.ts'
 import { brokerOfSuite, withoutKafka } from '../client/broker-of-suite.ts'
 
 const HOUR_MS = 3_600_000

@@ -8,18 +8,18 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { KafkaStreams, StreamsBuilder, TimeWindows, type Topology } from '@odradek/streams'
-import { readUntil } from '../../packages/streams/test/support/read-until.ts'
-import { quickGroups } from '../../packages/streams/test/support/streams-groups.ts'
-import { counts, lines, text } from '../../packages/streams/test/support/word-count.ts'
+import { readUntil } from '../../packages/libraries/streams/test/support/read-until.ts'
+import { quickGroups } from '../../packages/libraries/streams/test/support/streams-groups.ts'
+import { counts, lines, text } from '../../packages/libraries/streams/test/support/word-count.ts'
 import { brokerOfSuite } from '../client/broker-of-suite.ts'
-import { compiledJava, quickJava, toolchain } from '../interop/support/toolchains.ts'
+import { compiledJava, quickJava, toolchain } from '../support/toolchains.ts'
 import { manyOperators, read, written } from './many-operators.ts'
 
 const dailyCounts = { ...counts, name: 'daily-counts' }
 /** All lines have this time, so that they are in one window. */
 const timestamp = Date.now()
 
-/** The same as test/interop/java/WordCount.java. */
+/** The same as test/support/java/WordCount.java. */
 function wordCount(): Topology {
   const builder = new StreamsBuilder()
   const words = builder

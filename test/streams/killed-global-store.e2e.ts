@@ -20,7 +20,7 @@ const SUMS = 3000
  */
 const summer = (brokers: string, lastCall: number): string => `
   import { KafkaStreams, keyValueStore, StreamsBuilder } from '@odradek/streams'
-  import { text } from '../../packages/streams/test/support/word-count.ts'
+  import { text } from '../../packages/libraries/streams/test/support/word-count.ts'
   let calls = 0
   let store
   const builder = new StreamsBuilder()

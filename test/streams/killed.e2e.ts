@@ -20,7 +20,7 @@ const counts = topic('counts', { key: string(), value: number('long') })
 /** The worker kills itself when it has counted `lastCount` words since its start, committed or not. */
 const worker = (brokers: string, lastCount: number): string => `
   import { KafkaStreams } from '@odradek/streams'
-  import { wordCount } from '../../packages/streams/test/support/word-count.ts'
+  import { wordCount } from '../../packages/libraries/streams/test/support/word-count.ts'
   let count = 0
   const topology = wordCount(() => {
     if (++count === ${lastCount}) process.kill(process.pid, 'SIGKILL')

@@ -1,7 +1,7 @@
-// One operator of each kind that keeps or repartitions: test/interop/java/ManyOperators.java is the same in Java.
+// One operator of each kind that keeps or repartitions: test/support/java/ManyOperators.java is the same in Java.
 import { number, string, topic } from '@odradek/client'
 import { JoinWindows, SessionWindows, StreamsBuilder, TimeWindows, type Topology } from '@odradek/streams'
-import { text } from '../../packages/streams/test/support/word-count.ts'
+import { text } from '../../packages/libraries/streams/test/support/word-count.ts'
 
 export const read = ['orders', 'payments', 'users', 'cities', 'prices', 'rates']
 export const written = ['out', 'numbers']

@@ -16,10 +16,10 @@ import {
 import { type EmbeddedKafka, startKafka } from 'odradek'
 import { answerQueries } from '../../examples/shop/queries.ts'
 import shop, { customers, greetings, orders, sales } from '../../examples/shop/topology.ts'
-import { readUntil } from '../../packages/streams/test/support/read-until.ts'
-import { quickGroups } from '../../packages/streams/test/support/streams-groups.ts'
-import { counts, lines, text, wordCount } from '../../packages/streams/test/support/word-count.ts'
-import { freePort } from '../interop/support/brokers.ts'
+import { readUntil } from '../../packages/libraries/streams/test/support/read-until.ts'
+import { quickGroups } from '../../packages/libraries/streams/test/support/streams-groups.ts'
+import { counts, lines, text, wordCount } from '../../packages/libraries/streams/test/support/word-count.ts'
+import { freePort } from '../support/brokers.ts'
 
 const pause = () => sleep(20)
 

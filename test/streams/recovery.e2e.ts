@@ -18,11 +18,11 @@ import {
 } from '@odradek/streams'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
-import { readUntil } from '../../packages/streams/test/support/read-until.ts'
-import { quickGroups } from '../../packages/streams/test/support/streams-groups.ts'
-import { counts, lines, text } from '../../packages/streams/test/support/word-count.ts'
+import { readUntil } from '../../packages/libraries/streams/test/support/read-until.ts'
+import { quickGroups } from '../../packages/libraries/streams/test/support/streams-groups.ts'
+import { counts, lines, text } from '../../packages/libraries/streams/test/support/word-count.ts'
 import { withoutKafka } from '../client/broker-of-suite.ts'
-import { defaultKind, startBroker } from '../interop/support/brokers.ts'
+import { defaultKind, startBroker } from '../support/brokers.ts'
 
 type Program = (builder: StreamsBuilder) => unknown
 

@@ -6,8 +6,8 @@ import { after, before, describe, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { type AclBinding, type ConsumerRecord, Kafka, string } from '@odradek/client'
 import { KafkaStreams, StreamsBuilder, type StreamsOptions, TimeWindows } from '@odradek/streams'
-import { type BrokerProcess, freePort, startBroker, temporaryDir } from '../interop/support/brokers.ts'
-import { eventually } from '../interop/support/secured.ts'
+import { type BrokerProcess, freePort, startBroker, temporaryDir } from '../support/brokers.ts'
+import { eventually } from '../support/secured.ts'
 
 const [HOUR, DAY] = [3_600_000, 86_400_000]
 const START = Date.now() - 30 * DAY

@@ -7,9 +7,9 @@ import { test } from 'node:test'
 import { Kafka } from '@odradek/client'
 import { KafkaStreams, StreamsBuilder } from '@odradek/streams'
 import { startKafka } from 'odradek'
-import { main as reset } from '../../packages/cli/src/commands/kafka-streams-application-reset.ts'
-import { memoryIo } from '../../packages/cli/test/support/memory-io.ts'
-import { Deployments, type Environment } from '../../packages/streams/test/upgrade/deployments.ts'
+import { Deployments, type Environment } from '../../packages/libraries/streams/test/upgrade/deployments.ts'
+import { main as reset } from '../../packages/programs/cli/src/commands/kafka-streams-application-reset.ts'
+import { memoryIo } from '../../packages/programs/cli/test/support/memory-io.ts'
 
 for (const seed of [1, 2])
   test(`a changed topology is refused, or continues every count on disk (seed ${seed})`, {

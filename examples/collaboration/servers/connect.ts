@@ -20,7 +20,7 @@ export async function startConnect(brokers: string, signal: AbortSignal) {
     await writeFile(join(cwd, 'worker.properties'), properties)
     return spawn(
       process.execPath,
-      [join(repositoryRoot, 'packages/cli/bin/connect-standalone.mjs'), 'worker.properties'],
+      [join(repositoryRoot, 'packages/programs/cli/bin/connect-standalone.mjs'), 'worker.properties'],
       { cwd, signal }
     )
   })

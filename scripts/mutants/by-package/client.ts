@@ -1,21 +1,21 @@
-// Mutants of packages/client, except the folders that have their own file.
+// Mutants of packages/libraries/client, except the folders that have their own file.
 import type { Mutant } from '../mutant.ts'
 
 export const clientMutants: readonly Mutant[] = [
   {
     name: 'lossless: a record overtakes one that waits for its schema id',
     breaks: "a partition's records keep their call order",
-    file: 'packages/client/src/producer/pending-sends.ts',
+    file: 'packages/libraries/client/src/producer/pending-sends.ts',
     edits: [[' || (this.#behindDraft.size > 0 && this.#behindDraft.has(topic))', '']],
     killedBy: {
-      file: 'packages/registry-server/test/first-send.slow.test.ts',
+      file: 'packages/services/registry-server/test/first-send.slow.test.ts',
       title: 'the sends that wait for the registration'
     }
   },
   {
     name: 'apply: longs are compared as doubles',
     breaks: 'AP1',
-    file: 'packages/client/src/admin/differences.ts',
+    file: 'packages/libraries/client/src/admin/differences.ts',
     edits: [['String(BigInt(plain))', 'String(Number(plain))']],
     killedBy: { file: 'test/apply/rules.sim.ts', title: 'numbers keep their digits, and a wrong name gets its line' },
     simulation: 'test/apply/model/model.sim.ts'
@@ -23,77 +23,77 @@ export const clientMutants: readonly Mutant[] = [
   {
     name: 'applications: a late trim deletes the jobs of a recreated queue',
     breaks: 'a trim deletes only finished jobs',
-    file: 'packages/client/src/admin/offsets.ts',
+    file: 'packages/libraries/client/src/admin/offsets.ts',
     edits: [['unknownTaggedFields: topicId ?', 'unknownTaggedFields: false ?']],
     killedBy: {
-      file: 'packages/queue/test/trim.slow.test.ts',
+      file: 'packages/libraries/queue/test/trim.slow.test.ts',
       title: 'a trim whose request arrives late spares the jobs of a topic that was created again'
     }
   },
   {
     name: 'sends: metadata requests share auto-creation',
     breaks: 'a declared topic is never auto-created',
-    file: 'packages/client/src/network/metadata-loader.ts',
+    file: 'packages/libraries/client/src/network/metadata-loader.ts',
     edits: [['load.wants.allowAutoTopicCreation === wants.allowAutoTopicCreation', 'load !== undefined']],
     killedBy: {
-      file: 'packages/client/test/network/metadata-loader.test.ts',
+      file: 'packages/libraries/client/test/network/metadata-loader.test.ts',
       title: 'waiting loads share a request only if'
     }
   },
   {
     name: 'sends: an inherited retention is accepted',
     breaks: 'ifNotExists rejects a topic that deletes more than declared',
-    file: 'packages/client/src/admin/declared-retention.ts',
+    file: 'packages/libraries/client/src/admin/declared-retention.ts',
     edits: [['limitOf(name) < toLimit(value)', 'false']],
     killedBy: {
-      file: 'packages/client/test/producer/topic-settings.slow.test.ts',
+      file: 'packages/libraries/client/test/producer/topic-settings.slow.test.ts',
       title: 'ifNotExists rejects a topic whose inherited retention'
     }
   },
   {
     name: 'sends: a delayed record does not await its check',
     breaks: 'no record is delivered before its deliverAt',
-    file: 'packages/client/src/producer/delay-checks.ts',
+    file: 'packages/libraries/client/src/producer/delay-checks.ts',
     edits: [['this.#held.add(record.topic)', 'return']],
     killedBy: {
-      file: 'packages/client/test/producer/topic-settings.slow.test.ts',
+      file: 'packages/libraries/client/test/producer/topic-settings.slow.test.ts',
       title: 'a list with a refused deliverAt'
     }
   },
   {
     name: 'sends: an error of onSend is ignored',
     breaks: 'no record bypasses an interceptor',
-    file: 'packages/client/src/producer/interceptors.ts',
+    file: 'packages/libraries/client/src/producer/interceptors.ts',
     edits: [["throw interceptorError('onSend', error)", 'return record']],
     killedBy: {
-      file: 'packages/client/test/producer/interceptors.sim.ts',
+      file: 'packages/libraries/client/test/producer/interceptors.sim.ts',
       title: 'an onSend that throws fails its send'
     }
   },
   {
     name: 'sends: a moving queue counts as stalled',
     breaks: 'a burst to a healthy broker is not refused',
-    file: 'packages/client/src/producer/pending-sends.ts',
+    file: 'packages/libraries/client/src/producer/pending-sends.ts',
     edits: [['      this.#movedTick = this.#ticks\n      this.#leave', '      this.#leave']],
     killedBy: {
-      file: 'packages/client/test/producer/waiting-limit.sim.ts',
+      file: 'packages/libraries/client/test/producer/waiting-limit.sim.ts',
       title: 'sends are accepted while a slow broker'
     }
   },
   {
     name: 'roles: a missing topic counts as existing if its creation is denied',
     breaks: 'ifNotExists succeeds only for a topic that exists',
-    file: 'packages/client/src/admin/topics.ts',
+    file: 'packages/libraries/client/src/admin/topics.ts',
     edits: [['[...existing, ...values.keys()]', '[...existing, ...denied]']],
-    killedBy: { file: 'test/restricted/programs.sim.ts', title: 'ifNotExists accepts a topic that exists' }
+    killedBy: { file: 'test/security/restricted/programs.sim.ts', title: 'ifNotExists accepts a topic that exists' }
   },
   {
     name: 'failover: a client asks only connected brokers',
     breaks: 'X4',
-    file: 'packages/client/src/network/metadata-loader.ts',
+    file: 'packages/libraries/client/src/network/metadata-loader.ts',
     edits: [['this.#avoided[0] !== suspect', 'true']],
     killedBy: {
-      file: 'packages/client/test/network/metadata-loader.test.ts',
+      file: 'packages/libraries/client/test/network/metadata-loader.test.ts',
       title: 'the other brokers are asked in turn'
     },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
@@ -101,10 +101,10 @@ export const clientMutants: readonly Mutant[] = [
   {
     name: 'failover: a client falls back to a broker of another cluster',
     breaks: 'a client writes to the cluster of its bootstrap addresses',
-    file: 'packages/client/src/network/metadata-loader.ts',
+    file: 'packages/libraries/client/src/network/metadata-loader.ts',
     edits: [['clusterId === this.#findFallback()?.clusterId', 'clusterId !== null']],
     killedBy: {
-      file: 'packages/client/test/network/known-brokers.test.ts',
+      file: 'packages/libraries/client/test/network/known-brokers.test.ts',
       title: 'another cluster at a known address is not used'
     },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
@@ -112,38 +112,41 @@ export const clientMutants: readonly Mutant[] = [
   {
     name: 'applications: settings in a Map are ignored',
     breaks: 'no input is dropped silently',
-    file: 'packages/client/src/options.ts',
+    file: 'packages/libraries/client/src/options.ts',
     edits: [['ownEntries(over)', 'Object.entries(over)']],
-    killedBy: { file: 'packages/client/test/producer/header-forms.test.ts', title: 'settings in a Map are not ignored' }
+    killedBy: {
+      file: 'packages/libraries/client/test/producer/header-forms.test.ts',
+      title: 'settings in a Map are not ignored'
+    }
   },
   {
     name: 'the client sends copies of a batch without their sequence',
     breaks: 'P1',
-    file: 'packages/client/src/producer/identity.ts',
+    file: 'packages/libraries/client/src/producer/identity.ts',
     edits: [['    if (batch.hasSequence) return\n    const { current }', '    const { current }']],
     killedBy: {
-      file: 'packages/client/test/producer/sender.test.ts',
+      file: 'packages/libraries/client/test/producer/sender.test.ts',
       title: 'are repeated one by one, and free their memory'
     },
-    simulation: 'packages/client/test/producer/producer-faults.sim.ts'
+    simulation: 'packages/libraries/client/test/producer/producer-faults.sim.ts'
   },
   {
     name: 'applications: headers in an iterable are dropped',
     breaks: 'no input is dropped silently',
-    file: 'packages/client/src/producer/prepared-record.ts',
+    file: 'packages/libraries/client/src/producer/prepared-record.ts',
     edits: [['!Array.isArray(headers) && isIterable(headers)', 'false']],
     killedBy: {
-      file: 'packages/client/test/producer/header-forms.test.ts',
+      file: 'packages/libraries/client/test/producer/header-forms.test.ts',
       title: 'every iterable of pairs is stored as headers, also an iterator that several records share'
     }
   },
   {
     name: 'the client reports an unanswered batch as not done',
     breaks: 'P2',
-    file: 'packages/client/src/producer/sender.ts',
+    file: 'packages/libraries/client/src/producer/sender.ts',
     edits: [['      first.attemptsInDoubt++\n', '']],
     killedBy: {
-      file: 'packages/client/test/contract/producer.sim.ts',
+      file: 'packages/libraries/client/test/contract/producer.sim.ts',
       title: 'a stored and an unsent record that fail alike have different outcomes'
     },
     simulation: 'test/cluster/exactly-once.sim.ts'
@@ -151,30 +154,30 @@ export const clientMutants: readonly Mutant[] = [
   {
     name: 'missing entries: a batch counts as not written after a timeout',
     breaks: 'P1',
-    file: 'packages/client/src/producer/sender.ts',
+    file: 'packages/libraries/client/src/producer/sender.ts',
     edits: [['if (!failure?.retriable) this.#identity', 'this.#identity']],
     killedBy: {
-      file: 'packages/client/test/producer/sender.test.ts',
+      file: 'packages/libraries/client/test/producer/sender.test.ts',
       title: 'a retry that is out of order keeps its sequence'
     }
   },
   {
     name: 'client: an abandoned transaction function is no longer recognized',
     breaks: 'the isolation of transactions',
-    file: 'packages/client/src/producer/transaction-runner.ts',
+    file: 'packages/libraries/client/src/producer/transaction-runner.ts',
     edits: [['this.#abandonedCount++', '']],
     killedBy: {
-      file: 'packages/client/test/producer/transaction-runner.sim.ts',
+      file: 'packages/libraries/client/test/producer/transaction-runner.sim.ts',
       title: 'an abandoned function cannot write into a later explicit transaction'
     }
   },
   {
     name: 'the client reports an unanswered commit as not done',
     breaks: 'P2',
-    file: 'packages/client/src/producer/transactions.ts',
+    file: 'packages/libraries/client/src/producer/transactions.ts',
     edits: [['      if (isCommit) this.#commitsInDoubt++\n', '']],
     killedBy: {
-      file: 'packages/client/test/contract/producer.sim.ts',
+      file: 'packages/libraries/client/test/contract/producer.sim.ts',
       title: 'a commit that was sent is only repeated'
     },
     simulation: 'test/cluster/exactly-once.sim.ts'
@@ -182,20 +185,20 @@ export const clientMutants: readonly Mutant[] = [
   {
     name: 'missing entries: an omitted offset counts as part of the transaction',
     breaks: 'T1',
-    file: 'packages/client/src/producer/transactions.ts',
+    file: 'packages/libraries/client/src/producer/transactions.ts',
     edits: [['findOmitted(offsets, new Set(listResultKeys(response, topics)))', 'undefined']],
     killedBy: {
-      file: 'packages/client/test/producer/transaction-states.test.ts',
+      file: 'packages/libraries/client/test/producer/transaction-states.test.ts',
       title: 'a commit waits until the response to TxnOffsetCommit includes every offset'
     }
   },
   {
     name: 'missing entries: an omitted partition counts as added',
     breaks: 'T1',
-    file: 'packages/client/src/producer/transactions.ts',
+    file: 'packages/libraries/client/src/producer/transactions.ts',
     edits: [[' ?? findOmitted(queues, new Set(added))', '']],
     killedBy: {
-      file: 'packages/client/test/producer/transaction-states.test.ts',
+      file: 'packages/libraries/client/test/producer/transaction-states.test.ts',
       title: 'a partition that the response to AddPartitionsToTxn omits'
     }
   }

@@ -1,21 +1,21 @@
-// Mutants of packages/config.
+// Mutants of packages/foundation/config.
 import type { Mutant } from '../mutant.ts'
 
 export const configMutants: readonly Mutant[] = [
   {
     name: 'upstream: a symbolic link leaves the allowed paths',
     breaks: 'a config provider that checks link targets reads only files within allowed.paths',
-    file: 'packages/config/src/config-providers.ts',
+    file: 'packages/foundation/config/src/config-providers.ts',
     edits: [['isInside(target, roots.map(resolveLinks))', 'true']],
     killedBy: {
-      file: 'packages/server/test/connect/worker-command.test.ts',
+      file: 'packages/programs/server/test/connect/worker-command.test.ts',
       title: 'a provider follows symbolic links'
     }
   },
   {
     name: 'adding: a broker hides the delay setting',
     breaks: 'a queue works on an existing topic',
-    file: 'packages/config/src/describe-config.ts',
+    file: 'packages/foundation/config/src/describe-config.ts',
     edits: [["name === 'odradek.deliver.at.enable' && names?.has(name) === true", 'false']],
     killedBy: { file: 'test/queue/adding.sim.ts', title: 'setUp enables delays on an existing topic' }
   }

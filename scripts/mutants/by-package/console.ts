@@ -1,54 +1,54 @@
-// Mutants of packages/console.
+// Mutants of packages/services/console.
 import type { Mutant } from '../mutant.ts'
 
 export const consoleMutants: readonly Mutant[] = [
   {
     name: 'access: the console serves any host name',
     breaks: 'a service serves only authorized callers',
-    file: 'packages/console/src/http.ts',
+    file: 'packages/services/console/src/http.ts',
     edits: [["kind === 'unknown-host'", 'false']],
     killedBy: {
-      file: 'packages/console/test/admission.test.ts',
+      file: 'packages/services/console/test/admission.test.ts',
       title: 'other sites may link to the console, but cannot use it'
     }
   },
   {
     name: 'access: another site opens a socket of the console',
     breaks: 'a service serves only authorized callers',
-    file: 'packages/console/src/http.ts',
+    file: 'packages/services/console/src/http.ts',
     edits: [[' && request.isSocket !== true', '']],
     killedBy: {
-      file: 'packages/console/test/admission.test.ts',
+      file: 'packages/services/console/test/admission.test.ts',
       title: 'other sites may link to the console, but cannot use it'
     }
   },
   {
     name: 'access: the console serves other sites',
     breaks: 'a service serves only authorized callers',
-    file: 'packages/console/src/index.ts',
+    file: 'packages/services/console/src/index.ts',
     edits: [['requireSameOrigin(request, this.#options.hostNames ?? [])', '']],
     killedBy: {
-      file: 'packages/console/test/admission.test.ts',
+      file: 'packages/services/console/test/admission.test.ts',
       title: 'other sites may link to the console, but cannot use it'
     }
   },
   {
     name: 'access: a read-only console makes changes',
     breaks: 'a service serves only authorized callers',
-    file: 'packages/console/src/index.ts',
+    file: 'packages/services/console/src/index.ts',
     edits: [['this.#options.isReadOnly &&', 'false &&']],
     killedBy: {
-      file: 'packages/console/test/admission.test.ts',
+      file: 'packages/services/console/test/admission.test.ts',
       title: 'a read-only console refuses every method that can change something'
     }
   },
   {
     name: 'access: the console serves a rejected login',
     breaks: 'a service serves only authorized callers',
-    file: 'packages/console/src/index.ts',
+    file: 'packages/services/console/src/index.ts',
     edits: [['if (own === undefined) throw', 'if (false) throw']],
     killedBy: {
-      file: 'packages/console/test/admission.test.ts',
+      file: 'packages/services/console/test/admission.test.ts',
       title: 'the console serves only a user whose password is accepted'
     }
   }

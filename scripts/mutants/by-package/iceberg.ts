@@ -1,236 +1,263 @@
-// Mutants of packages/iceberg.
+// Mutants of packages/plugins/iceberg.
 import type { Mutant } from '../mutant.ts'
 
 export const icebergMutants: readonly Mutant[] = [
   {
     name: 'iceberg: a field without a column vanishes',
     breaks: 'a copy equals its source, or the task stops',
-    file: 'packages/iceberg/src/columns/features.ts',
+    file: 'packages/plugins/iceberg/src/columns/features.ts',
     edits: [['given.evolves === undefined &&', 'false &&']],
-    killedBy: { file: 'test/iceberg/task.sim.ts', title: 'an older table keeps its types' }
+    killedBy: { file: 'packages/plugins/iceberg/test/integration/task.sim.ts', title: 'an older table keeps its types' }
   },
   {
     name: 'iceberg: a commit publishes its equality deletes',
     breaks: 'I3',
-    file: 'packages/iceberg/src/batch.ts',
+    file: 'packages/plugins/iceberg/src/batch.ts',
     edits: [[' || isMaintained(this.#environment, this.table)', '']],
     killedBy: {
-      file: 'test/iceberg/publication.sim.ts',
+      file: 'packages/plugins/iceberg/test/integration/publication.sim.ts',
       title: 'a commit that loses a race converts its deletes again, together with those of the other writer'
     },
-    simulation: 'test/iceberg/publication.sim.ts'
+    simulation: 'packages/plugins/iceberg/test/integration/publication.sim.ts'
   },
   {
     name: 'rules: a second retype forgets the first column',
     breaks: '--retype',
-    file: 'packages/iceberg/src/columns/evolution.ts',
+    file: 'packages/plugins/iceberg/src/columns/evolution.ts',
     edits: [['[old.id, ...earlierIds]', '[old.id]']],
     killedBy: {
-      file: 'packages/iceberg/test/columns/evolution.test.ts',
+      file: 'packages/plugins/iceberg/test/columns/evolution.test.ts',
       title: 'after two retypes, a value of the first type goes into the first column'
     }
   },
   {
     name: 'pipelines: a negative time is garbled in an Iceberg table',
     breaks: 'CN1',
-    file: 'packages/iceberg/src/columns/times.ts',
+    file: 'packages/plugins/iceberg/src/columns/times.ts',
     edits: [['if (nanos < 0n) return `-', 'if (false) return `-']],
     killedBy: {
-      file: 'packages/iceberg/test/columns/times.test.ts',
+      file: 'packages/plugins/iceberg/test/columns/times.test.ts',
       title: 'a negative time, as MySQL has, keeps its sign and its digits'
     }
   },
   {
     name: 'iceberg: the command uses a cached partition count after a failed lookup',
     breaks: 'a truncate is applied only in its order',
-    file: 'packages/iceberg/src/command/topic-reader.ts',
+    file: 'packages/plugins/iceberg/src/command/topic-reader.ts',
     edits: [['error !== undefined && !mayBeStale', 'false']],
-    killedBy: { file: 'test/iceberg/grown-topic.sim.ts', title: 'the command does not take a failed lookup' }
+    killedBy: {
+      file: 'packages/plugins/iceberg/test/integration/grown-topic.sim.ts',
+      title: 'the command does not take a failed lookup'
+    }
   },
   {
     name: 'iceberg: staged rows are committed to the visible branch',
     breaks: 'I3',
-    file: 'packages/iceberg/src/generations/staging.ts',
+    file: 'packages/plugins/iceberg/src/generations/staging.ts',
     edits: [['[name === undefined ? update : {', '[update, name === undefined ? update : {']],
-    killedBy: { file: 'test/iceberg/generations.sim.ts', title: 'an abandoned generation loses its branch and files' }
+    killedBy: {
+      file: 'packages/plugins/iceberg/test/integration/generations.sim.ts',
+      title: 'an abandoned generation loses its branch and files'
+    }
   },
   {
     name: 'iceberg: a swap keeps the rows of the old generation',
     breaks: 'I1',
-    file: 'packages/iceberg/src/generations/swap.ts',
+    file: 'packages/plugins/iceberg/src/generations/swap.ts',
     edits: [['truncates: true', 'truncates: false']],
     killedBy: {
-      file: 'test/iceberg/generations.sim.ts',
+      file: 'packages/plugins/iceberg/test/integration/generations.sim.ts',
       title: 'a complete generation is swapped in after a restart, even if no record arrives'
     },
-    simulation: 'test/iceberg/generations.sim.ts'
+    simulation: 'packages/plugins/iceberg/test/integration/generations.sim.ts'
   },
   {
     name: 'iceberg: rows from before a backfill are committed after it',
     breaks: 'I1',
-    file: 'packages/iceberg/src/generations/tracker.ts',
+    file: 'packages/plugins/iceberg/src/generations/tracker.ts',
     edits: [['hasOtherColumns || ', '']],
-    killedBy: { file: 'test/iceberg/generations.sim.ts', title: 'before another task swapped or backfilled' }
+    killedBy: {
+      file: 'packages/plugins/iceberg/test/integration/generations.sim.ts',
+      title: 'before another task swapped or backfilled'
+    }
   },
   {
     name: 'iceberg: expiry removes files that are in use',
     breaks: 'I2',
-    file: 'packages/iceberg/src/maintenance/expiry.ts',
+    file: 'packages/plugins/iceberg/src/maintenance/expiry.ts',
     edits: [['files.size > 0', 'false']],
     killedBy: {
-      file: 'test/iceberg/maintenance.sim.ts',
+      file: 'packages/plugins/iceberg/test/integration/maintenance.sim.ts',
       title: "expiry keeps a file that has moved to another manifest, and another writer's file that no snapshot uses"
     },
-    simulation: 'test/iceberg/exactly-once.sim.ts'
+    simulation: 'packages/plugins/iceberg/test/integration/exactly-once.sim.ts'
   },
   {
     name: 'iceberg: two tasks merge the same files',
     breaks: 'I1',
-    file: 'packages/iceberg/src/maintenance/merge.ts',
+    file: 'packages/plugins/iceberg/src/maintenance/merge.ts',
     edits: [['!hasAll || ', '']],
     killedBy: {
-      file: 'test/iceberg/maintenance.sim.ts',
+      file: 'packages/plugins/iceberg/test/integration/maintenance.sim.ts',
       title: 'a merge that another has overtaken duplicates no row, leaves no file, and begins again'
     },
-    simulation: 'test/iceberg/exactly-once.sim.ts'
+    simulation: 'packages/plugins/iceberg/test/integration/exactly-once.sim.ts'
   },
   {
     name: 'iceberg: new position deletes replace the earlier ones',
     breaks: 'I1',
-    file: 'packages/iceberg/src/maintenance/merge.ts',
+    file: 'packages/plugins/iceberg/src/maintenance/merge.ts',
     edits: [['await rows.readPositions(file)', 'await rows.readPositions({ ...file, file_path: "" })']],
     killedBy: {
-      file: 'test/iceberg/maintenance.sim.ts',
+      file: 'packages/plugins/iceberg/test/integration/maintenance.sim.ts',
       title: 'a file gets one file of position deletes, and is written again only when 30 percent of it are deleted'
     },
-    simulation: 'test/iceberg/exactly-once.sim.ts'
+    simulation: 'packages/plugins/iceberg/test/integration/exactly-once.sim.ts'
   },
   {
     name: 'iceberg: a late task is not fenced',
     breaks: 'I1',
-    file: 'packages/iceberg/src/offsets.ts',
+    file: 'packages/plugins/iceberg/src/offsets.ts',
     edits: [['(topic.offsets[source.partition] ?? 0) !== range.stored', 'false']],
     killedBy: {
-      file: 'test/iceberg/catalogs.test.ts',
+      file: 'packages/plugins/iceberg/test/integration/catalogs.test.ts',
       title: "a commit reads its offsets again, since the catalog's requirements do not cover properties"
     },
-    simulation: 'test/iceberg/exactly-once.sim.ts'
+    simulation: 'packages/plugins/iceberg/test/integration/exactly-once.sim.ts'
   },
   {
     name: 'iceberg: offsets ignore the id of their topic',
     breaks: 'I1',
-    file: 'packages/iceberg/src/offsets.ts',
+    file: 'packages/plugins/iceberg/src/offsets.ts',
     edits: [[' && id === topicId', '']],
     killedBy: {
-      file: 'test/iceberg/task.sim.ts',
+      file: 'packages/plugins/iceberg/test/integration/task.sim.ts',
       title: 'each partition, topic and topic id of one delivery has its own offsets'
     },
-    simulation: 'test/iceberg/exactly-once.sim.ts'
+    simulation: 'packages/plugins/iceberg/test/integration/exactly-once.sim.ts'
   },
   {
     name: 'iceberg: a stale task publishes its draft',
     breaks: 'I1',
-    file: 'packages/iceberg/src/reload.ts',
+    file: 'packages/plugins/iceberg/src/reload.ts',
     edits: [['!isDeepStrictEqual(describe(table.metadata), describe(this.#base))', 'false']],
-    killedBy: { file: 'test/iceberg/publication.sim.ts', title: 'a stale task cannot publish its reload' }
+    killedBy: {
+      file: 'packages/plugins/iceberg/test/integration/publication.sim.ts',
+      title: 'a stale task cannot publish its reload'
+    }
   },
   {
     name: 'iceberg: a published draft keeps the truncated rows',
     breaks: 'I1',
-    file: 'packages/iceberg/src/reload.ts',
+    file: 'packages/plugins/iceberg/src/reload.ts',
     edits: [['truncates: true', 'truncates: false']],
-    killedBy: { file: 'test/iceberg/publication.sim.ts', title: 'a lone truncate is published after three seconds' }
+    killedBy: {
+      file: 'packages/plugins/iceberg/test/integration/publication.sim.ts',
+      title: 'a lone truncate is published after three seconds'
+    }
   },
   {
     name: 'iceberg: dropped rows are not read again',
     breaks: 'I1',
-    file: 'packages/iceberg/src/sink.ts',
+    file: 'packages/plugins/iceberg/src/sink.ts',
     edits: [['this.environment.context.rewind?.()', '']],
     killedBy: {
-      file: 'test/iceberg/task.sim.ts',
+      file: 'packages/plugins/iceberg/test/integration/task.sim.ts',
       title: 'a lost partition with held records drops all uncommitted ones, even in the middle of a write'
     },
-    simulation: 'test/iceberg/exactly-once.sim.ts'
+    simulation: 'packages/plugins/iceberg/test/integration/exactly-once.sim.ts'
   },
   {
     name: "iceberg: the group's offsets pass uncommitted rows",
     breaks: 'I1',
-    file: 'packages/iceberg/src/sink.ts',
+    file: 'packages/plugins/iceberg/src/sink.ts',
     edits: [['position.heldFrom ??= offset', '']],
     killedBy: {
-      file: 'test/iceberg/task.sim.ts',
+      file: 'packages/plugins/iceberg/test/integration/task.sim.ts',
       title: 'offsets are held from the first record until its commit, whose interval later records do not prolong'
     },
-    simulation: 'test/iceberg/exactly-once.sim.ts'
+    simulation: 'packages/plugins/iceberg/test/integration/exactly-once.sim.ts'
   },
   {
     name: 'iceberg: a truncate is published without the rest of its transaction',
     breaks: 'I3',
-    file: 'packages/iceberg/src/sink.ts',
+    file: 'packages/plugins/iceberg/src/sink.ts',
     edits: [['!table.isDraft && findTransactionId(record) !== undefined', 'false']],
-    killedBy: { file: 'test/iceberg/publication.sim.ts', title: 'a task that stops during a reload keeps the old rows' }
+    killedBy: {
+      file: 'packages/plugins/iceberg/test/integration/publication.sim.ts',
+      title: 'a task that stops during a reload keeps the old rows'
+    }
   },
   {
     name: 'iceberg: a new column is not backfilled',
     breaks: 'I1',
-    file: 'packages/iceberg/src/table-changes.ts',
+    file: 'packages/plugins/iceberg/src/table-changes.ts',
     edits: [['plan.backfill !== undefined', 'false']],
-    killedBy: { file: 'test/iceberg/generations.sim.ts', title: 'a new column with a default is backfilled' }
+    killedBy: {
+      file: 'packages/plugins/iceberg/test/integration/generations.sim.ts',
+      title: 'a new column with a default is backfilled'
+    }
   },
   {
     name: 'iceberg: a commit is not conditional on its branch',
     breaks: 'I1',
-    file: 'packages/iceberg/src/table/rest-catalog.ts',
+    file: 'packages/plugins/iceberg/src/table/rest-catalog.ts',
     edits: [["found.push(ref(update['ref-name']))", 'continue']],
     killedBy: {
-      file: 'test/iceberg/catalogs.test.ts',
+      file: 'packages/plugins/iceberg/test/integration/catalogs.test.ts',
       title: 'each change requires the table and the part of it that the change was made for'
     },
-    simulation: 'test/iceberg/exactly-once.sim.ts'
+    simulation: 'packages/plugins/iceberg/test/integration/exactly-once.sim.ts'
   },
   {
     name: 'iceberg: a commit is conditional on only one head',
     breaks: 'I1',
-    file: 'packages/iceberg/src/table/rest-catalog.ts',
+    file: 'packages/plugins/iceberg/src/table/rest-catalog.ts',
     edits: [['found.push(...generationBranches(base, updates).map(ref))', '']],
-    killedBy: { file: 'test/iceberg/generations.sim.ts', title: 'is conditional on the head of the staging branch too' }
+    killedBy: {
+      file: 'packages/plugins/iceberg/test/integration/generations.sim.ts',
+      title: 'is conditional on the head of the staging branch too'
+    }
   },
   {
     name: 'iceberg: a merged file escapes later deletes',
     breaks: 'I1',
-    file: 'packages/iceberg/src/table/snapshots.ts',
+    file: 'packages/plugins/iceberg/src/table/snapshots.ts',
     edits: [['replaces?.sequence ?? sequence', 'sequence']],
     killedBy: {
-      file: 'test/iceberg/maintenance.sim.ts',
+      file: 'packages/plugins/iceberg/test/integration/maintenance.sim.ts',
       title: 'an update that is committed during a merge still replaces its row'
     },
-    simulation: 'test/iceberg/exactly-once.sim.ts'
+    simulation: 'packages/plugins/iceberg/test/integration/exactly-once.sim.ts'
   },
   {
     name: 'iceberg: files of a commit with an unknown result are discarded',
     breaks: 'I2',
-    file: 'packages/iceberg/src/table/snapshots.ts',
+    file: 'packages/plugins/iceberg/src/table/snapshots.ts',
     edits: [['attempts.every(isLost)', 'true']],
     killedBy: {
-      file: 'test/iceberg/catalogs.test.ts',
+      file: 'packages/plugins/iceberg/test/integration/catalogs.test.ts',
       title: 'a commit that the catalog applies after the task has given up still has its files'
     },
-    simulation: 'test/iceberg/exactly-once.sim.ts'
+    simulation: 'packages/plugins/iceberg/test/integration/exactly-once.sim.ts'
   },
   {
     name: 'missing answers: a lagging broker hides the control topic',
     breaks: 'I1',
-    file: 'packages/iceberg/src/takeover.ts',
+    file: 'packages/plugins/iceberg/src/takeover.ts',
     edits: [['if (!wasUsed) return []', 'return []']],
-    killedBy: { file: 'test/iceberg/takeover.test.ts', title: 'a control topic that a lagging broker does not know' }
+    killedBy: {
+      file: 'packages/plugins/iceberg/test/integration/takeover.test.ts',
+      title: 'a control topic that a lagging broker does not know'
+    }
   },
   {
     name: 'iceberg: dynamic routing skips a row without the route field',
     breaks: 'dynamic routing stores or rejects every row',
-    file: 'packages/iceberg/src/changes.ts',
+    file: 'packages/plugins/iceberg/src/changes.ts',
     edits: [["'write' && routes.length > 0", "'write'"]],
     killedBy: {
-      file: 'test/iceberg/task.sim.ts',
+      file: 'packages/plugins/iceberg/test/integration/task.sim.ts',
       title: 'a missing table of dynamic routing rejects its rows until it exists, and a row or delete needs a route'
     }
   }

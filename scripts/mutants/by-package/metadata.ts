@@ -1,16 +1,16 @@
-// Mutants of packages/metadata.
+// Mutants of packages/node/metadata.
 import type { Mutant } from '../mutant.ts'
 
 export const metadataMutants: readonly Mutant[] = [
   {
     name: 'a broker that has lost its power counts as stopped cleanly',
     breaks: 'D1',
-    file: 'packages/metadata/src/controller/cluster-control.ts',
+    file: 'packages/node/metadata/src/controller/cluster-control.ts',
     edits: [
       ['existing !== undefined && existing.epoch === request.previousBrokerEpoch\n    records', 'true\n    records']
     ],
     killedBy: {
-      file: 'packages/metadata/test/controller/failed-brokers.test.ts',
+      file: 'packages/node/metadata/test/controller/failed-brokers.test.ts',
       title:
         'a broker that returns after a crash leaves the ISR and the ELR, and one with a new disk is not the last leader'
     },
@@ -19,7 +19,7 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'failover: no broker leaves a broken link',
     breaks: 'X4',
-    file: 'packages/metadata/src/controller/failover/broken-links.ts',
+    file: 'packages/node/metadata/src/controller/failover/broken-links.ts',
     edits: [['peerCount < 2', 'true']],
     killedBy: { file: 'test/cluster/shapes/rules.sim.ts', title: 'a leader reaches no follower' },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
@@ -27,10 +27,10 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'failover: a broker leaves although its peer has other broken links',
     breaks: 'X4',
-    file: 'packages/metadata/src/controller/failover/broken-links.ts',
+    file: 'packages/node/metadata/src/controller/failover/broken-links.ts',
     edits: [['peer === brokerId)', 'true)']],
     killedBy: {
-      file: 'packages/metadata/test/controller/broken-links.test.ts',
+      file: 'packages/node/metadata/test/controller/broken-links.test.ts',
       title: 'fenced, and the other end loses a second link'
     },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
@@ -38,7 +38,7 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'failover: a broker leaves without a report of its peer',
     breaks: 'X4',
-    file: 'packages/metadata/src/controller/failover/broken-links.ts',
+    file: 'packages/node/metadata/src/controller/failover/broken-links.ts',
     edits: [['!isConfirmed ||', '']],
     killedBy: {
       file: 'test/cluster/shapes/rules.sim.ts',
@@ -49,7 +49,7 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'failover: a broker stays fenced although its reason has ended',
     breaks: 'X4',
-    file: 'packages/metadata/src/controller/failover/broken-links.ts',
+    file: 'packages/node/metadata/src/controller/failover/broken-links.ts',
     edits: [['  // Only a third broker', '  if (!activeIds.has(brokerId)) return true\n  // Only a third broker']],
     killedBy: { file: 'test/cluster/shapes/rules.sim.ts', title: 'loses its links in turn' },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
@@ -57,7 +57,7 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'failover: brokers probe only the links that they use',
     breaks: 'X4',
-    file: 'packages/metadata/src/controller/failover/broken-links.ts',
+    file: 'packages/node/metadata/src/controller/failover/broken-links.ts',
     edits: [['brokenMs > 0 &&', 'false &&']],
     killedBy: { file: 'test/cluster/shapes/rules.sim.ts', title: 'leadership does not move onto a broken link' },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
@@ -65,10 +65,10 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'failover: leadership moves to a paused broker',
     breaks: 'X4',
-    file: 'packages/metadata/src/controller/failover/broken-links.ts',
+    file: 'packages/node/metadata/src/controller/failover/broken-links.ts',
     edits: [['!areOtherReportsCurrent(brokerId, facts) || ', '']],
     killedBy: {
-      file: 'packages/metadata/test/controller/broken-links.test.ts',
+      file: 'packages/node/metadata/test/controller/broken-links.test.ts',
       title: 'a successor whose heartbeat is overdue'
     },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
@@ -76,10 +76,10 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'failover: a second broken link does not end a fencing',
     breaks: 'X4',
-    file: 'packages/metadata/src/controller/failover/broken-links.ts',
+    file: 'packages/node/metadata/src/controller/failover/broken-links.ts',
     edits: [['!isEndOfEveryLink && !isCutOff(brokerId, facts)', '!isEndOfEveryLink && activeIds.has(brokerId)']],
     killedBy: {
-      file: 'packages/metadata/test/controller/broken-links.test.ts',
+      file: 'packages/node/metadata/test/controller/broken-links.test.ts',
       title: 'settles on a justified decision'
     },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
@@ -87,43 +87,49 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'failover: a broker that reaches nobody returns for another link',
     breaks: 'X4',
-    file: 'packages/metadata/src/controller/failover/broken-links.ts',
+    file: 'packages/node/metadata/src/controller/failover/broken-links.ts',
     edits: [[' && !isCutOff(brokerId, facts)', '']],
-    killedBy: { file: 'packages/metadata/test/controller/broken-links.test.ts', title: 'fenced and reaching nobody' },
+    killedBy: {
+      file: 'packages/node/metadata/test/controller/broken-links.test.ts',
+      title: 'fenced and reaching nobody'
+    },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
   },
   {
     name: 'failover: a topic with two replicas prevents all fencing',
     breaks: 'X4',
-    file: 'packages/metadata/src/controller/failover/broken-links.ts',
+    file: 'packages/node/metadata/src/controller/failover/broken-links.ts',
     edits: [['ready.length >= minIsr', 'ready.length >= 2']],
-    killedBy: { file: 'packages/metadata/test/controller/broken-links.test.ts', title: 'its minimum of one stays' },
+    killedBy: {
+      file: 'packages/node/metadata/test/controller/broken-links.test.ts',
+      title: 'its minimum of one stays'
+    },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
   },
   {
     name: 'log: a quorum of one or two fences an unreachable leader early',
     breaks: 'a replaced leader stops acknowledging writes',
-    file: 'packages/metadata/src/controller/failover/unreachable-hosts.ts',
+    file: 'packages/node/metadata/src/controller/failover/unreachable-hosts.ts',
     edits: [[' || facts.voterCount < 3', '']],
     killedBy: {
-      file: 'packages/metadata/test/controller/unreachable-hosts.test.ts',
+      file: 'packages/node/metadata/test/controller/unreachable-hosts.test.ts',
       title: 'the quorum has two voters'
     }
   },
   {
     name: 'log: a replica with a stale broker epoch joins the ISR',
     breaks: 'L6',
-    file: 'packages/metadata/src/controller/isr.ts',
+    file: 'packages/node/metadata/src/controller/isr.ts',
     edits: [['broker.epoch === brokerEpoch)', 'true)']],
     killedBy: {
-      file: 'packages/metadata/test/controller/replication.test.ts',
+      file: 'packages/node/metadata/test/controller/replication.test.ts',
       title: 'late, early, foreign and invalid ISR changes are refused'
     }
   },
   {
     name: 'any live replica is elected',
     breaks: 'L2',
-    file: 'packages/metadata/src/controller/partition-change.ts',
+    file: 'packages/node/metadata/src/controller/partition-change.ts',
     edits: [
       [
         '(targets.isr.includes(replica) || (targets.isr.length === 0 && targets.elr.includes(replica))) &&\n    change',
@@ -131,7 +137,7 @@ export const metadataMutants: readonly Mutant[] = [
       ]
     ],
     killedBy: {
-      file: 'packages/metadata/test/controller/replication.test.ts',
+      file: 'packages/node/metadata/test/controller/replication.test.ts',
       title: 'elections on request: preferred, unclean, not needed, not possible'
     },
     simulation: 'test/cluster/replication.sim.ts'
@@ -139,10 +145,10 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'elections are unclean without the setting',
     breaks: 'L2',
-    file: 'packages/metadata/src/controller/partition-change.ts',
+    file: 'packages/node/metadata/src/controller/partition-change.ts',
     edits: [["if (election === 'unclean') return [", 'if (targets.replicas.length > 0) return [']],
     killedBy: {
-      file: 'packages/metadata/test/controller/replication.test.ts',
+      file: 'packages/node/metadata/test/controller/replication.test.ts',
       title: 'an unclean election picks any live replica, which is then in recovery'
     },
     simulation: 'test/cluster/replication.sim.ts'
@@ -150,7 +156,7 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'a replica that leaves enough in-sync replicas behind stays eligible',
     breaks: 'L2',
-    file: 'packages/metadata/src/controller/partition-change.ts',
+    file: 'packages/node/metadata/src/controller/partition-change.ts',
     edits: [
       [
         'if (targets.isr.length >= commitSize(change, targets)) {',
@@ -158,7 +164,7 @@ export const metadataMutants: readonly Mutant[] = [
       ]
     ],
     killedBy: {
-      file: 'packages/metadata/test/controller/replication.test.ts',
+      file: 'packages/node/metadata/test/controller/replication.test.ts',
       title: 'replicas that leave an ISR below the minimum stay eligible, and lead when no other replica can'
     },
     simulation: 'test/cluster/replication.sim.ts'
@@ -166,7 +172,7 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'replicas stay eligible after the in-sync replicas have recovered',
     breaks: 'L2',
-    file: 'packages/metadata/src/controller/partition-change.ts',
+    file: 'packages/node/metadata/src/controller/partition-change.ts',
     edits: [
       [
         '    targets.elr = []\n    return\n',
@@ -174,7 +180,7 @@ export const metadataMutants: readonly Mutant[] = [
       ]
     ],
     killedBy: {
-      file: 'packages/metadata/test/controller/replication.test.ts',
+      file: 'packages/node/metadata/test/controller/replication.test.ts',
       title: 'a replica stops being eligible when the ISR reaches the minimum without it'
     },
     simulation: 'test/cluster/replication.sim.ts'
@@ -182,10 +188,10 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'every replica is eligible when too few are in sync',
     breaks: 'L2',
-    file: 'packages/metadata/src/controller/partition-change.ts',
+    file: 'packages/node/metadata/src/controller/partition-change.ts',
     edits: [['[...targets.elr, ...change.partition.isr]', '[...targets.elr, ...change.partition.replicas]']],
     killedBy: {
-      file: 'packages/metadata/test/controller/replication.test.ts',
+      file: 'packages/node/metadata/test/controller/replication.test.ts',
       title: 'replicas that leave an ISR below the minimum stay eligible, and lead when no other replica can'
     },
     simulation: 'test/cluster/replication.sim.ts'
@@ -193,12 +199,12 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'a reassignment counts its new replicas as in sync',
     breaks: 'L2',
-    file: 'packages/metadata/src/controller/partition-change.ts',
+    file: 'packages/node/metadata/src/controller/partition-change.ts',
     edits: [
       ['const isr = targets.isr.filter(', 'const isr = [...new Set([...targets.isr, ...targets.adding])].filter(']
     ],
     killedBy: {
-      file: 'packages/metadata/test/controller/replication.test.ts',
+      file: 'packages/node/metadata/test/controller/replication.test.ts',
       title: 'a reassignment adds replicas, and ends when the new ones are in sync'
     },
     simulation: 'test/cluster/replication.sim.ts'
@@ -206,54 +212,57 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'queue limits: a worker shortens a pause',
     breaks: 'the later of two pauses counts',
-    file: 'packages/metadata/src/controller/queue-settings.ts',
+    file: 'packages/node/metadata/src/controller/queue-settings.ts',
     edits: [['active?.untilMs ?? 0', '0']],
     killedBy: {
-      file: 'packages/queue/test/limits/worker-pause.sim.ts',
+      file: 'packages/libraries/queue/test/limits/worker-pause.sim.ts',
       title: 'pause shortens no other, and lasts at most a day'
     }
   },
   {
     name: 'queue limits: a fenced old broker does not count',
     breaks: 'no leader ignores a limit',
-    file: 'packages/metadata/src/controller/queue-settings.ts',
+    file: 'packages/node/metadata/src/controller/queue-settings.ts',
     edits: [['({ supportedFeatures }) => ', '({ supportedFeatures, fenced }) => !fenced && ']],
     killedBy: {
-      file: 'packages/metadata/test/controller/queue-settings.test.ts',
+      file: 'packages/node/metadata/test/controller/queue-settings.test.ts',
       title: 'an older broker prevents a pause even while it is fenced'
     }
   },
   {
     name: 'log: a recovery elects the shortest log',
     breaks: 'L7',
-    file: 'packages/metadata/src/controller/unclean-recovery.ts',
+    file: 'packages/node/metadata/src/controller/unclean-recovery.ts',
     edits: [['isMoreComplete(log, best) ? log : best', 'isMoreComplete(log, best) ? best : log']],
-    killedBy: { file: 'packages/metadata/test/controller/unclean-recovery.test.ts', title: 'the longest log leads' }
+    killedBy: {
+      file: 'packages/node/metadata/test/controller/unclean-recovery.test.ts',
+      title: 'the longest log leads'
+    }
   },
   {
     name: 'log: a recovery does not wait for an eligible replica',
     breaks: 'L7',
-    file: 'packages/metadata/src/controller/unclean-recovery.ts',
+    file: 'packages/node/metadata/src/controller/unclean-recovery.ts',
     edits: [['if (required.length > 0)', 'if (false)']],
     killedBy: {
-      file: 'packages/metadata/test/controller/unclean-recovery.test.ts',
+      file: 'packages/node/metadata/test/controller/unclean-recovery.test.ts',
       title: 'only the wait for a replica that was out of sync ends with the timeout'
     }
   },
   {
     name: 'rules: every loopback address is this node',
     breaks: 'a node of a cluster is never advised to start a new one',
-    file: 'packages/metadata/src/formatted-directories.ts',
+    file: 'packages/node/metadata/src/formatted-directories.ts',
     edits: [['|| isOwnLoopback(host)', '|| isLoopback(host)']],
     killedBy: {
-      file: 'packages/metadata/test/format.test.ts',
+      file: 'packages/node/metadata/test/format.test.ts',
       title: 'nodes that share a port on different loopback addresses are not single'
     }
   },
   {
     name: 'failover: a vanished host keeps its session',
     breaks: 'X4',
-    file: 'packages/metadata/src/host-watch.ts',
+    file: 'packages/node/metadata/src/host-watch.ts',
     edits: [["decision.type === 'fence' &&", 'false &&']],
     killedBy: { file: 'test/cluster/shapes/rules.sim.ts', title: 'a host vanishes' },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
@@ -261,7 +270,7 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'failover: an unreachable host is replaced by brokers whose link flaps',
     breaks: 'X4',
-    file: 'packages/metadata/src/host-watch.ts',
+    file: 'packages/node/metadata/src/host-watch.ts',
     edits: [[' && areOtherLinksSteady(idsOn(host), collectLinks(state))', '']],
     killedBy: { file: 'test/cluster/shapes/rules.sim.ts', title: 'stays while the link of its successors flaps' },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
@@ -269,10 +278,10 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'a new leader continues the epoch of the old one',
     breaks: 'L1',
-    file: 'packages/metadata/src/image/partition-registration.ts',
+    file: 'packages/node/metadata/src/image/partition-registration.ts',
     edits: [['isLeaderChanged ? partition.leaderEpoch + 1 : partition.leaderEpoch', 'partition.leaderEpoch']],
     killedBy: {
-      file: 'packages/metadata/test/controller/replication.test.ts',
+      file: 'packages/node/metadata/test/controller/replication.test.ts',
       title: 'each new leader gets a new leader epoch'
     },
     simulation: 'test/cluster/replication.sim.ts'
@@ -280,17 +289,17 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'irreversible steps: a damaged snapshot is deleted although the log lacks its records',
     breaks: 'a snapshot and the log hold all metadata',
-    file: 'packages/metadata/src/metadata-loader.ts',
+    file: 'packages/node/metadata/src/metadata-loader.ts',
     edits: [['log.logStartOffset > before || log.logEndOffset < id.offset || ', '']],
     killedBy: {
-      file: 'packages/metadata/test/node/metadata-files.test.ts',
+      file: 'packages/node/metadata/test/node/metadata-files.test.ts',
       title: 'a snapshot goes only when it is damaged and replaceable'
     }
   },
   {
     name: 'failover: an exited process keeps its session',
     breaks: 'X4',
-    file: 'packages/metadata/src/process-watch.ts',
+    file: 'packages/node/metadata/src/process-watch.ts',
     edits: [["if (outcome === 'refused')", 'if (false)']],
     killedBy: { file: 'test/cluster/shapes/rules.sim.ts', title: 'a process exits' },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
@@ -298,7 +307,7 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'failover: the previous controller gets a whole session',
     breaks: 'X4',
-    file: 'packages/metadata/src/quorum-controller.ts',
+    file: 'packages/node/metadata/src/quorum-controller.ts',
     edits: [['if (predecessor !== undefined &&', 'if (false &&']],
     killedBy: { file: 'test/cluster/shapes/rules.sim.ts', title: 'the active controller is paused' },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
@@ -306,7 +315,7 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'failover: the controller never hands over',
     breaks: 'X4',
-    file: 'packages/metadata/src/quorum-controller.ts',
+    file: 'packages/node/metadata/src/quorum-controller.ts',
     edits: [['    quorum.handOver()\n', '']],
     killedBy: { file: 'test/cluster/shapes/rules.sim.ts', title: 'the active controller loses two brokers' },
     simulation: 'test/cluster/shapes/shapes.sim.ts'
@@ -314,7 +323,7 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'failover: the controller hands over while other brokers are overdue',
     breaks: 'X4',
-    file: 'packages/metadata/src/quorum-controller.ts',
+    file: 'packages/node/metadata/src/quorum-controller.ts',
     edits: [[' || hasOverdueBroker(this.#state())', '']],
     killedBy: {
       file: 'test/cluster/shapes/rules.sim.ts',
@@ -325,7 +334,7 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'pauses: the controller times missing brokers by the wall clock',
     breaks: 'X2',
-    file: 'packages/metadata/src/quorum-controller.ts',
+    file: 'packages/node/metadata/src/quorum-controller.ts',
     edits: [['      now: world.clock.monotonicMs(),', '      now: world.clock.now(),']],
     killedBy: {
       file: 'test/cluster/healing/pauses.sim.ts',
@@ -335,7 +344,7 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'old voters follow a recovered quorum',
     breaks: 'K1',
-    file: 'packages/metadata/src/recovery/generation-guard.ts',
+    file: 'packages/node/metadata/src/recovery/generation-guard.ts',
     edits: [['if (this.#options.mayFollow())', 'if (generation > 0)']],
     killedBy: {
       file: 'test/quorum/scenarios.sim.ts',
@@ -346,10 +355,10 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'recovered partitions keep their leader epochs',
     breaks: 'L1',
-    file: 'packages/metadata/src/recovery/recovered-image.ts',
+    file: 'packages/node/metadata/src/recovery/recovered-image.ts',
     edits: [['NO_LEADER, leaderEpoch,', 'NO_LEADER,']],
     killedBy: {
-      file: 'packages/metadata/test/recovered-image.test.ts',
+      file: 'packages/node/metadata/test/recovered-image.test.ts',
       title: 'a recovered partition gets a leader epoch of the new generation'
     },
     simulation: 'test/quorum/lost-quorum.sim.ts'
@@ -357,10 +366,10 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'a recovery trusts the old in-sync replicas',
     breaks: 'L2',
-    file: 'packages/metadata/src/recovery/recovered-image.ts',
+    file: 'packages/node/metadata/src/recovery/recovered-image.ts',
     edits: [['replicas.length > 1', 'replicas.length > 9']],
     killedBy: {
-      file: 'packages/metadata/test/recovered-image.test.ts',
+      file: 'packages/node/metadata/test/recovered-image.test.ts',
       title: 'a recovery leaves no replica in sync or eligible, unless it is the only replica'
     },
     simulation: 'test/quorum/lost-quorum.sim.ts'
@@ -368,33 +377,33 @@ export const metadataMutants: readonly Mutant[] = [
   {
     name: 'irreversible steps: the metadata log is deleted beyond a kept snapshot',
     breaks: 'a snapshot and the log hold all metadata',
-    file: 'packages/metadata/src/snapshot-writer.ts',
+    file: 'packages/node/metadata/src/snapshot-writer.ts',
     edits: [['ids[index + 1].offset', 'log.logEndOffset']],
     killedBy: {
-      file: 'packages/metadata/test/node/metadata-files.test.ts',
+      file: 'packages/node/metadata/test/node/metadata-files.test.ts',
       title: 'the log is deleted only beyond its limit'
     }
   },
   {
     name: 'irreversible steps: the newest metadata snapshot is deleted',
     breaks: 'a snapshot and the log hold all metadata',
-    file: 'packages/metadata/src/snapshot-writer.ts',
+    file: 'packages/node/metadata/src/snapshot-writer.ts',
     edits: [
       ['ids.slice(0, -1).entries()', 'ids.entries()'],
       ['ids[index + 1].offset', '(ids[index + 1] ?? id).offset']
     ],
     killedBy: {
-      file: 'packages/metadata/test/node/metadata-files.test.ts',
+      file: 'packages/node/metadata/test/node/metadata-files.test.ts',
       title: 'the log is deleted only beyond its limit'
     }
   },
   {
     name: 'growing: an added replica stays eligible beside an ISR that can commit',
     breaks: 'L2',
-    file: 'packages/metadata/src/controller/partition-change.ts',
+    file: 'packages/node/metadata/src/controller/partition-change.ts',
     edits: [['{ replicas, addingReplicas: adding }', '{ replicas }']],
     killedBy: {
-      file: 'packages/metadata/test/controller/replication.test.ts',
+      file: 'packages/node/metadata/test/controller/replication.test.ts',
       title: 'an added replica is not eligible once it leaves an ISR that can commit without it'
     }
   }

@@ -1,19 +1,22 @@
-// Mutants of packages/odradek.
+// Mutants of packages/programs/odradek.
 import type { Mutant } from '../mutant.ts'
 
 export const odradekMutants: readonly Mutant[] = [
   {
     name: 'routes: JSON passes control characters to a terminal',
     breaks: "users' text stays text",
-    file: 'packages/odradek/src/commands/consume.ts',
+    file: 'packages/programs/odradek/src/commands/consume.ts',
     edits: [['shown(toJson(record, mark))', 'toJson(record, mark)']],
     killedBy: { file: 'test/operations/shop/exposure.sim.ts', title: 'escape sequences in records and names' }
   },
   {
     name: 'the doctor reports a fenced broker despite --ignore brokers-away',
     breaks: 'scripts of earlier releases keep working',
-    file: 'packages/odradek/src/commands/doctor.ts',
+    file: 'packages/programs/odradek/src/commands/doctor.ts',
     edits: [["ignored.add('brokers-fenced')", "ignored.add('brokers-away')"]],
-    killedBy: { file: 'packages/odradek/test/commands/doctor.test.ts', title: 'also ignores brokers that are running' }
+    killedBy: {
+      file: 'packages/programs/odradek/test/commands/doctor.test.ts',
+      title: 'also ignores brokers that are running'
+    }
   }
 ]

@@ -1,118 +1,118 @@
-// Mutants of packages/queue.
+// Mutants of packages/libraries/queue.
 import type { Mutant } from '../mutant.ts'
 
 export const queueMutants: readonly Mutant[] = [
   {
     name: 'lossless: a retry gets the value that its handler changed',
     breaks: 'each attempt gets the job that was added',
-    file: 'packages/queue/src/handler.ts',
+    file: 'packages/libraries/queue/src/handler.ts',
     edits: [['decodeValue(record)', 'record.value']],
-    killedBy: { file: 'packages/queue/test/queue.sim.ts', title: 'each attempt gets a new value' }
+    killedBy: { file: 'packages/libraries/queue/test/queue.sim.ts', title: 'each attempt gets a new value' }
   },
   {
     name: 'erasure: the log is deleted up to the oldest failed job, although that was moved',
     breaks: 'a failed job stays until it is retried or removed',
-    file: 'packages/protocol/src/queues/failed-jobs.ts',
+    file: 'packages/foundation/protocol/src/queues/failed-jobs.ts',
     edits: [
       [
         'this.#letters.entries().find(([id]) => !this.#resolutions.has(id))?.[1].offset',
         'this.listFailed().at(0)?.offset'
       ]
     ],
-    killedBy: { file: 'packages/queue/test/cleanup.sim.ts', title: 'a removed job is unreadable at once' }
+    killedBy: { file: 'packages/libraries/queue/test/cleanup.sim.ts', title: 'a removed job is unreadable at once' }
   },
   {
     name: 'adding: a call does not wait for its turn',
     breaks: 'calls with an id keep their order',
-    file: 'packages/queue/src/add.ts',
+    file: 'packages/libraries/queue/src/add.ts',
     edits: [['await unlessAborted(turn.previous, signal)', 'void 0']],
     killedBy: { file: 'test/queue/adding.sim.ts', title: 'calls with an id take effect in their order' }
   },
   {
     name: 'adding: a call with several jobs skips the check',
     breaks: 'the delay of a job',
-    file: 'packages/queue/src/add.ts',
+    file: 'packages/libraries/queue/src/add.ts',
     edits: [[' && jobs.length === 1', '']],
     killedBy: { file: 'test/queue/delay-conditions.sim.ts', title: 'each job of a list is added once' }
   },
   {
     name: 'adding: a call waits for a deleted topic',
     breaks: 'a queue works on an existing topic',
-    file: 'packages/queue/src/add.ts',
+    file: 'packages/libraries/queue/src/add.ts',
     edits: [['await Promise.race([written, check()])', 'await written']],
     killedBy: { file: 'test/queue/adding.sim.ts', title: 'a single call creates a deleted topic again' }
   },
   {
     name: 'applications: a Quartz schedule runs on other days',
     breaks: 'an ambiguous schedule is reported',
-    file: 'packages/queue/src/commands.ts',
+    file: 'packages/libraries/queue/src/commands.ts',
     edits: [[' ?? describeOtherReadings(rule)', '']],
     killedBy: {
-      file: 'packages/queue/test/ids/ids.sim.ts',
+      file: 'packages/libraries/queue/test/ids/ids.sim.ts',
       title: 'the weekday numbers of Quartz are refused, and the advice runs from Monday to Friday'
     }
   },
   {
     name: 'schedule: an ambiguous rule is stored',
     breaks: 'the meaning of a schedule',
-    file: 'packages/queue/src/commands.ts',
+    file: 'packages/libraries/queue/src/commands.ts',
     edits: [['describeAmbiguity(rule) ?? ', '']],
     killedBy: {
-      file: 'packages/queue/test/ids/ids.sim.ts',
+      file: 'packages/libraries/queue/test/ids/ids.sim.ts',
       title: 'an ambiguous schedule is refused'
     }
   },
   {
     name: 'adding: a failed call passes the turns of earlier ones',
     breaks: 'calls with an id keep their order',
-    file: 'packages/queue/src/commands.ts',
+    file: 'packages/libraries/queue/src/commands.ts',
     edits: [['previous?.then(() => own) ?? own', 'own']],
     killedBy: { file: 'test/queue/adding.sim.ts', title: 'a call that fails before its write' }
   },
   {
     name: 'retryFailed gives an occurrence the current time',
     breaks: 'a failure is never silent',
-    file: 'packages/queue/src/jobs.ts',
+    file: 'packages/libraries/queue/src/jobs.ts',
     edits: [['occurrenceMs ?? (', '(']],
     killedBy: {
-      file: 'packages/queue/test/ids/retries.sim.ts',
+      file: 'packages/libraries/queue/test/ids/retries.sim.ts',
       title: 'retryFailed runs every failed occurrence'
     }
   },
   {
     name: 'queue limits: pause() does not wait for the leaders',
     breaks: 'no job is handed out after pause() has resolved',
-    file: 'packages/queue/src/limits/calls.ts',
+    file: 'packages/libraries/queue/src/limits/calls.ts',
     edits: [['first.leaders.map(', 'first.leaders.slice(0, 0).map(']],
     killedBy: {
-      file: 'packages/queue/test/limits/limits.sim.ts',
+      file: 'packages/libraries/queue/test/limits/limits.sim.ts',
       title: 'waits for a leader that has not applied it'
     }
   },
   {
     name: 'schedule: the list stops after one response',
     breaks: 'the completeness of the list',
-    file: 'packages/queue/src/lookups.ts',
+    file: 'packages/libraries/queue/src/lookups.ts',
     edits: [['limit !== undefined || !first.hasMore', 'true']],
-    killedBy: { file: 'packages/queue/test/ids/ids.sim.ts', title: 'the list of schedules is complete' }
+    killedBy: { file: 'packages/libraries/queue/test/ids/ids.sim.ts', title: 'the list of schedules is complete' }
   },
   {
     name: 'adding: a refused id fails its neighbours',
     breaks: 'a job fails only for its own fault',
-    file: 'packages/queue/src/pool.ts',
+    file: 'packages/libraries/queue/src/pool.ts',
     edits: [['{ separate, isPipelined: true }', '{}']],
     killedBy: {
-      file: 'packages/queue/test/ids/limits.sim.ts',
+      file: 'packages/libraries/queue/test/ids/limits.sim.ts',
       title: 'refused ids neither fail nor reorder the other calls'
     }
   },
   {
     name: 'a trim fails when it reaches a former leader',
     breaks: 'X2',
-    file: 'packages/queue/src/progress.ts',
+    file: 'packages/libraries/queue/src/progress.ts',
     edits: [['TRIM_ATTEMPTS_MAX = 10', 'TRIM_ATTEMPTS_MAX = 1']],
     killedBy: {
-      file: 'packages/queue/test/trim.sim.ts',
+      file: 'packages/libraries/queue/test/trim.sim.ts',
       title: 'a trim is repeated if a former leader rejects its offset'
     },
     simulation: 'test/cluster/months/months.sim.ts'
@@ -120,67 +120,67 @@ export const queueMutants: readonly Mutant[] = [
   {
     name: 'retryFailed merges the jobs of an id',
     breaks: 'a failure is never silent',
-    file: 'packages/queue/src/failed/resolve-failed.ts',
+    file: 'packages/libraries/queue/src/failed/resolve-failed.ts',
     edits: [["toCommandHeaders('keep-retry')", "toCommandHeaders('keep')"]],
     killedBy: {
-      file: 'packages/queue/test/ids/retries.sim.ts',
+      file: 'packages/libraries/queue/test/ids/retries.sim.ts',
       title: 'retryFailed runs every failed occurrence'
     }
   },
   {
     name: 'job results: a job of an open transaction has left the queue',
     breaks: 'a job is removed only if the queue does not have it',
-    file: 'packages/queue/src/results/departures.ts',
+    file: 'packages/libraries/queue/src/results/departures.ts',
     edits: [["if (isAhead(facts, jobs)) return 'present'", "if (isAhead(facts, jobs)) return 'departed'"]],
     killedBy: {
-      file: 'packages/queue/test/results/results.sim.ts',
+      file: 'packages/libraries/queue/test/results/results.sim.ts',
       title: 'a job waits while its transaction is open, and is removed if that aborts'
     }
   },
   {
     name: 'job results: a running job without a report has left the queue',
     breaks: 'a job is removed only if the queue does not have it',
-    file: 'packages/broker/src/backlog/ticket-lookups.ts',
+    file: 'packages/node/broker/src/backlog/ticket-lookups.ts',
     edits: [[': isRunning(offset, ranges)', ': false']],
     killedBy: {
-      file: 'packages/queue/test/results/results.sim.ts',
+      file: 'packages/libraries/queue/test/results/results.sim.ts',
       title: 'a job with an id is not removed while a worker has it and has not reported'
     }
   },
   {
     name: 'job results: the topic is not read again after a departure',
     breaks: 'a job that finishes during a check is not reported as removed',
-    file: 'packages/queue/src/results/reader.ts',
+    file: 'packages/libraries/queue/src/results/reader.ts',
     edits: [['watch.facts.isGenuine) return\n\n    await this.#catchUp(watch)', 'watch.facts.isGenuine) return\n']],
     killedBy: {
-      file: 'packages/queue/test/results/results.sim.ts',
+      file: 'packages/libraries/queue/test/results/results.sim.ts',
       title: 'a job that finishes during a call of status is not reported as removed'
     }
   },
   {
     name: 'job results: the record that has failed counts as a retry',
     breaks: 'a failure holds until the queue has a later record of the job',
-    file: 'packages/queue/src/results/departures.ts',
+    file: 'packages/libraries/queue/src/results/departures.ts',
     edits: [['offset > failed.offset', 'offset >= failed.offset']],
     killedBy: {
-      file: 'packages/queue/test/results/results.sim.ts',
+      file: 'packages/libraries/queue/test/results/results.sim.ts',
       title: 'a job is failed, not waiting, before its worker has acknowledged it'
     }
   },
   {
     name: 'job results: a later outcome replaces the first',
     breaks: 'all callers get the same outcome',
-    file: 'packages/queue/src/results/records.ts',
+    file: 'packages/libraries/queue/src/results/records.ts',
     edits: [['offset < (facts.outcome?.offset ?? Infinity)', 'offset >= 0']],
     killedBy: {
-      file: 'packages/queue/test/results/results.sim.ts',
+      file: 'packages/libraries/queue/test/results/results.sim.ts',
       title: 'the first result stays, even if the job runs again'
     }
   },
   {
     name: 'job results: a job is acknowledged before its result is stored',
     breaks: 'a worker stores the outcome before it acknowledges the job',
-    file: 'packages/queue/src/results/writer.ts',
+    file: 'packages/libraries/queue/src/results/writer.ts',
     edits: [
       [
         'await this.#storeResult(ticket, result, context.signal)',
@@ -188,55 +188,55 @@ export const queueMutants: readonly Mutant[] = [
       ]
     ],
     killedBy: {
-      file: 'packages/queue/test/results/results.sim.ts',
+      file: 'packages/libraries/queue/test/results/results.sim.ts',
       title: 'a result that is too large or cannot be serialized fails the job after one run'
     }
   },
   {
     name: 'a worker does not name the failed record in its retry',
     breaks: 'a retry belongs to the run that failed',
-    file: 'packages/queue/src/retry-store.ts',
+    file: 'packages/libraries/queue/src/retry-store.ts',
     edits: [['{ ...state, failedOffset }', 'state']],
     killedBy: {
-      file: 'packages/queue/test/ids/retries.sim.ts',
+      file: 'packages/libraries/queue/test/ids/retries.sim.ts',
       title: 'a stored retry has the offset of the record that failed'
     }
   },
   {
     name: 'queue limits: a worker forgets that its pause is stored',
     breaks: 'resume() ends the pause of a worker',
-    file: 'packages/queue/src/retry-store.ts',
+    file: 'packages/libraries/queue/src/retry-store.ts',
     edits: [["if (isStored) return 'stored'", '']],
     killedBy: {
-      file: 'packages/queue/test/limits/worker-pause.sim.ts',
+      file: 'packages/libraries/queue/test/limits/worker-pause.sim.ts',
       title: 'stored pause that is not confirmed'
     }
   },
   {
     name: 'adding: a denied producer id does not name the permission',
     breaks: 'an error says what to do',
-    file: 'packages/queue/src/send-jobs.ts',
+    file: 'packages/libraries/queue/src/send-jobs.ts',
     edits: [['throw permissionError(context, cause.errorCode, permission)', 'throw cause']],
-    killedBy: { file: 'packages/queue/test/permissions.sim.ts', title: 'learns which permission add needs' }
+    killedBy: { file: 'packages/libraries/queue/test/permissions.sim.ts', title: 'learns which permission add needs' }
   },
   {
     name: 'pauses: a queue has the default retention',
     breaks: 'G3',
-    file: 'packages/queue/src/settings.ts',
+    file: 'packages/libraries/queue/src/settings.ts',
     edits: [["'retention.ms': '-1', 'retention.bytes'", "'retention.ms': '604800000', 'retention.bytes'"]],
     killedBy: { file: 'test/client/faults/long-stops.sim.ts', title: 'a queue worker runs each unfinished job once' }
   },
   {
     name: 'adding: setUp needs AlterConfigs on a correct topic',
     breaks: 'a queue works on an existing topic',
-    file: 'packages/queue/src/setup.ts',
+    file: 'packages/libraries/queue/src/setup.ts',
     edits: [['ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.POLICY', 'ErrorCode.POLICY']],
-    killedBy: { file: 'packages/queue/test/permissions.sim.ts', title: 'setUp accepts an existing topic' }
+    killedBy: { file: 'packages/libraries/queue/test/permissions.sim.ts', title: 'setUp accepts an existing topic' }
   },
   {
     name: 'adding: each call with an id checks the topic',
     breaks: 'a sequential add makes one request',
-    file: 'packages/queue/src/setup.ts',
+    file: 'packages/libraries/queue/src/setup.ts',
     edits: [['this.#guarded.set(kind,', 'new Map().set(kind,']],
     killedBy: {
       file: 'test/queue/adding.sim.ts',
@@ -246,35 +246,35 @@ export const queueMutants: readonly Mutant[] = [
   {
     name: 'delays: a leader stores a job that its topic does not hold',
     breaks: 'a delayed job never runs early',
-    file: 'packages/broker/src/produce/delay-conditions.ts',
+    file: 'packages/node/broker/src/produce/delay-conditions.ts',
     edits: [['if (!deliversAtTime)', 'if (false)']],
-    killedBy: { file: 'packages/queue/test/model/model.sim.ts', title: 'no job runs early after its topic' }
+    killedBy: { file: 'packages/libraries/queue/test/model/model.sim.ts', title: 'no job runs early after its topic' }
   },
   {
     name: 'delays: a leader accepts an outdated clock reading',
     breaks: 'a delayed job never runs early',
-    file: 'packages/broker/src/produce/delay-conditions.ts',
+    file: 'packages/node/broker/src/produce/delay-conditions.ts',
     edits: [['errorMs <= DELAY_CLOCK_TOLERANCE_MS', 'true']],
     killedBy: { file: 'test/queue/delay-conditions.sim.ts', title: 'a delay stays the same after the clock' }
   },
   {
     name: 'delays: an old leader is trusted to check',
     breaks: 'a delayed job never runs early',
-    file: 'packages/client/src/producer/sender.ts',
+    file: 'packages/libraries/client/src/producer/sender.ts',
     edits: [[' && this.#node(nodeId).checksDelaysOn === connection', '']],
     killedBy: { file: 'test/queue/delay-conditions.sim.ts', title: 'a job is held after the leadership has moved' }
   },
   {
     name: 'adding: the check of a delayed job omits the clock',
     breaks: 'a delayed job never runs early',
-    file: 'packages/queue/src/broker-clock.ts',
+    file: 'packages/libraries/queue/src/broker-clock.ts',
     edits: [['{ ...request, unknownTaggedFields: ASK_FOR_CLOCK }', 'request']],
     killedBy: { file: 'test/queue/adding.sim.ts', title: 'each delay starts at the broker' }
   },
   {
     name: 'adding: concurrent calls wait for an unchecked one',
     breaks: 'concurrent calls share a batch',
-    file: 'packages/queue/src/setup.ts',
+    file: 'packages/libraries/queue/src/setup.ts',
     edits: [['CONCURRENT_MS = 1000', 'CONCURRENT_MS = 0.001']],
     killedBy: { file: 'test/queue/adding.sim.ts', title: 'concurrent calls with ids share one write' }
   }

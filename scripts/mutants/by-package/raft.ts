@@ -1,11 +1,11 @@
-// Mutants of packages/raft.
+// Mutants of packages/node/raft.
 import type { Mutant } from '../mutant.ts'
 
 export const raftMutants: readonly Mutant[] = [
   {
     name: 'a minority elects a leader',
     breaks: 'K1',
-    file: 'packages/raft/src/election.ts',
+    file: 'packages/node/raft/src/election.ts',
     edits: [
       [
         "this.#countVotes(voters, 'granted') >= majority(voters)",
@@ -13,26 +13,26 @@ export const raftMutants: readonly Mutant[] = [
       ]
     ],
     killedBy: {
-      file: 'packages/raft/test/raft-core.test.ts',
+      file: 'packages/node/raft/test/raft-core.test.ts',
       title: 'one of three voters asks whether it would win before it raises the epoch, and needs two votes'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'the shorter log is elected',
     breaks: 'L2',
-    file: 'packages/raft/src/election.ts',
+    file: 'packages/node/raft/src/election.ts',
     edits: [['candidate.lastOffset >= own.lastOffset', 'candidate.lastOffset >= 0']],
     killedBy: {
-      file: 'packages/raft/test/raft-core.test.ts',
+      file: 'packages/node/raft/test/raft-core.test.ts',
       title: 'a voter votes only for a candidate whose log is not behind its own'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'the longer log of an older epoch is elected',
     breaks: 'L2',
-    file: 'packages/raft/src/election.ts',
+    file: 'packages/node/raft/src/election.ts',
     edits: [
       [
         'candidate.lastEpoch > own.lastEpoch ||\n    (candidate.lastEpoch === own.lastEpoch && candidate.lastOffset >= own.lastOffset)',
@@ -40,48 +40,48 @@ export const raftMutants: readonly Mutant[] = [
       ]
     ],
     killedBy: {
-      file: 'packages/raft/test/raft-core.test.ts',
+      file: 'packages/node/raft/test/raft-core.test.ts',
       title: 'a voter votes only for a candidate whose log is not behind its own'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'a minority commits records',
     breaks: 'K1',
-    file: 'packages/raft/src/leadership.ts',
+    file: 'packages/node/raft/src/leadership.ts',
     edits: [['descending[majority(voters) - 1]', 'descending[Math.max(majority(voters) - 2, 0)]']],
     killedBy: {
-      file: 'packages/raft/test/raft-core.test.ts',
+      file: 'packages/node/raft/test/raft-core.test.ts',
       title: 'the high watermark is the offset that a majority has on disk, and a waiting follower learns it at once'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'the logs of leader and follower are not compared',
     breaks: 'L1',
-    file: 'packages/raft/src/log-position.ts',
+    file: 'packages/node/raft/src/log-position.ts',
     edits: [['return epoch === lastFetchedEpoch && fetchOffset <= endOffset\n    ?', 'return fetchOffset >= 0 ?']],
     killedBy: {
-      file: 'packages/raft/test/log-position.test.ts',
+      file: 'packages/node/raft/test/log-position.test.ts',
       title: 'a follower continues when both logs agree, and otherwise learns where they diverge'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'only the epochs of leader and follower are compared',
     breaks: 'L1',
-    file: 'packages/raft/src/log-position.ts',
+    file: 'packages/node/raft/src/log-position.ts',
     edits: [['epoch === lastFetchedEpoch && fetchOffset <= endOffset\n    ?', 'epoch === lastFetchedEpoch ?']],
     killedBy: {
-      file: 'packages/raft/test/log-position.test.ts',
+      file: 'packages/node/raft/test/log-position.test.ts',
       title: 'a follower continues when both logs agree, and otherwise learns where they diverge'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'a leader judges by epochs that it does not know',
     breaks: 'L1',
-    file: 'packages/raft/src/log-position.ts',
+    file: 'packages/node/raft/src/log-position.ts',
     edits: [
       [
         'isBeforeLog(log, snapshots, fetchOffset, lastFetchedEpoch))\n      return',
@@ -89,26 +89,26 @@ export const raftMutants: readonly Mutant[] = [
       ]
     ],
     killedBy: {
-      file: 'packages/raft/test/log-position.test.ts',
+      file: 'packages/node/raft/test/log-position.test.ts',
       title: 'a follower whose log diverges before the start of the log fetches the newest snapshot'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'a follower cuts too little',
     breaks: 'L1',
-    file: 'packages/raft/src/log-position.ts',
+    file: 'packages/node/raft/src/log-position.ts',
     edits: [['Math.min(own.endOffset, diverging.endOffset) : own.endOffset', 'own.endOffset : own.endOffset']],
     killedBy: {
-      file: 'packages/raft/test/log-position.test.ts',
+      file: 'packages/node/raft/test/log-position.test.ts',
       title: 'a follower truncates to the end of the last common epoch'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'answers and votes leave before the vote is on disk',
     breaks: 'K1',
-    file: 'packages/raft/src/outbox.ts',
+    file: 'packages/node/raft/src/outbox.ts',
     edits: [
       [
         'if (this.#isStatePersisted) this.#effects.push(effect)',
@@ -116,26 +116,26 @@ export const raftMutants: readonly Mutant[] = [
       ]
     ],
     killedBy: {
-      file: 'packages/raft/test/raft-core.test.ts',
+      file: 'packages/node/raft/test/raft-core.test.ts',
       title: 'a voter votes once in an epoch, and again for the same candidate'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'a voter votes twice in an epoch',
     breaks: 'K1',
-    file: 'packages/raft/src/raft-core.ts',
+    file: 'packages/node/raft/src/raft-core.ts',
     edits: [['hasDecided = votedId !== NO_NODE || leaderId', 'hasDecided = leaderId']],
     killedBy: {
-      file: 'packages/raft/test/raft-core.test.ts',
+      file: 'packages/node/raft/test/raft-core.test.ts',
       title: 'a voter votes once in an epoch, and again for the same candidate'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'a vote for an old epoch is granted',
     breaks: 'K1',
-    file: 'packages/raft/src/raft-core.ts',
+    file: 'packages/node/raft/src/raft-core.ts',
     edits: [
       [
         'if (epoch < this.#state.epoch) return ErrorCode.FENCED_LEADER_EPOCH\n    if (epoch > this.#state.epoch) this.#unattach',
@@ -143,39 +143,39 @@ export const raftMutants: readonly Mutant[] = [
       ]
     ],
     killedBy: {
-      file: 'packages/raft/test/raft-core.test.ts',
+      file: 'packages/node/raft/test/raft-core.test.ts',
       title: 'a voter votes once in an epoch, and again for the same candidate'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'a candidate uses an epoch again',
     breaks: 'K1',
-    file: 'packages/raft/src/raft-core.ts',
+    file: 'packages/node/raft/src/raft-core.ts',
     edits: [
       ['epoch: this.#state.epoch + 1, leaderId: NO_NODE', 'epoch: Math.max(this.#state.epoch, 1), leaderId: NO_NODE']
     ],
     killedBy: {
-      file: 'packages/raft/test/raft-core.test.ts',
+      file: 'packages/node/raft/test/raft-core.test.ts',
       title: "a restart uses the epoch after the one on file, or after the log's when the file is older"
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'late answers count in the next election',
     breaks: 'K1',
-    file: 'packages/raft/src/raft-core.ts',
+    file: 'packages/node/raft/src/raft-core.ts',
     edits: [['sent === undefined || sent.role !== this.#role || !isOfThisEpoch', 'sent === undefined']],
     killedBy: {
-      file: 'packages/raft/test/raft-core.test.ts',
+      file: 'packages/node/raft/test/raft-core.test.ts',
       title: 'a late response to a pre-vote or to an earlier election does not count as a vote'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'a leader commits by records of earlier epochs',
     breaks: 'L2',
-    file: 'packages/raft/src/raft-core.ts',
+    file: 'packages/node/raft/src/raft-core.ts',
     edits: [
       [
         'if (offset <= role.leadership.epochStartOffset || offset <= this.#highWatermark)',
@@ -183,16 +183,16 @@ export const raftMutants: readonly Mutant[] = [
       ]
     ],
     killedBy: {
-      file: 'packages/raft/test/raft-core.test.ts',
+      file: 'packages/node/raft/test/raft-core.test.ts',
       title:
         "nothing is committed before a record of the leader's own epoch is on disk, and then all earlier records are too"
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'observers count in the majority that commits',
     breaks: 'K1',
-    file: 'packages/raft/src/raft-core.ts',
+    file: 'packages/node/raft/src/raft-core.ts',
     edits: [
       [
         'role.leadership.majorityOffset(this.#voters, this.#syncedOffset)',
@@ -200,59 +200,59 @@ export const raftMutants: readonly Mutant[] = [
       ]
     ],
     killedBy: {
-      file: 'packages/raft/test/raft-core.test.ts',
+      file: 'packages/node/raft/test/raft-core.test.ts',
       title: 'an observer does not count towards the majority'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'a leader counts unsynced records',
     breaks: 'K1',
-    file: 'packages/raft/src/raft-core.ts',
+    file: 'packages/node/raft/src/raft-core.ts',
     edits: [['majorityOffset(this.#voters, this.#syncedOffset)', 'majorityOffset(this.#voters, this.#logEndOffset)']],
     killedBy: {
-      file: 'packages/raft/test/raft-core.test.ts',
+      file: 'packages/node/raft/test/raft-core.test.ts',
       title: 'the high watermark follows the disk, not the append, and never decreases'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'a follower fetches again before it has synced',
     breaks: 'K1',
-    file: 'packages/raft/src/raft-core.ts',
+    file: 'packages/node/raft/src/raft-core.ts',
     edits: [['if (this.#syncedOffset < this.#logEndOffset || !this', 'if (!this']],
     killedBy: {
-      file: 'packages/raft/test/raft-core.test.ts',
+      file: 'packages/node/raft/test/raft-core.test.ts',
       title: 'a follower fetches again when the fetched records are on disk'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: "a follower whose log parts from the leader's counts",
     breaks: 'L2',
-    file: 'packages/raft/src/raft-core.ts',
+    file: 'packages/node/raft/src/raft-core.ts',
     edits: [["const offset = position.type === 'valid' ? fetchOffset : undefined", 'const offset = fetchOffset']],
     killedBy: {
-      file: 'packages/raft/test/epochs-and-offsets.test.ts',
+      file: 'packages/node/raft/test/epochs-and-offsets.test.ts',
       title: 'a leader names the end of a diverging epoch and its newest snapshot, and counts neither fetch'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'a follower commits records that it does not have',
     breaks: 'L4',
-    file: 'packages/raft/src/raft-core.ts',
+    file: 'packages/node/raft/src/raft-core.ts',
     edits: [['Math.min(fetched.highWatermark, this.#logEndOffset)', 'fetched.highWatermark']],
     killedBy: {
-      file: 'packages/raft/test/raft-core.test.ts',
+      file: 'packages/node/raft/test/raft-core.test.ts',
       title: "a follower's high watermark stops at the end of its own log"
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'a removed leader counts itself',
     breaks: 'K3',
-    file: 'packages/raft/src/raft-core.ts',
+    file: 'packages/node/raft/src/raft-core.ts',
     edits: [
       [
         'role.leadership.majorityOffset(this.#voters, this.#syncedOffset)',
@@ -260,15 +260,15 @@ export const raftMutants: readonly Mutant[] = [
       ]
     ],
     killedBy: {
-      file: 'packages/raft/test/raft-core.test.ts',
+      file: 'packages/node/raft/test/raft-core.test.ts',
       title: 'a leader that is no longer a voter does not count towards the majority'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'the quorum state is not synced',
     breaks: 'K1',
-    file: 'packages/raft/src/raft-node.ts',
+    file: 'packages/node/raft/src/raft-node.ts',
     edits: [
       [
         'encodeQuorumState(state, kraftVersion, voterIds))',
@@ -276,37 +276,37 @@ export const raftMutants: readonly Mutant[] = [
       ]
     ],
     killedBy: {
-      file: 'packages/raft/test/raft-node.sim.ts',
+      file: 'packages/node/raft/test/raft-node.sim.ts',
       title: 'the first vote, and its folder, survive a power loss from the first append on'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'damaged batches are taken',
     breaks: 'L1',
-    file: 'packages/raft/src/raft-node.ts',
+    file: 'packages/node/raft/src/raft-node.ts',
     edits: [[' && batch.isValid()', '']],
     killedBy: {
-      file: 'packages/raft/test/raft-node.test.ts',
+      file: 'packages/node/raft/test/raft-node.test.ts',
       title: 'are dropped, and fetched again after the back-off'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'batches are taken wherever they begin',
     breaks: 'L1',
-    file: 'packages/raft/src/raft-node.ts',
+    file: 'packages/node/raft/src/raft-node.ts',
     edits: [['batch.baseOffset === endOffset && batch', 'batch']],
     killedBy: {
-      file: 'packages/raft/test/raft-node.test.ts',
+      file: 'packages/node/raft/test/raft-node.test.ts',
       title: 'are dropped, and fetched again after the back-off'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'followers do not learn the voters',
     breaks: 'K3',
-    file: 'packages/raft/src/raft-node.ts',
+    file: 'packages/node/raft/src/raft-node.ts',
     edits: [
       [
         "if (hasChanged) this.#step({ type: 'membershipChanged', entry: this.#memberships.latest })",
@@ -314,37 +314,37 @@ export const raftMutants: readonly Mutant[] = [
       ]
     ],
     killedBy: {
-      file: 'packages/raft/test/raft-node.test.ts',
+      file: 'packages/node/raft/test/raft-node.test.ts',
       title: 'takes one step after the other, and drops the uncommitted voters of the log'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'voters of a record that is cut go on counting',
     breaks: 'K3',
-    file: 'packages/raft/src/raft-node.ts',
+    file: 'packages/node/raft/src/raft-node.ts',
     edits: [['if (this.#memberships.truncate(offset)) this', 'if (offset < 0) this']],
     killedBy: {
-      file: 'packages/raft/test/raft-node.test.ts',
+      file: 'packages/node/raft/test/raft-node.test.ts',
       title: 'takes one step after the other, and drops the uncommitted voters of the log'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'a snapshot of the wrong place is installed',
     breaks: 'L1',
-    file: 'packages/raft/src/raft-node.ts',
+    file: 'packages/node/raft/src/raft-node.ts',
     edits: [['await this.#log.restartAt(id.offset)', 'await this.#log.restartAt(id.offset + 1)']],
     killedBy: {
-      file: 'packages/raft/test/raft-node.test.ts',
+      file: 'packages/node/raft/test/raft-node.test.ts',
       title: 'a slow snapshot keeps the leader alive, and its epoch stays that of a log that is truncated to it'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'a change of voters does not wait for the one before',
     breaks: 'K3',
-    file: 'packages/raft/src/voter-changes.ts',
+    file: 'packages/node/raft/src/voter-changes.ts',
     edits: [
       [
         'highWatermark <= Math.max(leadership.epochStartOffset, membership.offset)',
@@ -352,20 +352,20 @@ export const raftMutants: readonly Mutant[] = [
       ]
     ],
     killedBy: {
-      file: 'packages/raft/test/voter-requests.test.ts',
+      file: 'packages/node/raft/test/voter-requests.test.ts',
       title: 'a voter is refused unless it is valid and the leader has nothing uncommitted'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   },
   {
     name: 'a new leader changes voters before it has committed anything',
     breaks: 'K3',
-    file: 'packages/raft/src/voter-changes.ts',
+    file: 'packages/node/raft/src/voter-changes.ts',
     edits: [['highWatermark <= Math.max(leadership.epochStartOffset, membership.offset)', 'highWatermark < 0']],
     killedBy: {
-      file: 'packages/raft/test/voter-requests.test.ts',
+      file: 'packages/node/raft/test/voter-requests.test.ts',
       title: 'a voter is refused unless it is valid and the leader has nothing uncommitted'
     },
-    simulation: 'packages/raft/test/quorum.sim.ts'
+    simulation: 'packages/node/raft/test/quorum.sim.ts'
   }
 ]

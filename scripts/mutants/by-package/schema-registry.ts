@@ -1,76 +1,82 @@
-// Mutants of packages/schema-registry.
+// Mutants of packages/libraries/schema-registry.
 import type { Mutant } from '../mutant.ts'
 
 export const schemaRegistryMutants: readonly Mutant[] = [
   {
     name: 'lossless: the Avro serde drops unknown fields',
     breaks: 'a value is written whole',
-    file: 'packages/schema-registry/src/avro/values.ts',
+    file: 'packages/libraries/schema-registry/src/avro/values.ts',
     edits: [['if (names !== undefined) {', 'if (false) {']],
-    killedBy: { file: 'packages/schema-registry/test/avro.test.ts', title: 'a field that the schema lacks is rejected' }
+    killedBy: {
+      file: 'packages/libraries/schema-registry/test/avro.test.ts',
+      title: 'a field that the schema lacks is rejected'
+    }
   },
   {
     name: "lossless: a reader's schema is registered",
     breaks: 'a consumer never changes what producers write',
-    file: 'packages/schema-registry/src/schema-serde.ts',
+    file: 'packages/libraries/schema-registry/src/schema-serde.ts',
     edits: [['error.errorCode === SUBJECT_NOT_FOUND', 'isAbsence(error.errorCode)']],
     killedBy: {
-      file: 'packages/registry-server/test/first-send.slow.test.ts',
+      file: 'packages/services/registry-server/test/first-send.slow.test.ts',
       title: "a reader's schema does not become the latest version"
     }
   },
   {
     name: 'REST proxy: an Avro map starts with 16 buckets',
     breaks: "the bytes and partitions of Confluent's proxy",
-    file: 'packages/schema-registry/src/avro/confluent-json.ts',
+    file: 'packages/libraries/schema-registry/src/avro/confluent-json.ts',
     edits: [['hashTableSize(entries.length, 1)', 'hashTableSize(entries.length)']],
     killedBy: {
-      file: 'packages/rest-server/test/confluent/stored-bytes.test.ts',
+      file: 'packages/services/rest-server/test/confluent/stored-bytes.test.ts',
       title: 'match.confluent stores the bytes that Confluent stored'
     }
   },
   {
     name: 'the REST proxy drops unknown Avro fields by default',
     breaks: 'input is stored whole or refused',
-    file: 'packages/schema-registry/src/avro/json.ts',
+    file: 'packages/libraries/schema-registry/src/avro/json.ts',
     edits: [['!origin.isDefault && !this.#traits.dropsUnknownFields', 'false']],
     killedBy: {
-      file: 'test/rest/match-confluent.slow.test.ts',
+      file: 'test/http/match-confluent.slow.test.ts',
       title: 'input that would lose data is accepted only with match.confluent'
     }
   },
   {
     name: 'registry: an Avro definition is repeated with other content',
     breaks: 'the meaning of a stored schema',
-    file: 'packages/schema-registry/src/avro/model.ts',
+    file: 'packages/libraries/schema-registry/src/avro/model.ts',
     edits: [[' || ownText(earlier, BARE) !== ownText(named, BARE)', '']],
-    killedBy: { file: 'packages/registry-server/test/matching.test.ts', title: 'a definition may not be repeated' }
+    killedBy: {
+      file: 'packages/services/registry-server/test/matching.test.ts',
+      title: 'a definition may not be repeated'
+    }
   },
   {
     name: 'REST proxy: a branch that does not fit adds its defaults',
     breaks: "the bytes and partitions of Confluent's proxy",
-    file: 'packages/schema-registry/src/json-schema/confluent-json.ts',
+    file: 'packages/libraries/schema-registry/src/json-schema/confluent-json.ts',
     edits: [[' || (isBranch && !this.#fits(schema, value))', '']],
     killedBy: {
-      file: 'packages/rest-server/test/confluent/stored-bytes.test.ts',
+      file: 'packages/services/rest-server/test/confluent/stored-bytes.test.ts',
       title: 'match.confluent stores the bytes that Confluent stored'
     }
   },
   {
     name: 'REST proxy: integer names lose their order',
     breaks: "the bytes and partitions of Confluent's proxy",
-    file: 'packages/schema-registry/src/ordered-json.ts',
+    file: 'packages/libraries/schema-registry/src/ordered-json.ts',
     edits: [['new Proxy(object, { ownKeys: () => names })', 'object']],
     killedBy: {
-      file: 'packages/rest-server/test/confluent/stored-bytes.test.ts',
+      file: 'packages/services/rest-server/test/confluent/stored-bytes.test.ts',
       title: 'match.confluent stores the bytes that Confluent stored'
     }
   },
   {
     name: 'registry: a Protobuf package may not have a dash',
     breaks: 'a migration changes nothing silently',
-    file: 'packages/schema-registry/src/protobuf/parser.ts',
+    file: 'packages/libraries/schema-registry/src/protobuf/parser.ts',
     edits: [["/^[\\w.-]+$/, 'a name'", "/^[\\w.]+$/, 'a name'"]],
-    killedBy: { file: 'packages/registry-server/test/confluent.sim.ts', title: 'a package with a dash' }
+    killedBy: { file: 'packages/services/registry-server/test/confluent.sim.ts', title: 'a package with a dash' }
   }
 ]

@@ -1,11 +1,11 @@
-// Mutants of the journal in packages/storage.
+// Mutants of the journal in packages/node/storage.
 import type { Mutant } from '../mutant.ts'
 
-const file = 'packages/storage/test/recovery/journal.sim.ts'
+const file = 'packages/node/storage/test/recovery/journal.sim.ts'
 const MODEL = { killedBy: { file, title: 'a power cut loses no acknowledged record' }, simulation: file }
-const REPLAY = 'packages/storage/src/manager/journal-replay.ts'
-const JOURNAL = 'packages/storage/src/directory/journal.ts'
-const LOG = 'packages/storage/src/log/partition-log.ts'
+const REPLAY = 'packages/node/storage/src/manager/journal-replay.ts'
+const JOURNAL = 'packages/node/storage/src/directory/journal.ts'
+const LOG = 'packages/node/storage/src/log/partition-log.ts'
 
 export const storageJournalMutants: readonly Mutant[] = [
   {
@@ -49,7 +49,7 @@ export const storageJournalMutants: readonly Mutant[] = [
   {
     name: 'journal: the replay accepts a frame with a wrong checksum',
     breaks: 'O1',
-    file: 'packages/storage/src/directory/journal-format.ts',
+    file: 'packages/node/storage/src/directory/journal-format.ts',
     edits: [[' || file.readUInt32BE(at + 4) !== crc32c(file, start, end, salt)', '']],
     killedBy: { file, title: 'the blocks of an earlier journal' }
   },

@@ -2,71 +2,71 @@
 import type { Mutant } from '../mutant.ts'
 
 const breaks = 'final results equal those of a batch computation'
-const file = 'packages/streams/test/event-time/batch-equality.sim.ts'
+const file = 'packages/libraries/streams/test/event-time/batch-equality.sim.ts'
 const bySeeds = { breaks, simulation: file, killedBy: { file, title: 'windows and joins equal a batch computation' } }
 const byLimit = (title: string) => ({
   breaks,
-  killedBy: { file: 'packages/streams/test/event-time/limits.sim.ts', title }
+  killedBy: { file: 'packages/libraries/streams/test/event-time/limits.sim.ts', title }
 })
 
 export const streamsEventTimeMutants: readonly Mutant[] = [
   {
     name: 'event time: an operator ignores the watermark',
-    file: 'packages/streams/src/processor/observed-time.ts',
+    file: 'packages/libraries/streams/src/processor/observed-time.ts',
     edits: [['Math.min(this.#seen, watermark)', 'this.#seen']],
     ...bySeeds
   },
   {
     name: 'event time: a store expires ahead of the watermark',
-    file: 'packages/streams/src/state/store-time.ts',
+    file: 'packages/libraries/streams/src/state/store-time.ts',
     edits: [['limit ?? time, watermark)', 'limit ?? time)']],
     ...bySeeds
   },
   {
     name: 'event time: an input partition with lag does not hold the watermark back',
-    file: 'packages/streams/src/watermarks/marks.ts',
+    file: 'packages/libraries/streams/src/watermarks/marks.ts',
     edits: [['bounds.push(this.inExternal({ topic, partition }, { offset, time }))', 'void time']],
     ...bySeeds
   },
   {
     name: 'event time: the watermark does not wait for an earlier repartition',
-    file: 'packages/streams/src/watermarks/marks.ts',
+    file: 'packages/libraries/streams/src/watermarks/marks.ts',
     edits: [['links.filter((topic) => sources.has(topic)).map(', 'links.filter(() => false).map(']],
     ...bySeeds
   },
   {
     name: 'event time: a watermark applies before its offsets are read',
-    file: 'packages/streams/src/watermarks/marks.ts',
+    file: 'packages/libraries/streams/src/watermarks/marks.ts',
     edits: [['(ends[partition] ?? 0) <= offset', 'ends.length >= 0']],
     ...bySeeds
   },
   {
     name: 'event time: a session that ended exactly one gap ago has expired',
-    file: 'packages/streams/src/state/session-store.ts',
+    file: 'packages/libraries/streams/src/state/session-store.ts',
     edits: [['Math.max(search[1], this.#oldest)', 'Math.max(search[1], this.#oldest + 1)']],
     ...byLimit('a record exactly one gap after a session continues it')
   },
   {
     name: 'event time: a restoration drops the versions before the watermark',
-    file: 'packages/streams/src/state/versioned-store.ts',
+    file: 'packages/libraries/streams/src/state/versioned-store.ts',
     edits: [['this.#begin && !this.#restoresUnordered', 'this.#begin']],
     ...byLimit('a versioned table behind a repartition is restored with all its rows')
   },
   {
     name: 'event time: a table expires the version that a buffered record needs',
-    file: 'packages/streams/src/processor/stream-table-join.ts',
+    file: 'packages/libraries/streams/src/processor/stream-table-join.ts',
     edits: [['historyStart - 1 + graceMs', 'historyStart - 2 + graceMs']],
     ...byLimit('a buffered record is joined before its table version expires')
   },
   {
     name: 'event time: the last unmatched records wait for another record',
-    file: 'packages/streams/src/processor/stream-join.ts',
+    file: 'packages/libraries/streams/src/processor/stream-join.ts',
     edits: [['if (this.#time.streamTime === scannedTime) return', 'return']],
     ...byLimit('a left join reports the unmatched records at the end of a backlog')
   },
   {
     name: 'event time: a partition that is assigned again never learns its end offset',
-    file: 'packages/client/src/consumer/fetch/fetch-planner.ts',
+    file: 'packages/libraries/client/src/consumer/fetch/fetch-planner.ts',
     edits: [['if (state.highWatermark < 0)', 'if (false)']],
     ...byLimit('a consumer learns the end of an idle partition that is assigned again')
   }

@@ -1,9 +1,9 @@
-// Mutants of the join log, packages/streams/src/state/join.
+// Mutants of the join log, packages/libraries/streams/src/state/join.
 import type { Mutant } from '../mutant.ts'
 
-const STATE = 'packages/streams/src/state'
+const STATE = 'packages/libraries/streams/src/state'
 const breaks = 'A stream join finds every record of its window'
-const file = 'packages/streams/test/join/join-log.test.ts'
+const file = 'packages/libraries/streams/test/join/join-log.test.ts'
 const model = { file, title: 'a join store on disk equals a map of its changelog' }
 
 export const streamsJoinMutants: readonly Mutant[] = [

@@ -1,132 +1,132 @@
-// Mutants of packages/streams/src/thread.
+// Mutants of packages/libraries/streams/src/thread.
 import type { Mutant } from '../mutant.ts'
 
 export const streamsThreadMutants: readonly Mutant[] = [
   {
     name: 'a rewrite with an expired transactional id restarts its task',
     breaks: "Streams state survives a changelog's owner",
-    file: 'packages/streams/src/thread/record-collector.ts',
+    file: 'packages/libraries/streams/src/thread/record-collector.ts',
     edits: [['if (this.#isAbandoned) throw error', 'throw error']],
     killedBy: {
-      file: 'packages/streams/test/retention/owners.sim.ts',
+      file: 'packages/libraries/streams/test/retention/owners.sim.ts',
       title: 'a rewrite outlasts the expiry of its transactional id'
     }
   },
   {
     name: 'a transaction is repeated although its commit may have succeeded',
     breaks: 'G2',
-    file: 'packages/streams/src/thread/record-collector.ts',
+    file: 'packages/libraries/streams/src/thread/record-collector.ts',
     edits: [['this.#opened.isCommitRequested = true', '']],
     killedBy: {
-      file: 'packages/streams/test/thread/interruptions.sim.ts',
+      file: 'packages/libraries/streams/test/thread/interruptions.sim.ts',
       title: 'a transaction is not repeated if its id expires'
     }
   },
   {
     name: 'a suspension counts towards task.timeout.ms',
     breaks: 'X2',
-    file: 'packages/streams/src/thread/retry-timeout.ts',
+    file: 'packages/libraries/streams/src/thread/retry-timeout.ts',
     edits: [['firedMs - dueMs <= LATE_MS_MAX + blockMs', 'true']],
     killedBy: {
-      file: 'packages/streams/test/failures/suspension.sim.ts',
+      file: 'packages/libraries/streams/test/failures/suspension.sim.ts',
       title: 'the time for which a process is suspended'
     }
   },
   {
     name: 'restricted: a task starts silently after deleted records',
     breaks: 'the loss of unprocessed records of a repartition topic is reported',
-    file: 'packages/streams/src/thread/start-offsets.ts',
+    file: 'packages/libraries/streams/src/thread/start-offsets.ts',
     edits: [['onDeleted?.(committed)', 'void onDeleted']],
     killedBy: {
-      file: 'packages/streams/test/retention/repartitions.sim.ts',
+      file: 'packages/libraries/streams/test/retention/repartitions.sim.ts',
       title: 'records that expire from a repartition topic during a stop'
     }
   },
   {
     name: 'offsets: Streams does not commit where it started',
     breaks: 'G2',
-    file: 'packages/streams/src/thread/start-offsets.ts',
+    file: 'packages/libraries/streams/src/thread/start-offsets.ts',
     edits: [["offsetReset !== 'earliest' &&", 'false &&']],
     killedBy: {
-      file: 'packages/streams/test/upgrade/missing-offsets.sim.ts',
+      file: 'packages/libraries/streams/test/upgrade/missing-offsets.sim.ts',
       title: 'a source that starts at the end misses no record'
     }
   },
   {
     name: 'a table forgets how far its topic was compacted',
     breaks: 'A table has no deleted rows',
-    file: 'packages/streams/src/thread/missed-tombstones.ts',
+    file: 'packages/libraries/streams/src/thread/missed-tombstones.ts',
     edits: [['(isNew ? undefined : task.metadata.get(key)) ?? ', '']],
     killedBy: {
-      file: 'packages/streams/test/thread/missed-tombstones.sim.ts',
+      file: 'packages/libraries/streams/test/thread/missed-tombstones.sim.ts',
       title: 'a tombstone that was removed during a stop'
     }
   },
   {
     name: 'an expired transactional id is reported as a fault',
     breaks: 'Streams state survives a pause',
-    file: 'packages/streams/src/thread/record-collector.ts',
+    file: 'packages/libraries/streams/src/thread/record-collector.ts',
     edits: [['attempt === 1 && isIdExpired(error)', 'false']],
     killedBy: {
-      file: 'packages/streams/test/retention/changelogs.sim.ts',
+      file: 'packages/libraries/streams/test/retention/changelogs.sim.ts',
       title: 'an exactly-once application continues quietly after an idle month'
     },
-    simulation: 'packages/streams/test/retention/pauses.sim.ts'
+    simulation: 'packages/libraries/streams/test/retention/pauses.sim.ts'
   },
   {
     name: 'restricted: a running task skips deleted records silently',
     breaks: 'the loss of unprocessed records of a repartition topic is reported',
-    file: 'packages/streams/src/thread/stream-thread.ts',
+    file: 'packages/libraries/streams/src/thread/stream-thread.ts',
     edits: [['this.#losses.onOutOfRange(position)', 'true']],
     killedBy: {
-      file: 'packages/streams/test/retention/repartitions.sim.ts',
+      file: 'packages/libraries/streams/test/retention/repartitions.sim.ts',
       title: 'records that expire from a repartition topic ahead of a running task'
     }
   },
   {
     name: 'applications: a store on disk is written after a rejected commit',
     breaks: 'the disk is never ahead of Kafka',
-    file: 'packages/streams/src/thread/stream-thread.ts',
+    file: 'packages/libraries/streams/src/thread/stream-thread.ts',
     edits: [['if (isCommitted)\n', 'if (true)\n']],
     killedBy: {
-      file: 'packages/streams/test/failures/commits.sim.ts',
+      file: 'packages/libraries/streams/test/failures/commits.sim.ts',
       title: 'offsets that a rebalance refuses are committed later, and the store is written only then'
     }
   },
   {
     name: 'offsets: Streams does not renew them',
     breaks: 'G2',
-    file: 'packages/streams/src/thread/stream-thread.ts',
+    file: 'packages/libraries/streams/src/thread/stream-thread.ts',
     edits: [['this.#committed.set(key, -1)', '{}']],
     killedBy: {
-      file: 'packages/streams/test/upgrade/missing-offsets.sim.ts',
+      file: 'packages/libraries/streams/test/upgrade/missing-offsets.sim.ts',
       title: 'commits its offsets again every hour'
     }
   },
   {
     name: 'missing answers: a task restarts before its last commit',
     breaks: 'G2',
-    file: 'packages/streams/src/thread/stream-thread.ts',
+    file: 'packages/libraries/streams/src/thread/stream-thread.ts',
     edits: [['if (restart !== undefined) restart.offset = offset', '']],
     killedBy: {
-      file: 'packages/streams/test/failures/source-tables.sim.ts',
+      file: 'packages/libraries/streams/test/failures/source-tables.sim.ts',
       title: 'a task that restarts without offsets keeps the rows of'
     }
   },
   {
     name: 'missing answers: an empty source table starts at a committed offset',
     breaks: 'G2',
-    file: 'packages/streams/src/thread/stream-thread.ts',
+    file: 'packages/libraries/streams/src/thread/stream-thread.ts',
     edits: [['if (isEmptyTable &&', 'if (false &&']],
     killedBy: {
-      file: 'packages/streams/test/failures/source-tables.sim.ts',
+      file: 'packages/libraries/streams/test/failures/source-tables.sim.ts',
       title: 'a table that starts without offsets reads its topic from the beginning'
     }
   },
   {
     name: 'readers: tasks read a global store while it is rebuilt',
     breaks: "A reader has every key's last value",
-    file: 'packages/streams/src/thread/task-executor.ts',
+    file: 'packages/libraries/streams/src/thread/task-executor.ts',
     edits: [['if (this.#parts.global.isRebuilding) return false', '']],
     killedBy: {
       file: 'test/cluster/readers/streams.sim.ts',
@@ -136,29 +136,29 @@ export const streamsThreadMutants: readonly Mutant[] = [
   {
     name: 'a store on disk keeps its time when its offsets are rewound',
     breaks: 'Streams state survives a pause',
-    file: 'packages/streams/src/thread/thread-tasks.ts',
+    file: 'packages/libraries/streams/src/thread/thread-tasks.ts',
     edits: [['segmentedState(store)?.forgetCheckpointTime()', 'void store']],
     killedBy: {
-      file: 'packages/streams/test/retention/changelogs.sim.ts',
+      file: 'packages/libraries/streams/test/retention/changelogs.sim.ts',
       title: 'a store on disk recomputes old windows'
     },
-    simulation: 'packages/streams/test/retention/pauses.sim.ts'
+    simulation: 'packages/libraries/streams/test/retention/pauses.sim.ts'
   },
   {
     name: 'expired offsets are not reported',
     breaks: 'Streams state survives a pause',
-    file: 'packages/streams/src/thread/thread-tasks.ts',
+    file: 'packages/libraries/streams/src/thread/thread-tasks.ts',
     edits: [['if (!hasOffsets)', 'if (false)']],
     killedBy: {
-      file: 'packages/streams/test/upgrade/missing-offsets.sim.ts',
+      file: 'packages/libraries/streams/test/upgrade/missing-offsets.sim.ts',
       title: 'the refusal lists the repartition topics'
     },
-    simulation: 'packages/streams/test/retention/pauses.sim.ts'
+    simulation: 'packages/libraries/streams/test/retention/pauses.sim.ts'
   },
   {
     name: "readers: a checkpoint keeps the producer's outdated epoch",
     breaks: 'A clean election causes no rebuild',
-    file: 'packages/streams/src/thread/thread-tasks.ts',
+    file: 'packages/libraries/streams/src/thread/thread-tasks.ts',
     edits: [['.isEpochConfirmed = isSource', '.isEpochConfirmed = true']],
     killedBy: {
       file: 'test/cluster/readers/streams.sim.ts',
@@ -168,10 +168,10 @@ export const streamsThreadMutants: readonly Mutant[] = [
   {
     name: 'missing answers: a restarted source table is restored empty',
     breaks: 'G2',
-    file: 'packages/streams/src/thread/thread-tasks.ts',
+    file: 'packages/libraries/streams/src/thread/thread-tasks.ts',
     edits: [[' ?? restartOffsets.get(key)', '']],
     killedBy: {
-      file: 'packages/streams/test/failures/source-tables.sim.ts',
+      file: 'packages/libraries/streams/test/failures/source-tables.sim.ts',
       title: 'a task that restarts without offsets keeps the rows of'
     }
   }

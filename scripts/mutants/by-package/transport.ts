@@ -1,24 +1,24 @@
-// Mutants of packages/transport.
+// Mutants of packages/foundation/transport.
 import type { Mutant } from '../mutant.ts'
 
 export const transportMutants: readonly Mutant[] = [
   {
     name: 'load: a connection does not report its missing bytes',
     breaks: 'a large frame takes few wake-ups',
-    file: 'packages/transport/src/server-connection.ts',
+    file: 'packages/foundation/transport/src/server-connection.ts',
     edits: [['() => this.#reader.missingBytes', '() => 0']],
     killedBy: {
-      file: 'packages/transport/test/server-connection.test.ts',
+      file: 'packages/foundation/transport/test/server-connection.test.ts',
       title: 'how many bytes the current frame lacks'
     }
   },
   {
     name: 'access: a certificate without a principal keeps its connection',
     breaks: 'only valid credentials authenticate a client',
-    file: 'packages/transport/src/socket-server.ts',
+    file: 'packages/foundation/transport/src/socket-server.ts',
     edits: [["identity === 'unknown'", 'false']],
     killedBy: {
-      file: 'packages/transport/test/socket-server.test.ts',
+      file: 'packages/foundation/transport/test/socket-server.test.ts',
       title: 'closes a connection whose certificate maps to no principal'
     }
   }

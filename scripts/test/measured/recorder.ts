@@ -18,7 +18,7 @@ export interface Recording {
   readonly functions: Readonly<Record<string, readonly number[]>>
 }
 
-const SOURCE = /^packages\/[^/]+\/src\/(?!.*generated\/)/
+const SOURCE = /^packages\/[^/]+\/[^/]+\/src\/(?!.*generated\/)/
 const log = String(process.env.TEST_RECORDINGS)
 const session = new Session()
 let tests = new Map<string, number>()

@@ -11,7 +11,7 @@ import {
   type TopicPartition,
   topic
 } from '@odradek/client'
-import { defaultKind, startBroker, temporaryDir } from '../../interop/support/brokers.ts'
+import { defaultKind, startBroker, temporaryDir } from '../../support/brokers.ts'
 import { brokerOfSuite, withoutKafka } from '../broker-of-suite.ts'
 import { eventually } from '../eventually.ts'
 

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import type { Consumer, ConsumerAssignor, MemberAssignment, RebalanceProtocol } from '@odradek/client'
-import { defaultKind } from '../../interop/support/brokers.ts'
+import { defaultKind } from '../../support/brokers.ts'
 import { brokerOfSuite, withoutKafka } from '../broker-of-suite.ts'
 import { eventually } from '../eventually.ts'
 

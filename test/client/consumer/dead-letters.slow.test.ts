@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/client'
-import { startBroker } from '../../../packages/broker/test/support/test-broker.ts'
+import { startBroker } from '../../../packages/node/broker/test/support/test-broker.ts'
 
 const settings = {
   'group.share.min.heartbeat.interval.ms': '100',

@@ -15,14 +15,14 @@ import {
   string,
   topic
 } from '@odradek/client'
-import { runCommand } from '../../../packages/cli/test/support/transcripts.ts'
 import {
   type ClientProcess,
   type Environment,
   scenarios,
   Workplace
-} from '../../../packages/client/test/share/worker/share-worker-scenarios.ts'
-import { shortBrokerSessions, startBroker, temporaryDir } from '../../interop/support/brokers.ts'
+} from '../../../packages/libraries/client/test/share/worker/share-worker-scenarios.ts'
+import { runCommand } from '../../../packages/programs/cli/test/support/transcripts.ts'
+import { shortBrokerSessions, startBroker, temporaryDir } from '../../support/brokers.ts'
 import { brokerOfSuite, withoutKafka } from '../broker-of-suite.ts'
 import { eventually } from '../eventually.ts'
 

@@ -5,8 +5,8 @@ import { inspect } from 'node:util'
 import { ErrorCode } from '@odradek/protocol'
 import { sweepSeeds } from '@odradek/testkit'
 import { ClientConnection } from '@odradek/transport'
-import { BackupFixture } from '../../../packages/backup/test/support/backup-fixture.ts'
-import { calls } from '../../../packages/client/test/admin/calls.ts'
+import { calls } from '../../../packages/libraries/client/test/admin/calls.ts'
+import { BackupFixture } from '../../../packages/services/backup/test/support/backup-fixture.ts'
 
 const ROUTING = /^(ApiVersions|Metadata|FindCoordinator)/
 /** Entries that this broker has no reason to return. */

@@ -18,8 +18,8 @@ import {
 import { FaultProxy, type ProxyFault } from '@odradek/testkit/proxy'
 import type { World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
-import { type BrokerProcess, startBroker, temporaryDir } from '../../interop/support/brokers.ts'
-import { kafkaClassPath, toolchain } from '../../interop/support/toolchains.ts'
+import { type BrokerProcess, startBroker, temporaryDir } from '../../support/brokers.ts'
+import { kafkaClassPath, toolchain } from '../../support/toolchains.ts'
 
 const seed = Number(process.env.SEED ?? 1)
 const orders = topic('orders', { key: string(), value: string() })

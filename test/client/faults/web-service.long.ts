@@ -7,7 +7,7 @@ import { createServer } from 'node:http'
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as current from '@odradek/client'
-import { freePort, startBroker } from '../../interop/support/brokers.ts'
+import { freePort, startBroker } from '../../support/brokers.ts'
 
 type Phase = 'before' | 'outage' | 'after'
 let phase: Phase = 'before'
@@ -103,7 +103,11 @@ const service = await startService(current, 'current', bootstrapServers)
 const others: Service[] = []
 for (const checkout of process.argv.slice(2, 3))
   others.push(
-    await startService(await import(resolve(checkout, 'packages/client/src/index.ts')), 'other', bootstrapServers)
+    await startService(
+      await import(resolve(checkout, 'node_modules/@odradek/client/src/index.ts')),
+      'other',
+      bootstrapServers
+    )
   )
 const all = [service, ...others]
 const running = Promise.all([probe(`${service.url}/live`), probe(`${service.url}/ready`), ...all.map(load)])

@@ -12,7 +12,7 @@ import * as tls from 'node:tls'
 import original from 'kafkajs'
 import { startKafka } from 'odradek'
 import * as shim from 'odradek/kafkajs'
-import { eventually } from '../../../packages/connect/test/support/test-worker.ts'
+import { eventually } from '../../../packages/services/connect/test/support/test-worker.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'odradek-kafkajs-'))
 after(() => rmSync(folder, { recursive: true, force: true }))

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import ours, * as named from 'odradek/kafkajs'
-import { type BrokerProcess, freePort, startBroker } from '../../interop/support/brokers.ts'
+import { type BrokerProcess, freePort, startBroker } from '../../support/brokers.ts'
 import { connectionTimeout, implementations, type KafkaJS, original, setUp } from './kafkajs-support.ts'
 import { table } from './kafkajs-table.ts'
 

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import type * as real from 'kafkajs'
-import { type BrokerProcess, defaultKind, freePort, startBroker } from '../../interop/support/brokers.ts'
-import { kafkaClassPath, toolchain } from '../../interop/support/toolchains.ts'
+import { type BrokerProcess, defaultKind, freePort, startBroker } from '../../support/brokers.ts'
+import { kafkaClassPath, toolchain } from '../../support/toolchains.ts'
 import { eventually } from '../eventually.ts'
 import { implementations, type KafkaJS, original, setUp as setUpAt, text, unique, values } from './kafkajs-support.ts'
 

@@ -6,10 +6,10 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { isolated, missingForIsolation } from '../../conformance/isolation.ts'
-import { toolProject } from '../../interop/node/tool-project.ts'
-import { temporaryDir } from '../../interop/support/brokers.ts'
-import { sharedBuild } from '../../interop/support/shared-build.ts'
-import { repositoryRoot } from '../../interop/support/toolchains.ts'
+import { toolProject } from '../../package/tool-project.ts'
+import { temporaryDir } from '../../support/brokers.ts'
+import { sharedBuild } from '../../support/shared-build.ts'
+import { repositoryRoot } from '../../support/toolchains.ts'
 
 // Each tracer has its own installation, so that they need not agree on a version of the OpenTelemetry API.
 const tracers = [

@@ -3,7 +3,7 @@
 import { registerHooks } from 'node:module'
 import { devNull } from 'node:os'
 import { pathToFileURL } from 'node:url'
-import { awsProvidersFolder } from '../../interop/support/toolchains.ts'
+import { awsProvidersFolder } from '../../support/toolchains.ts'
 
 for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name]
 process.env.AWS_EC2_METADATA_DISABLED = 'true'

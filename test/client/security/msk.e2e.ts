@@ -14,9 +14,9 @@ import { promisify } from 'node:util'
 import { AwsCredentialsSource } from '@odradek/aws'
 import { Kafka } from '@odradek/client'
 import { createNodeWorld } from '@odradek/world/node'
-import { iamMechanism, iamOAuthMechanism } from '../../../packages/client/src/aws/msk.ts'
-import { freePort, temporaryDir } from '../../interop/support/brokers.ts'
-import { compiledJava, lightJava, mskClassPath, repositoryRoot, toolchain } from '../../interop/support/toolchains.ts'
+import { iamMechanism, iamOAuthMechanism } from '../../../packages/libraries/client/src/aws/msk.ts'
+import { freePort, temporaryDir } from '../../support/brokers.ts'
+import { compiledJava, lightJava, mskClassPath, repositoryRoot, toolchain } from '../../support/toolchains.ts'
 import { eventually } from '../eventually.ts'
 import { startBehindFront } from '../front.ts'
 
@@ -139,7 +139,7 @@ describe('brokers that require IAM', { timeout: 120_000 }, () => {
     Object.entries(all)
       .map(([name, value]) => `${prefix}${name}=${value}\n`)
       .join('')
-  const command = (name: string): string => join(repositoryRoot, `packages/cli/bin/${name}.mjs`)
+  const command = (name: string): string => join(repositoryRoot, `packages/programs/cli/bin/${name}.mjs`)
   let front: Awaited<ReturnType<typeof startBehindFront>>
   let lastKey = ''
 

@@ -10,8 +10,8 @@ import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { inspect, promisify } from 'node:util'
 import { Kafka, KafkaError, type KafkaOptions } from '@odradek/client'
-import { storePassword } from '../../interop/support/certificates.ts'
-import { repositoryRoot, toolchain } from '../../interop/support/toolchains.ts'
+import { storePassword } from '../../support/certificates.ts'
+import { repositoryRoot, toolchain } from '../../support/toolchains.ts'
 import { eventually } from '../eventually.ts'
 import { prepareCertificates, SESSION_MS, type SecureBroker, startSecureBroker, users } from '../secure-broker.ts'
 
@@ -341,9 +341,13 @@ for (const kind of ['apache', 'odradek'] as const)
           `  username="alice" password="${password}";`
         ].join('\n')
       const command = (name: string, ...args: string[]) =>
-        promisify(execFile)(process.execPath, [join(repositoryRoot, 'packages/cli/bin', `${name}.mjs`), ...args], {
-          timeout: 120_000
-        })
+        promisify(execFile)(
+          process.execPath,
+          [join(repositoryRoot, 'packages/programs/cli/bin', `${name}.mjs`), ...args],
+          {
+            timeout: 120_000
+          }
+        )
       const to = ['--bootstrap-server', secure.address('SASL_SSL'), '--command-config', path]
       writeFileSync(path, lines(users.alice))
       await command('kafka-topics', ...to, '--create', '--topic', 'by-command')

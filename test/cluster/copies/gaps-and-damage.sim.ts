@@ -8,8 +8,8 @@ import {
   PatternType,
   ResourceType
 } from '@odradek/protocol'
+import { tieredIncident } from '../../tiered/tiered-incident.ts'
 import { type Incident, incident } from '../incident.ts'
-import { tieredIncident } from '../tiered/tiered-incident.ts'
 
 const SMALL = { 'internal.segment.bytes': '400' }
 const COMPACTED = {

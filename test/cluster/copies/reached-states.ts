@@ -1,5 +1,5 @@
 // Tells a long sweep which states of a log's health it has never reached, so that its silence about them means nothing.
-import type { Health } from '../../../packages/storage/src/damage/health.ts'
+import type { Health } from '../../../packages/node/storage/src/damage/health.ts'
 import type { Incident } from '../incident.ts'
 
 const isLongSweep = process.env.SEEDS !== undefined || process.env.ODRADEK_TEST_SECONDS !== undefined

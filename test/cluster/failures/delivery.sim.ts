@@ -5,7 +5,7 @@ import { sweepSeeds } from '@odradek/testkit'
 import { SimBroker } from '@odradek/testkit/broker'
 import { SimClient } from '@odradek/testkit/client'
 import { partial } from '@odradek/testkit/partial'
-import { values } from '../../../packages/storage/test/support.ts'
+import { values } from '../../../packages/node/storage/test/support.ts'
 
 for (const fault of ['read', 'append', 'write', 'write and the next load'] as const)
   sweepSeeds(`a delayed record is delivered once after a failure of its ${fault}`, { seeds: 1 }, async (sim) => {

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '@odradek/protocol'
 import { partial } from '@odradek/testkit/partial'
-import { TestController } from '../../../packages/metadata/test/controller/support.ts'
-import { unregister } from '../../../packages/server/src/cores/drain.ts'
+import { TestController } from '../../../packages/node/metadata/test/controller/support.ts'
+import { unregister } from '../../../packages/programs/server/src/cores/drain.ts'
 
 test('a core counts as removed only when the metadata has neither its broker nor a partition on it', async () => {
   for (const [event, expected] of [

@@ -11,7 +11,7 @@ import type { SimNode, Simulation } from '@odradek/world/sim'
 import '@odradek/broker'
 import { BrokerServer } from '@odradek/broker'
 import { SimClient } from '@odradek/testkit/client'
-import { CLUSTER_ID, valuesOf } from '../../../packages/broker/test/support/test-broker.ts'
+import { CLUSTER_ID, valuesOf } from '../../../packages/node/broker/test/support/test-broker.ts'
 
 type Settings = Record<string, string>
 

@@ -3,11 +3,11 @@ import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { encodeBatch } from '@odradek/protocol'
 import { partial } from '@odradek/testkit/partial'
-import { checkChunk, chunkExtent, divide } from '../../../packages/broker/src/remote/read/chunk-layout.ts'
-import { restoreReplica } from '../../../packages/broker/src/remote/read/restore-replica.ts'
-import { resumeLeader } from '../../../packages/broker/src/remote/read/resume-leader.ts'
-import type { SegmentChunks } from '../../../packages/broker/src/remote/read/segment-chunks.ts'
-import { createSegment } from '../../../packages/remote/test/support.ts'
+import { checkChunk, chunkExtent, divide } from '../../../packages/node/broker/src/remote/read/chunk-layout.ts'
+import { restoreReplica } from '../../../packages/node/broker/src/remote/read/restore-replica.ts'
+import { resumeLeader } from '../../../packages/node/broker/src/remote/read/resume-leader.ts'
+import type { SegmentChunks } from '../../../packages/node/broker/src/remote/read/segment-chunks.ts'
+import { createSegment } from '../../../packages/node/remote/test/support.ts'
 
 const segment = createSegment(createPrng(1), { state: 'COPY_SEGMENT_FINISHED', sizeInBytes: 1_000 })
 /** Version 1, its checksum, and no producers. */

@@ -4,8 +4,8 @@
 import type { BrokerServer } from '@odradek/broker'
 import { ErrorCode } from '@odradek/protocol'
 import type { Simulation } from '@odradek/world/sim'
-import type { OffsetWaiter } from '../../../packages/broker/src/replica/offset-waiters.ts'
-import type { Partition } from '../../../packages/broker/src/replica/partition.ts'
+import type { OffsetWaiter } from '../../../packages/node/broker/src/replica/offset-waiters.ts'
+import type { Partition } from '../../../packages/node/broker/src/replica/partition.ts'
 
 const WAITS = [
   ['whenCommitted', 'leaveCommit', 'a write'],

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import type { Prng } from '@odradek/base'
 import { type Kafka, KafkaError, type Producer } from '@odradek/client'
 import { sleep, type World } from '@odradek/world'
-import type { CopyPlace } from '../../../packages/client/test/support/copiers.ts'
+import type { CopyPlace } from '../../../packages/libraries/client/test/support/copiers.ts'
 
 const TOPIC = 'requests'
 const PLANNED = new Error('planned')

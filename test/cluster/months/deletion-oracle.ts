@@ -6,7 +6,7 @@
 // - Such a replica shows no deleted or overwritten value, and has the marker of each transaction that it has (O4).
 import assert from 'node:assert/strict'
 import { CONFIG_RESOURCE_BROKER, CONFIG_RESOURCE_TOPIC, type MetadataImage } from '@odradek/metadata'
-import type { Partition } from '../../../packages/broker/src/replica/partition.ts'
+import type { Partition } from '../../../packages/node/broker/src/replica/partition.ts'
 import type { Registration } from '../log-oracle.ts'
 import type { SimCluster, SimServer } from '../sim-cluster.ts'
 import { type Entry, isVisible, Ledger, type Policy } from './ledger.ts'

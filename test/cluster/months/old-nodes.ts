@@ -9,7 +9,8 @@ import type { Release } from '../sim-cluster.ts'
 const { OLD_RELEASE, OLD_BROKERS = '2' } = process.env
 
 async function load(folder: string): Promise<Release> {
-  const from = (name: string) => import(pathToFileURL(resolve(folder, 'packages', name, 'src/index.ts')).href)
+  const from = (name: string) =>
+    import(pathToFileURL(resolve(folder, 'node_modules/@odradek', name, 'src/index.ts')).href)
   assert.ok(!isTooOldToMix((await from('base')).VERSION), `OLD_RELEASE must be ${OLDEST_MIXED_RELEASE} or later`)
   return {
     BrokerServer: (await from('broker')).BrokerServer,

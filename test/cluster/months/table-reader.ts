@@ -6,7 +6,7 @@ import { Kafka, string } from '@odradek/client'
 import { KafkaStreams, StreamsBuilder } from '@odradek/streams'
 import type { World } from '@odradek/world'
 import type { SimNode } from '@odradek/world/sim'
-import { LogBacking } from '../../../packages/connect/src/offsets/log-backing.ts'
+import { LogBacking } from '../../../packages/services/connect/src/offsets/log-backing.ts'
 import type { Scenario } from './scenario.ts'
 
 type Read = () => Iterable<readonly [string, unknown]>

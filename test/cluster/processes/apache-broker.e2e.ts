@@ -8,10 +8,10 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { VERSION } from '@odradek/base'
 import { Kafka, string, topic } from '@odradek/client'
-import { readExtensions } from '../../../packages/operations/src/cluster/extensions.ts'
+import { readExtensions } from '../../../packages/services/operations/src/cluster/extensions.ts'
 import { eventually } from '../../client/eventually.ts'
-import { ProcessCluster } from '../../interop/support/cluster.ts'
-import { kafkaClassPath, toolchain } from '../../interop/support/toolchains.ts'
+import { ProcessCluster } from '../../support/cluster.ts'
+import { kafkaClassPath, toolchain } from '../../support/toolchains.ts'
 
 test('brokers of Apache Kafka and Odradek form one cluster under a controller of Odradek', {
   timeout: 180_000

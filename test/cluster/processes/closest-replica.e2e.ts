@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { Kafka } from '@odradek/client'
-import { TestCluster } from '../../../packages/broker/test/support/test-cluster.ts'
-import { javaTools } from '../../interop/support/java-tools.ts'
-import { ToolRunner } from '../../interop/support/tool-runner.ts'
-import { compiledJava, toolchain } from '../../interop/support/toolchains.ts'
+import { TestCluster } from '../../../packages/node/broker/test/support/test-cluster.ts'
+import { javaTools } from '../../support/java-tools.ts'
+import { ToolRunner } from '../../support/tool-runner.ts'
+import { compiledJava, toolchain } from '../../support/toolchains.ts'
 
 const COUNT = 2_000
 

@@ -6,8 +6,8 @@ import { test } from 'node:test'
 import { Kafka } from '@odradek/client'
 import { eventually } from '@odradek/testkit'
 import { MachineDisk } from '../../../scripts/chaos/disks.ts'
-import { temporaryDir } from '../../interop/support/brokers.ts'
-import { ProcessCluster } from '../../interop/support/cluster.ts'
+import { temporaryDir } from '../../support/brokers.ts'
+import { ProcessCluster } from '../../support/cluster.ts'
 
 const PARTITIONS = [0, 1, 2]
 /** Only these waits differ from the defaults. */

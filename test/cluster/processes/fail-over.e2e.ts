@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Admin, Kafka } from '@odradek/client'
-import { shortBrokerSessions } from '../../interop/support/brokers.ts'
-import { ProcessCluster } from '../../interop/support/cluster.ts'
-import { SequenceLoad } from '../../interop/support/sequence-load.ts'
-import { compiledJava, toolchain } from '../../interop/support/toolchains.ts'
+import { shortBrokerSessions } from '../../support/brokers.ts'
+import { ProcessCluster } from '../../support/cluster.ts'
+import { SequenceLoad } from '../../support/sequence-load.ts'
+import { compiledJava, toolchain } from '../../support/toolchains.ts'
 
 test('leaders and the active controller are killed under an acks=all load, and no record is lost', {
   timeout: 300_000

@@ -8,9 +8,9 @@ import { Kafka, string, topic } from '@odradek/client'
 import { loadBrokerConfig } from '@odradek/config'
 import { formatStorage } from '@odradek/metadata'
 import { createMemoryDisk, createNodeWorld } from '@odradek/world/node'
-import { interopClusterId } from '../../interop/support/brokers.ts'
-import { ProcessCluster } from '../../interop/support/cluster.ts'
-import { kafkaClassPath, toolchain, useKafka43 } from '../../interop/support/toolchains.ts'
+import { interopClusterId } from '../../support/brokers.ts'
+import { ProcessCluster } from '../../support/cluster.ts'
+import { kafkaClassPath, toolchain, useKafka43 } from '../../support/toolchains.ts'
 
 // Our brokers must also work under a controller of 4.3. The other mixed clusters in this folder have 4.4.
 useKafka43()

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/client'
 import { eventually } from '@odradek/testkit'
-import { ProcessCluster } from '../../interop/support/cluster.ts'
-import { runProcess } from '../../interop/support/java-tools.ts'
-import { kafkaClassPath, repositoryRoot, toolchain } from '../../interop/support/toolchains.ts'
+import { ProcessCluster } from '../../support/cluster.ts'
+import { runProcess } from '../../support/java-tools.ts'
+import { kafkaClassPath, repositoryRoot, toolchain } from '../../support/toolchains.ts'
 
 test('a killed broker is healed onto one of Apache Kafka, and the events explain why', {
   timeout: 180_000

@@ -9,8 +9,8 @@ import { decodeRecords, iterateBatches } from '@odradek/protocol'
 import { Kafka } from '@odradek/queue'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { eventually } from '../../client/eventually.ts'
-import { ProcessCluster } from '../../interop/support/cluster.ts'
-import { kafkaClassPath, toolchain } from '../../interop/support/toolchains.ts'
+import { ProcessCluster } from '../../support/cluster.ts'
+import { kafkaClassPath, toolchain } from '../../support/toolchains.ts'
 
 const WAIT_MS = 90_000
 

@@ -8,9 +8,9 @@ import { type TestContext, test } from 'node:test'
 import { eventually } from '@odradek/testkit'
 import { freePortWithQuorum } from '@odradek/testkit/ports'
 import { Kafka, startKafka } from 'odradek'
-import { temporaryDir } from '../../interop/support/brokers.ts'
 import { extractRelease, hasCommit } from '../../release/previous/overlay.ts'
 import { ROOT } from '../../release/releases.ts'
+import { temporaryDir } from '../../support/brokers.ts'
 
 const COMMIT = '35c2bcc13'
 const WAIT_MS = 90_000
@@ -30,7 +30,10 @@ function unpackOldRelease(): string {
 }
 
 function runOdradek(t: TestContext, checkout: string, args: readonly string[]) {
-  const child = spawn(process.execPath, [join(checkout, 'packages/odradek/bin/odradek.mjs'), ...args])
+  const child = spawn(process.execPath, [
+    join(checkout, checkout === ROOT ? 'node_modules/odradek' : 'packages/odradek', 'bin/odradek.mjs'),
+    ...args
+  ])
   t.after(() => child.kill('SIGKILL'))
   let output = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text))

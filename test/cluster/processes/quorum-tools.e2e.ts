@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { Kafka } from '@odradek/client'
-import { runCommand } from '../../../packages/cli/test/support/transcripts.ts'
+import { runCommand } from '../../../packages/programs/cli/test/support/transcripts.ts'
 import { eventually } from '../../client/eventually.ts'
-import { Controllers } from '../../interop/support/controllers.ts'
-import { javaTools, type ToolResult } from '../../interop/support/java-tools.ts'
-import { ToolRunner } from '../../interop/support/tool-runner.ts'
-import { compiledJava, toolchain } from '../../interop/support/toolchains.ts'
+import { Controllers } from '../../support/controllers.ts'
+import { javaTools, type ToolResult } from '../../support/java-tools.ts'
+import { ToolRunner } from '../../support/tool-runner.ts'
+import { compiledJava, toolchain } from '../../support/toolchains.ts'
 
 const TIME_MS = 60_000
 

@@ -7,12 +7,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, test } from 'node:test'
 import { type Admin, Kafka } from '@odradek/client'
-import { TestCluster } from '../../../packages/broker/test/support/test-cluster.ts'
-import { runCommand } from '../../../packages/cli/test/support/transcripts.ts'
+import { TestCluster } from '../../../packages/node/broker/test/support/test-cluster.ts'
+import { runCommand } from '../../../packages/programs/cli/test/support/transcripts.ts'
 import { eventually } from '../../client/eventually.ts'
-import { javaTools } from '../../interop/support/java-tools.ts'
-import { ToolRunner } from '../../interop/support/tool-runner.ts'
-import { compiledJava, toolchain } from '../../interop/support/toolchains.ts'
+import { javaTools } from '../../support/java-tools.ts'
+import { ToolRunner } from '../../support/tool-runner.ts'
+import { compiledJava, toolchain } from '../../support/toolchains.ts'
 
 const BYTES = 6_000_000
 const RATE = 1_500_000

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Admin, Kafka } from '@odradek/client'
-import { ProcessCluster } from '../../interop/support/cluster.ts'
-import { SequenceLoad } from '../../interop/support/sequence-load.ts'
-import { compiledJava, toolchain } from '../../interop/support/toolchains.ts'
+import { ProcessCluster } from '../../support/cluster.ts'
+import { SequenceLoad } from '../../support/sequence-load.ts'
+import { compiledJava, toolchain } from '../../support/toolchains.ts'
 
 const TOPIC = 'sequence'
 

@@ -7,7 +7,7 @@ import { string } from '@odradek/client'
 import { KafkaStreams, StreamsBuilder } from '@odradek/streams'
 import { simulate } from '@odradek/testkit'
 import { CALM } from '@odradek/testkit/cluster'
-import { LogBacking } from '../../../packages/connect/src/offsets/log-backing.ts'
+import { LogBacking } from '../../../packages/services/connect/src/offsets/log-backing.ts'
 import { range, Topic } from './topic.ts'
 
 const NAME = 'app-s-changelog'

@@ -1,4 +1,4 @@
-// A topic policy for simulated brokers, which cannot load Apache Kafka's policy classes. test/interop/java/TopicPolicy.java
+// A topic policy for simulated brokers, which cannot load Apache Kafka's policy classes. test/support/java/TopicPolicy.java
 // has the same rules. A request that violates them gets an unknown setting on its way to the broker. The broker therefore
 // reports a missing permission or an existing topic first, as Apache Kafka does, and its refusal of that setting becomes
 // POLICY_VIOLATION on the way back.

@@ -11,7 +11,7 @@ import { listNodes, type Release, type Scenario } from './scenario.ts'
 import { drawSequence } from './sequences.ts'
 
 async function loadRelease(folder: string): Promise<Release> {
-  const load = (name: string) => import(resolve(folder, 'packages', name, 'src/index.ts'))
+  const load = (name: string) => import(resolve(folder, 'node_modules/@odradek', name, 'src/index.ts'))
   return { ...(await load('broker')), ...(await load('config')) }
 }
 

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import type { Metric } from '@odradek/connect'
 import { Goldens } from '@odradek/testkit'
-import { StandaloneHerder } from '../../../packages/connect/src/herder/standalone.ts'
-import { scenario as workerScenario } from '../../../packages/connect/test/worker/bench.ts'
-import { scenario as mirrorScenario } from '../../../packages/mirror/test/flow.ts'
-import { toFamilies } from '../../../packages/server/src/connect/metrics-listener.ts'
+import { toFamilies } from '../../../packages/programs/server/src/connect/metrics-listener.ts'
+import { StandaloneHerder } from '../../../packages/services/connect/src/herder/standalone.ts'
+import { scenario as workerScenario } from '../../../packages/services/connect/test/worker/bench.ts'
+import { scenario as mirrorScenario } from '../../../packages/services/mirror/test/flow.ts'
 
 interface Recorded {
   readonly name: string

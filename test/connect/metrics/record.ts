@@ -9,8 +9,8 @@ import { join } from 'node:path'
 import { Kafka } from '@odradek/client'
 import { eventually } from '@odradek/testkit'
 import { startKafka } from 'odradek'
-import { freePort } from '../../interop/support/brokers.ts'
-import { connectClassPath, jmxExporterJar, lightJava } from '../../interop/support/toolchains.ts'
+import { freePort } from '../../support/brokers.ts'
+import { connectClassPath, jmxExporterJar, lightJava } from '../../support/toolchains.ts'
 
 const WAIT_MS = 120_000
 const RECORDED = /^kafka_connect_(connector|coordinator_assigned|mirror|sink|source|task|worker)|_records_lag$/

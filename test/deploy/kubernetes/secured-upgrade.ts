@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { LibrdkafkaLoad } from '../../hosts/programs.ts'
+import { LibrdkafkaLoad } from '../hosts/programs.ts'
 import { SERVICE } from './kubelet.ts'
 import { type Release, WAIT } from './release.ts'
 

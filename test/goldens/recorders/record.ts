@@ -8,8 +8,8 @@ import { delimiter, dirname, join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { gunzipSync, gzipSync } from 'node:zlib'
-import { withHelpOutline } from '../../../packages/cli/test/support/help-outline.ts'
-import { recordersClassPath } from '../../interop/support/toolchains.ts'
+import { withHelpOutline } from '../../../packages/programs/cli/test/support/help-outline.ts'
+import { recordersClassPath } from '../../support/toolchains.ts'
 
 const here = import.meta.dirname
 const { values, positionals } = parseArgs({

@@ -42,7 +42,7 @@ test('the gate runs the test of every mutant with all its seeds', () => {
 test('the gate runs all of a quick test, a check of the house or a release, and a file that has not been measured', () => {
   const cost = { seconds: 200, tests: { a: 100, b: 100 } }
   const measured = [
-    'packages/base/test/quick.test.ts',
+    'packages/foundation/base/test/quick.test.ts',
     'test/house/a.slow.test.ts',
     'test/release/a.sim.ts',
     'test/measured.sim.ts'
@@ -52,10 +52,18 @@ test('the gate runs all of a quick test, a check of the house or a release, and 
 })
 
 test('the gate omits only the listed tests of an end-to-end file', () => {
-  const parts = planGate(['test/iceberg/command.e2e.ts', 'test/queue/apache.e2e.ts'], readCosts())
+  const parts = planGate(
+    ['packages/plugins/iceberg/test/integration/command.e2e.ts', 'test/queue/apache.e2e.ts'],
+    readCosts()
+  )
   assert.deepEqual(
     [...parts].map(([file, { omittedTitles }]) => [file, omittedTitles]),
-    [['test/iceberg/command.e2e.ts', FULL_SUITE_TITLES['test/iceberg/command.e2e.ts']]]
+    [
+      [
+        'packages/plugins/iceberg/test/integration/command.e2e.ts',
+        FULL_SUITE_TITLES['packages/plugins/iceberg/test/integration/command.e2e.ts']
+      ]
+    ]
   )
 })
 

@@ -10,7 +10,7 @@ import { root } from '../../../scripts/test/test-files.ts'
 
 const url = (path: string): string => JSON.stringify(import.meta.resolve(`../../../${path}`))
 
-const SCENARIOS = `import { sweepSeeds } from ${url('packages/testkit/src/simulation/sweep.ts')}
+const SCENARIOS = `import { sweepSeeds } from ${url('packages/foundation/testkit/src/simulation/sweep.ts')}
   sweepSeeds('sweep', { seeds: 3 }, async (_, seed) => { if (seed === 3) throw new Error('planted') })
   describe('suite', () => test('a > b (1)', () => { throw new Error('planted') }))`
 
@@ -28,11 +28,11 @@ const SOURCES = {
   'empty-suite': "describe('has no tests', () => {})",
   scenarios: SCENARIOS,
   'same-titles': SCENARIOS,
-  calling: `import { parseSeeds } from ${url('packages/testkit/src/simulation/sweep.ts')}
+  calling: `import { parseSeeds } from ${url('packages/foundation/testkit/src/simulation/sweep.ts')}
     test('calls', (t) => t.test('subtest', () => parseSeeds('')))`,
-  'calling-again': `import { parseSeeds } from ${url('packages/testkit/src/simulation/sweep.ts')}
+  'calling-again': `import { parseSeeds } from ${url('packages/foundation/testkit/src/simulation/sweep.ts')}
     test('calls again', () => parseSeeds(''))`,
-  loading: `import { parseSeeds } from ${url('packages/testkit/src/simulation/sweep.ts')}
+  loading: `import { parseSeeds } from ${url('packages/foundation/testkit/src/simulation/sweep.ts')}
     parseSeeds('')
     test('only loads', () => {})`
 }
@@ -113,9 +113,9 @@ test('a recording has the tests of one file, and the functions that they have ca
   assert.deepEqual(
     lines.map((line): Recording => JSON.parse(line)).map(({ tests, functions }) => [tests, functions].map(Object.keys)),
     [
-      [['calls'], ['packages/testkit/src/simulation/sweep.ts']],
+      [['calls'], ['packages/foundation/testkit/src/simulation/sweep.ts']],
       [['only loads'], []],
-      [['calls again'], ['packages/testkit/src/simulation/sweep.ts']]
+      [['calls again'], ['packages/foundation/testkit/src/simulation/sweep.ts']]
     ]
   )
 })

@@ -71,7 +71,7 @@ test('an edit of a test invalidates that test and the gate, and an edit of its s
 test('an edit of a document, the version or a release repeats only the tests that read it', (t) => {
   const { open, write } = createCheckout(t)
   const tests = {
-    'test/plain.e2e.ts': "// See docs/guide.md.\nimport '../packages/base/src/version.ts'",
+    'test/plain.e2e.ts': "// See docs/guide.md.\nimport '../packages/foundation/base/src/version.ts'",
     'test/guide.e2e.ts': "import './support/follow.ts'",
     'test/spawning.e2e.ts': "spawn(join(root, 'scripts/copy.mjs'))",
     'test/version.e2e.ts': 'assert.equal(printed, VERSION)',
@@ -84,7 +84,7 @@ test('an edit of a document, the version or a release repeats only the tests tha
   const manifest = (version: string, dependency: string) =>
     JSON.stringify({ version, dependencies: { ws: dependency } }, undefined, 2)
   write('package.json', manifest('0.1.0', '0.1.0'))
-  write('packages/base/src/version.ts', "export const VERSION = '0.1.0'")
+  write('packages/foundation/base/src/version.ts', "export const VERSION = '0.1.0'")
 
   const always = ['test/house/any.e2e.ts', 'lint']
   const names = [...Object.keys(tests), ...always]
@@ -92,9 +92,13 @@ test('an edit of a document, the version or a release repeats only the tests tha
     ['CHANGELOG.md', 'A sentence.', ['test/guide.e2e.ts', 'test/spawning.e2e.ts']],
     ['test/release/fixtures/a/log', '1', ['test/fixture.e2e.ts']],
     ['package.json', manifest('0.10.0', '0.1.0'), ['test/version.e2e.ts', 'test/gate.test.ts']],
-    ['packages/base/src/version.ts', "export const VERSION = '0.10.0'", ['test/version.e2e.ts', 'test/gate.test.ts']],
+    [
+      'packages/foundation/base/src/version.ts',
+      "export const VERSION = '0.10.0'",
+      ['test/version.e2e.ts', 'test/gate.test.ts']
+    ],
     ['package.json', manifest('0.10.0', '0.10.0'), Object.keys(tests)],
-    ['packages/base/src/version.ts', "export const VERSION = '0.10.0' + 1", Object.keys(tests)]
+    ['packages/foundation/base/src/version.ts', "export const VERSION = '0.10.0' + 1", Object.keys(tests)]
   ] as const) {
     open().record(names, 'passed')
     write(file, text)

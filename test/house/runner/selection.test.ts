@@ -10,13 +10,15 @@ import { findTestFiles, root } from '../../../scripts/test/test-files.ts'
 import { FULL_SUITE_ONLY, GATE_END_TO_END } from '../../../scripts/test/tiers.ts'
 
 const allFiles = findTestFiles()
-const testMap = new Map([['packages/coordinator/src/offsets/bulk-deletions.ts', ['test/cluster/replication.sim.ts']]])
+const testMap = new Map([
+  ['packages/node/coordinator/src/offsets/bulk-deletions.ts', ['test/cluster/replication.sim.ts']]
+])
 const select = (...args: string[]) => selectTests(args, { allFiles, isCi: false, testMap })
 const missingFrom = (files: readonly string[], expected: readonly string[]) =>
   expected.filter((file) => !files.includes(file))
 
 test('every test file and every source file belongs to an area', () => {
-  const others = globSync(['packages/*/src/**/*.ts', '{packages/*/test,test}/**/*.long.ts'], { cwd: root })
+  const others = globSync(['packages/*/*/src/**/*.ts', '{packages/*/*/test,test}/**/*.long.ts'], { cwd: root })
   assert.deepEqual(
     [...allFiles, ...others].filter((file) => findArea(file) === undefined),
     []
@@ -41,10 +43,14 @@ test('CI runs the gate, which includes the quick tests and every simulation that
 })
 
 for (const [source, area, distantTest] of [
-  ['packages/client/src/share/worker/worker.ts', 'queue', 'test/queue/apache.e2e.ts'],
-  ['./packages/backup/src/index.ts', 'backup', 'test/backup/commands.e2e.ts'],
-  [`${root}/packages/connect-postgres/src/database.ts`, 'cdc', 'test/connect/postgres/debezium.e2e.ts'],
-  ['packages/operations/src/live/subscription.ts', 'http', 'test/rest/service.e2e.ts'],
+  ['packages/libraries/client/src/share/worker/worker.ts', 'queue', 'test/queue/apache.e2e.ts'],
+  ['./packages/services/backup/src/index.ts', 'backup', 'test/backup/commands.e2e.ts'],
+  [
+    `${root}/packages/plugins/connect-postgres/src/database.ts`,
+    'cdc',
+    'packages/plugins/connect-postgres/test/integration/debezium.e2e.ts'
+  ],
+  ['packages/services/operations/src/live/subscription.ts', 'http', 'test/http/service.e2e.ts'],
   ['deploy/helm/odradek/values.yaml', 'deploy', 'test/deploy/shipped.e2e.ts']
 ]) {
   test(`a source file of the area ${area} that is not in the map selects the whole area`, () => {
@@ -54,8 +60,8 @@ for (const [source, area, distantTest] of [
 }
 
 test('a source file in the map selects its tests, those that import it, and new tests in its folder', () => {
-  const source = 'packages/broker/src/lifecycle/isolation-rules.ts'
-  const measured = 'packages/broker/test/lifecycle/listeners.test.ts'
+  const source = 'packages/node/broker/src/lifecycle/isolation-rules.ts'
+  const measured = 'packages/node/broker/test/lifecycle/listeners.test.ts'
   const { files, nearest } = selectTests([source], {
     allFiles,
     isCi: false,
@@ -66,17 +72,17 @@ test('a source file in the map selects its tests, those that import it, and new 
   })
   assert.deepEqual(files, nearest)
   const expected = [
-    'packages/broker/test/lifecycle/isolation-rules.test.ts',
-    'packages/broker/test/lifecycle/start-steps.sim.ts',
+    'packages/node/broker/test/lifecycle/isolation-rules.test.ts',
+    'packages/node/broker/test/lifecycle/start-steps.sim.ts',
     'test/cluster/replication.sim.ts'
   ]
   assert.deepEqual(missingFrom(files, expected), [])
-  assert.deepEqual(missingFrom(files, [measured, 'packages/broker/test/replica/leading.test.ts']).length, 2)
+  assert.deepEqual(missingFrom(files, [measured, 'packages/node/broker/test/replica/leading.test.ts']).length, 2)
   assert.deepEqual(select('storage').nearest, [])
 })
 
 test('a source file selects the tests that kill its mutants, even if the map omits them', () => {
-  const source = 'packages/broker/src/handlers/44-incremental-alter-configs.ts'
+  const source = 'packages/node/broker/src/handlers/44-incremental-alter-configs.ts'
   const killers = allMutants.filter(({ file }) => file === source).map(({ killedBy }) => killedBy.file)
   const { nearest } = selectTests([source], { allFiles, isCi: false, testMap: new Map([[source, []]]) })
   assert.ok(killers.length > 0)
@@ -85,10 +91,14 @@ test('a source file selects the tests that kill its mutants, even if the map omi
 
 test('a source file that is not in the map starts with the tests that import it, and those of its importers', () => {
   assert.ok(
-    select('packages/world/src/node/tls/tls-server.ts').nearest.includes('packages/world/test/node/tls-server.test.ts')
+    select('packages/foundation/world/src/node/tls/tls-server.ts').nearest.includes(
+      'packages/foundation/world/test/node/tls-server.test.ts'
+    )
   )
   assert.ok(select('scripts/test/areas.ts').nearest.includes('test/house/runner/selection.test.ts'))
-  assert.ok(select('packages/coordinator/src/offsets/delete.ts').nearest.includes('test/cluster/replication.sim.ts'))
+  assert.ok(
+    select('packages/node/coordinator/src/offsets/delete.ts').nearest.includes('test/cluster/replication.sim.ts')
+  )
 })
 
 test('long batches start first, but the nearest tests start with the cheapest', () => {
@@ -99,8 +109,8 @@ test('long batches start first, but the nearest tests start with the cheapest', 
 })
 
 test("the tests of a source file's own folder run before cheaper ones", () => {
-  const folder = 'packages/broker/test/lifecycle'
-  const source = 'packages/broker/src/lifecycle/isolation-rules.ts'
+  const folder = 'packages/node/broker/test/lifecycle'
+  const source = 'packages/node/broker/src/lifecycle/isolation-rules.ts'
   const distant = 'test/cluster/replication.sim.ts'
   const { nearest, neighbours } = selectTests([source], {
     allFiles,

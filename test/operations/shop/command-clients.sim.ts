@@ -1,8 +1,14 @@
 // What the commands that produce and consume write, read and commit, also when they are refused or interrupted.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { denying, JOBS, refusing, SILENT_FETCHES, TILL } from '../../../packages/operations/test/support/setups.ts'
-import { assertChanges, attempt, type Setup, Shop } from '../../../packages/operations/test/support/shop.ts'
+import {
+  denying,
+  JOBS,
+  refusing,
+  SILENT_FETCHES,
+  TILL
+} from '../../../packages/services/operations/test/support/setups.ts'
+import { assertChanges, attempt, type Setup, Shop } from '../../../packages/services/operations/test/support/shop.ts'
 import { useCommands } from './commands.ts'
 
 const SETTINGS = 'client.id=file\nacks=1\nretries=0\ngroup.id=billing'

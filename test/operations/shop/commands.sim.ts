@@ -21,7 +21,7 @@ import {
   withAcls,
   withApplication,
   withHangingTransaction
-} from '../../../packages/operations/test/support/setups.ts'
+} from '../../../packages/services/operations/test/support/setups.ts'
 import {
   assertChanges,
   assertWholeOrStopped,
@@ -29,7 +29,7 @@ import {
   type Setup,
   Shop,
   START_MS
-} from '../../../packages/operations/test/support/shop.ts'
+} from '../../../packages/services/operations/test/support/shop.ts'
 import { useCommands } from './commands.ts'
 
 const ORDERS = { topic: 'orders', partition: 0, offset: 5, replicas: [2, 3] }

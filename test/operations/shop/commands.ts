@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, beforeEach, type TestContext } from 'node:test'
 import type { ToolIo } from '@odradek/cli/tool'
-import { memoryIo } from '../../../packages/cli/test/support/memory-io.ts'
-import { main } from '../../../packages/odradek/src/main.ts'
-import { type Result, type Shop, START_MS } from '../../../packages/operations/test/support/shop.ts'
+import { memoryIo } from '../../../packages/programs/cli/test/support/memory-io.ts'
+import { main } from '../../../packages/programs/odradek/src/main.ts'
+import { type Result, type Shop, START_MS } from '../../../packages/services/operations/test/support/shop.ts'
 
 /**
  * Writes `files` to the folder in which the commands of this test file run. Returns the function that makes the work
@@ -41,7 +41,8 @@ async function runCommand(line: string, shop: Shop, ownIo: Partial<ToolIo> & { c
   }
 
   const [broker] = shop.cluster.brokers
-  const run = command === 'odradek' ? main : (await import(`../../../packages/cli/src/commands/${command}.ts`)).main
+  const run =
+    command === 'odradek' ? main : (await import(`../../../packages/programs/cli/src/commands/${command}.ts`)).main
   const code: number = await run(withBroker(command, args, broker), io)
 
   // These tools of Apache Kafka print their errors, and exit with 0.

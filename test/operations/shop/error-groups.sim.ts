@@ -1,9 +1,9 @@
 // Failed jobs by their error, in the command and in the console.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FAILED_JOBS, failingJobs } from '../../../packages/operations/test/support/setups.ts'
-import { Shop } from '../../../packages/operations/test/support/shop.ts'
-import { visit } from '../../restricted/routes/visit.ts'
+import { FAILED_JOBS, failingJobs } from '../../../packages/services/operations/test/support/setups.ts'
+import { Shop } from '../../../packages/services/operations/test/support/shop.ts'
+import { visit } from '../../security/restricted/routes/visit.ts'
 import { useCommands } from './commands.ts'
 
 const command = useCommands()

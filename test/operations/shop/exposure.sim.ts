@@ -1,10 +1,10 @@
 // What the commands report about credentials, and what they keep out of their output.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { memoryIo } from '../../../packages/cli/test/support/memory-io.ts'
-import { main } from '../../../packages/odradek/src/main.ts'
-import { USERS } from '../../../packages/operations/test/support/setups.ts'
-import { Shop } from '../../../packages/operations/test/support/shop.ts'
+import { memoryIo } from '../../../packages/programs/cli/test/support/memory-io.ts'
+import { main } from '../../../packages/programs/odradek/src/main.ts'
+import { USERS } from '../../../packages/services/operations/test/support/setups.ts'
+import { Shop } from '../../../packages/services/operations/test/support/shop.ts'
 import { useCommands } from './commands.ts'
 
 const command = useCommands()

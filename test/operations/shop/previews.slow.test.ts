@@ -7,9 +7,9 @@ import { test } from 'node:test'
 import { Console } from '@odradek/console'
 import { clientsOf, schemaClients } from '@odradek/server/console'
 import { Kafka, startKafka } from 'odradek'
-import { apiRoutes } from '../../../packages/console/src/api/api.ts'
-import { pageRoutes } from '../../../packages/console/src/pages/pages.ts'
-import { startWorker } from '../../../packages/console/test/support/worker.ts'
+import { apiRoutes } from '../../../packages/services/console/src/api/api.ts'
+import { pageRoutes } from '../../../packages/services/console/src/pages/pages.ts'
+import { startWorker } from '../../../packages/services/console/test/support/worker.ts'
 import {
   BILLING_MEMBER,
   BROKER_3_STOPPED,
@@ -22,8 +22,8 @@ import {
   withAcls,
   withOffsets,
   withTopics
-} from '../../../packages/operations/test/support/setups.ts'
-import { createRecords, type Setup, Shop } from '../../../packages/operations/test/support/shop.ts'
+} from '../../../packages/services/operations/test/support/setups.ts'
+import { createRecords, type Setup, Shop } from '../../../packages/services/operations/test/support/shop.ts'
 
 /** Sends `[GET] PATH [BODY]`, and returns the status with the page. */
 async function send(shown: Console, line: string): Promise<string> {

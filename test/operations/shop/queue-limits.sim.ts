@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Console } from '@odradek/console'
-import { FAILED_JOBS } from '../../../packages/operations/test/support/setups.ts'
-import { Shop } from '../../../packages/operations/test/support/shop.ts'
-import { visit } from '../../restricted/routes/visit.ts'
+import { FAILED_JOBS } from '../../../packages/services/operations/test/support/setups.ts'
+import { Shop } from '../../../packages/services/operations/test/support/shop.ts'
+import { visit } from '../../security/restricted/routes/visit.ts'
 import { useCommands } from './commands.ts'
 
 const command = useCommands()

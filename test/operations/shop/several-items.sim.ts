@@ -19,8 +19,8 @@ import {
   withHangingTransaction,
   withOffsets,
   withoutLeader
-} from '../../../packages/operations/test/support/setups.ts'
-import { assertChanges, attempt, type Setup, Shop } from '../../../packages/operations/test/support/shop.ts'
+} from '../../../packages/services/operations/test/support/setups.ts'
+import { assertChanges, attempt, type Setup, Shop } from '../../../packages/services/operations/test/support/shop.ts'
 import { useCommands } from './commands.ts'
 
 const partitions = [

@@ -7,9 +7,15 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { readGeneration } from '@odradek/connect'
 import { eventually } from '@odradek/testkit'
 import { createNodeWorld } from '@odradek/world/node'
-import { JSON_CONVERTERS } from '../../../packages/connect/test/support/test-worker.ts'
-import { BUCKET, FakeLake, findTable, readTable, withRequests } from '../../iceberg/support/fake-lake.ts'
-import { postgresPrograms, toolchain } from '../../interop/support/toolchains.ts'
+import {
+  BUCKET,
+  FakeLake,
+  findTable,
+  readTable,
+  withRequests
+} from '../../../packages/plugins/iceberg/test/integration/support/fake-lake.ts'
+import { JSON_CONVERTERS } from '../../../packages/services/connect/test/support/test-worker.ts'
+import { postgresPrograms, toolchain } from '../../support/toolchains.ts'
 import { archived } from './archive.ts'
 import { startPostgres } from './repeatable-postgres.ts'
 import { withSources } from './sources.ts'

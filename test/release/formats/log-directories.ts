@@ -34,7 +34,7 @@ async function recordDirectory(fixture: string, signal: NodeJS.Signals): Promise
   // Frequent snapshots leave a part of the metadata in a snapshot, and the rest in the log after it.
   const config = { ...settings, 'metadata.log.max.record.bytes.between.snapshots': 1500 }
   const overrides = Object.entries(config).flatMap(([key, value]) => ['--override', `${key}=${value}`])
-  const args = [join(ROOT, 'packages/odradek/bin/odradek.mjs'), 'start', '--data', data.path, '--port', '0']
+  const args = [join(ROOT, 'packages/programs/odradek/bin/odradek.mjs'), 'start', '--data', data.path, '--port', '0']
   using node = spawn(process.execPath, [...args, ...overrides], { stdio: ['ignore', 'pipe', 'inherit'] })
   let output = ''
   node.stdout.on('data', (text) => (output += text))

@@ -4,7 +4,7 @@
 // records depends on the server's version. The stored position therefore lies in a WAL segment without captured changes.
 import assert from 'node:assert/strict'
 import { eventually } from '@odradek/testkit'
-import { postgresPrograms, toolchain } from '../../interop/support/toolchains.ts'
+import { postgresPrograms, toolchain } from '../../support/toolchains.ts'
 import { archived } from './archive.ts'
 import { startPostgres } from './repeatable-postgres.ts'
 import { assertTopic, withSources } from './sources.ts'

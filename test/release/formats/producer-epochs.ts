@@ -1,7 +1,7 @@
 // A transaction log whose last record has the producer's previous epoch, in a tagged field.
 import assert from 'node:assert/strict'
 import { TRANSACTION_STATE_TOPIC } from '@odradek/base'
-import { transactionRecordSerde } from '../../../packages/coordinator/src/transaction/records.ts'
+import { transactionRecordSerde } from '../../../packages/node/coordinator/src/transaction/records.ts'
 import { archived } from './archive.ts'
 import { startNode, type TestNode } from './test-node.ts'
 

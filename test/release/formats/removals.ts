@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
 import { eventually } from '@odradek/testkit'
-import { parseSegmentNotes } from '../../../packages/storage/src/damage/segment-notes.ts'
+import { parseSegmentNotes } from '../../../packages/node/storage/src/damage/segment-notes.ts'
 import { archived } from './archive.ts'
 import { readJson, writeJson } from './format.ts'
 import { startNode, type TestNode } from './test-node.ts'

@@ -6,8 +6,8 @@
 import { execFileSync } from 'node:child_process'
 import { chownSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePort } from '../../interop/support/brokers.ts'
-import { postgresPrograms } from '../../interop/support/toolchains.ts'
+import { freePort } from '../../support/brokers.ts'
+import { postgresPrograms } from '../../support/toolchains.ts'
 import { createScratchFolder } from './format.ts'
 
 /** The first field of pg_control. */

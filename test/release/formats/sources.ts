@@ -1,7 +1,7 @@
 // Runs source connectors in a standalone worker, whose offsets file is in the working directory.
 import assert from 'node:assert/strict'
 import { eventually } from '@odradek/testkit'
-import { TestWorker } from '../../../packages/connect/test/support/test-worker.ts'
+import { TestWorker } from '../../../packages/services/connect/test/support/test-worker.ts'
 import type { TestNode } from './test-node.ts'
 
 /** Runs the connectors until `action` resolves. The worker stores their offsets when it stops. */

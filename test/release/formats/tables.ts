@@ -7,7 +7,13 @@ import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import type { HttpRequest } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
-import { BUCKET, FakeLake, findTable, readTable, withRequests } from '../../iceberg/support/fake-lake.ts'
+import {
+  BUCKET,
+  FakeLake,
+  findTable,
+  readTable,
+  withRequests
+} from '../../../packages/plugins/iceberg/test/integration/support/fake-lake.ts'
 import { archived } from './archive.ts'
 import { readJson, writeJson } from './format.ts'
 import { startNode, type TestNode } from './test-node.ts'

@@ -1,7 +1,7 @@
 // A broker in this process, with a client and the `odradek` command.
 import assert from 'node:assert/strict'
 import { Kafka, type StartKafkaOptions, startKafka } from 'odradek'
-import { runCommand } from '../../../packages/odradek/test/support/run-command.ts'
+import { runCommand } from '../../../packages/programs/odradek/test/support/run-command.ts'
 
 const CONFIG = {
   'num.partitions': 1,

@@ -2,7 +2,7 @@
 // and one has not been started. The snapshot stops at the first row that is too large for its topic.
 import assert from 'node:assert/strict'
 import { eventually } from '@odradek/testkit'
-import { postgresPrograms, toolchain } from '../../../interop/support/toolchains.ts'
+import { postgresPrograms, toolchain } from '../../../support/toolchains.ts'
 import { archived } from '../archive.ts'
 import { startPostgres } from '../repeatable-postgres.ts'
 import { assertTopic } from '../sources.ts'

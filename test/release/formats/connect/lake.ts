@@ -1,8 +1,14 @@
 import assert from 'node:assert/strict'
 import { eventually } from '@odradek/testkit'
 import { createNodeWorld } from '@odradek/world/node'
-import { currentSchema } from '../../../../packages/iceberg/src/table/metadata.ts'
-import { BUCKET, type FakeLake, findTable, readTable, withRequests } from '../../../iceberg/support/fake-lake.ts'
+import { currentSchema } from '../../../../packages/plugins/iceberg/src/table/metadata.ts'
+import {
+  BUCKET,
+  type FakeLake,
+  findTable,
+  readTable,
+  withRequests
+} from '../../../../packages/plugins/iceberg/test/integration/support/fake-lake.ts'
 
 /** Returns the rows of an Iceberg table, and the type of each column. */
 export async function describeTable(lake: FakeLake, name: string) {

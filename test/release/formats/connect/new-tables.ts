@@ -1,7 +1,7 @@
 // The Iceberg table property `odradek.features`. Without it, the sink would take the table for one of 0.11, and stop at
 // a new field.
 import assert from 'node:assert/strict'
-import { BUCKET, FakeLake } from '../../../iceberg/support/fake-lake.ts'
+import { BUCKET, FakeLake } from '../../../../packages/plugins/iceberg/test/integration/support/fake-lake.ts'
 import { archived } from '../archive.ts'
 import { loadLake, saveLake } from '../tables.ts'
 import { startNode, type TestNode } from '../test-node.ts'

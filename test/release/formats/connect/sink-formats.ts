@@ -5,8 +5,12 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { eventually } from '@odradek/testkit'
 import type { HttpRequest } from '@odradek/world'
 import { parquetMetadata } from 'hyparquet'
-import { BUCKET, FakeLake, NO_SUCH_KEY } from '../../../iceberg/support/fake-lake.ts'
-import { postgresPrograms, toolchain } from '../../../interop/support/toolchains.ts'
+import {
+  BUCKET,
+  FakeLake,
+  NO_SUCH_KEY
+} from '../../../../packages/plugins/iceberg/test/integration/support/fake-lake.ts'
+import { postgresPrograms, toolchain } from '../../../support/toolchains.ts'
 import { archived } from '../archive.ts'
 import { readJson, writeJson } from '../format.ts'
 import { startPostgres } from '../repeatable-postgres.ts'

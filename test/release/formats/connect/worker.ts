@@ -15,8 +15,8 @@ import { ownConnectors } from '@odradek/server/connect/own-connectors'
 import { eventually } from '@odradek/testkit'
 import type { HttpRequest, HttpResponse } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
-import { JSON_CONVERTERS } from '../../../../packages/connect/test/support/test-worker.ts'
-import { withRequests } from '../../../iceberg/support/fake-lake.ts'
+import { withRequests } from '../../../../packages/plugins/iceberg/test/integration/support/fake-lake.ts'
+import { JSON_CONVERTERS } from '../../../../packages/services/connect/test/support/test-worker.ts'
 import type { TestNode } from '../test-node.ts'
 
 export const MODES = ['standalone', 'distributed'] as const

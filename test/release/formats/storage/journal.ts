@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { cpSync, globSync, readFileSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
-import { decodeJournal, parseJournalName } from '../../../../packages/storage/src/directory/journal-format.ts'
+import { decodeJournal, parseJournalName } from '../../../../packages/node/storage/src/directory/journal-format.ts'
 import { archived } from '../archive.ts'
 import { startNode } from '../test-node.ts'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { BrokerConfig } from '@odradek/config'
-import { checkRetention, saveRetention } from '../../../../packages/server/src/saved-retention.ts'
+import { checkRetention, saveRetention } from '../../../../packages/programs/server/src/saved-retention.ts'
 import { archived } from '../archive.ts'
 
 const SETTINGS = { 'log.retention.hours': '-1', 'log.cleanup.policy': 'compact' }

@@ -4,8 +4,8 @@ import { mkdirSync } from 'node:fs'
 import { BrokerConfig } from '@odradek/config'
 import type { DeclaredUser } from '@odradek/operations/apply'
 import { partial } from '@odradek/testkit/partial'
-import { KnownUsers } from '../../../../packages/server/src/declared/known-users.ts'
-import { checkSecurity, saveSecurity } from '../../../../packages/server/src/saved-security.ts'
+import { KnownUsers } from '../../../../packages/programs/server/src/declared/known-users.ts'
+import { checkSecurity, saveSecurity } from '../../../../packages/programs/server/src/saved-security.ts'
 import { archived } from '../archive.ts'
 
 const ACLS = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }

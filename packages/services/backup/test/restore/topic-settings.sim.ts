@@ -1,0 +1,99 @@
+// The settings of restored topics, and --config, which replaces them.
+import assert from 'node:assert/strict'
+import { DAY_MS } from '../../../../../test/cluster/model/model.ts'
+import { scenario } from '../support/restore-fixture.ts'
+
+scenario("a retention for all topics does not shorten a topic's own", {}, async (site) => {
+  await site.create('orders', { 'retention.ms': '-1' })
+  await site.create('inheriting')
+  await site.write('a')
+  site.jump(2 * DAY_MS)
+  await site.backUp()
+  await site.replaceCluster()
+
+  const configs = { 'retention.ms': String(DAY_MS) }
+  await site.assertRefused({ configs }, { code: 'SETTING_DELETES_RECORDS', topic: 'orders' })
+  await site.restore({ configs, skippedTopics: ['orders'] })
+  assert.deepEqual(await site.listTopics(), ['inheriting'])
+
+  await site.assertRefused({ configs, topics: ['orders'] }, { code: 'ALL_RECORDS_EXPIRE', topic: 'orders' })
+  const result = await site.restore({ configs, topics: ['orders'], isPartial: true })
+  assert.match(JSON.stringify(result), /orders: 1 of 1 record will expire/)
+})
+
+const OPEN = { 'super.users': '', 'allow.everyone.if.no.acl.found': 'true' }
+const COPY = { topics: ['orders'], newName: 'copy' }
+
+scenario("a user who may not read the brokers' settings restores the old retention", {}, async (site) => {
+  await site.create('orders')
+  await site.backUp()
+
+  await site.replaceCluster({ settings: { ...OPEN, 'log.retention.hours': '1' } })
+  const onCluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster', principal: 'User:ANONYMOUS' } as const
+  await site.admin.createAcls([
+    { ...onCluster, operation: 'ALL' },
+    { ...onCluster, operation: 'DESCRIBE_CONFIGS', permission: 'DENY' }
+  ])
+  await site.nodes.settle()
+
+  await site.restore(COPY)
+  assert.equal((await site.observe('copy')).effective['retention.ms'], String(7 * DAY_MS))
+})
+
+scenario('a topic that was not tiered is not tiered after its restore', {}, async (site) => {
+  await site.create('orders')
+  await site.backUp()
+
+  await site.replaceCluster({ isTiered: true })
+  await site.restore()
+  assert.deepEqual((await site.observe('orders')).settings, {})
+})
+
+scenario('replaced values do not push the live keys over a limit of bytes', {}, async (site) => {
+  const ORDERS = { type: 'TOPIC', name: 'orders' } as const
+  const limited = { 'retention.bytes': '400', 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0.01' }
+  await site.create('orders', { ...limited, 'cleanup.policy': 'compact', 'min.compaction.lag.ms': String(DAY_MS) })
+  await site.write('live', 'a1', 'a2', 'a3', 'a4', 'a5', 'a6')
+  // The tail, by which the next backup recognizes the log, is this batch alone.
+  await site.write('b'.repeat(70_000))
+  await site.backUp()
+
+  const deleting = { configs: { 'cleanup.policy': 'compact,delete' } }
+  await site.assertRefused({ ...COPY, ...deleting }, { code: 'SETTING_DELETES_RECORDS', setting: 'retention.bytes' })
+
+  await site.configure(ORDERS, { 'min.compaction.lag.ms': '0', 'retention.bytes': '-1' })
+  while ((await site.contents()).includes('a1')) await site.sleep(1000)
+  await site.configure(ORDERS, { 'cleanup.policy': 'delete' })
+  await site.backUp()
+  await site.restore(COPY)
+  assert.equal(await site.contents('copy'), await site.contents())
+})
+
+scenario(
+  'a topic grows with its cluster, unless it had fewer replicas than the others',
+  { brokers: 3 },
+  async (site) => {
+    const setDefault = (factor: number) =>
+      site.configure({ type: 'BROKER', name: '' }, { 'odradek.default.replication.factor': String(factor) })
+    await setDefault(2)
+    await site.admin.createTopics(['orders', { name: 'scratch', replicationFactor: 1 }])
+    await site.nodes.settle()
+    await site.backUp()
+
+    await setDefault(3)
+    await site.admin.deleteTopics(['orders', 'scratch'])
+    await site.nodes.settle()
+    site.nodes.brokers[2].node.kill()
+    while ((await site.admin.describeCluster()).nodes.length > 2) await site.sleep(1000)
+    await site.restore()
+    assert.equal((await site.observe('orders')).replicationFactor, 3)
+    assert.equal((await site.observe('scratch')).replicationFactor, 1)
+    assert.match(site.story.join(), /topic replicas scratch 3/)
+
+    await site.replaceCluster({ brokers: 3 })
+    await site.nodes.settle()
+    await site.restore({ topics: ['scratch'] })
+    await site.restore({ skipsExisting: true })
+    assert.match(site.story.join(), /topic replicas scratch 2/)
+  }
+)

@@ -1,0 +1,64 @@
+// Tasks in a cluster whose internal topics follow the number of machines.
+import assert from 'node:assert/strict'
+import { GROUP_METADATA_TOPIC } from '@odradek/base'
+import { growthProperties } from '@odradek/config'
+import { planRemoval, planReplicationFactor } from '@odradek/operations/tasks'
+import { TOPIC } from '../../../../../test/cluster/sim-cluster.ts'
+import { type Site, scenario } from '../support/site.ts'
+
+const GROWING = { brokers: 3, settings: growthProperties(new Map()) }
+const OFFSETS = { topics: [GROUP_METADATA_TOPIC] }
+
+const commit = ({ clients }: Site, offset: number) =>
+  clients.admin.alterConsumerGroupOffsets('billing', [{ topic: TOPIC, partition: 0, offset }])
+
+function shape(site: Site): string {
+  const counts = new Set(site.replicas(GROUP_METADATA_TOPIC).map(({ length }) => length))
+  return `${[...counts]}/${site.settings(/__consumer_offsets min.insync/)[0]?.at(-1)}`
+}
+
+async function grow(site: Site): Promise<void> {
+  await site.run(planReplicationFactor(site.clients, { factor: 1, minIsr: 1, topics: [TOPIC] }))
+  await commit(site, 1)
+  await site.pass(15_000)
+  assert.equal(shape(site), '3/2')
+}
+
+scenario('internal topics shrink when a running or a dead node is removed', GROWING, async (site) => {
+  await grow(site)
+  const emptied = Promise.withResolvers<void>()
+  const removed = site.run(planRemoval(site.clients, { id: 3 }), {
+    watch: ({ obstacle }) => obstacle?.includes('stop it now') && emptied.resolve()
+  })
+  await Promise.race([emptied.promise, removed])
+  for (let count = 0; count < 40; count++) {
+    await site.pass(250)
+    assert.equal(shape(site), '2/1')
+  }
+  await site.stop(3)
+  await removed
+
+  await site.run(planReplicationFactor(site.clients, { factor: 2, topics: [TOPIC] }))
+  await site.kill(2)
+  await assert.rejects(planRemoval(site.clients, { id: 2 }), /No other broker can take the replicas of events-0/)
+  await site.run(planReplicationFactor(site.clients, { factor: 1, topics: [TOPIC] }))
+  await site.run(planRemoval(site.clients, { id: 2 }))
+  assert.equal(shape(site), '1/1')
+  await commit(site, 2)
+})
+
+scenario('internal topics keep their replicas while another node is down', GROWING, async (site) => {
+  await grow(site)
+  await site.kill(2)
+  await assert.rejects(planRemoval(site.clients, { id: 3 }), /No other broker can take the replicas of __consumer/)
+})
+
+scenario('a factor that the controller would raise again is refused', GROWING, async (site) => {
+  await grow(site)
+  await assert.rejects(planReplicationFactor(site.clients, { factor: 2, ...OFFSETS }), /would add the replicas/)
+
+  await site.run(planReplicationFactor(site.clients, { factor: 3 }))
+  await site.run(planReplicationFactor(site.clients, { factor: 2, ...OFFSETS }))
+  await site.pass(15_000)
+  assert.equal(shape(site), '2/1')
+})

@@ -1,0 +1,1 @@
+export const packageFolders: Readonly<Record<string, string>>
