@@ -17,7 +17,9 @@ import { http } from './http.ts'
 import { lineages } from './lineages.ts'
 import { logDirectories } from './log-directories.ts'
 import { names } from './names.ts'
-import { outbox } from './outbox.ts'
+import { inbox } from './outbox/inbox.ts'
+import { outboxJobOrder } from './outbox/job-order.ts'
+import { outbox } from './outbox/rows.ts'
 import { postgresSource } from './postgres-source.ts'
 import { producerEpochs } from './producer-epochs.ts'
 import { failedIds } from './queue/failed-ids.ts'
@@ -35,6 +37,7 @@ import { retryFields } from './queue/retry-fields.ts'
 import { removals } from './removals.ts'
 import { retries } from './retries.ts'
 import { schemas } from './schemas.ts'
+import { joinedNodes } from './storage/joined-nodes.ts'
 import { journal } from './storage/journal.ts'
 import { producerGaps } from './storage/producer-gaps.ts'
 import { savedRetention } from './storage/saved-retention.ts'
@@ -50,6 +53,8 @@ import { topologies } from './topologies.ts'
 import { windows } from './windows.ts'
 
 export const dataFormats = [
+  // This simulation comes first, because a timer that a real node has left behind would fail it.
+  joinedNodes,
   logDirectories,
   queues,
   http,
@@ -92,6 +97,8 @@ export const dataFormats = [
   successors,
   producerEpochs,
   outbox,
+  outboxJobOrder,
+  inbox,
   tieredStorage,
   interruptedSnapshot,
   ...newConnectors,
@@ -100,4 +107,4 @@ export const dataFormats = [
   ...sourceFormats,
   ...sinkFormats
 ]
-export const allFormats = [names, ...dataFormats]
+export const allFormats = [...dataFormats, names]

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { join } from 'node:path'
+import { join, sep } from 'node:path'
 import { ROOT } from '../releases.ts'
 import { extractRelease } from './overlay.ts'
 
@@ -38,3 +38,21 @@ export const findOdradekCommand = (checkout: string): string =>
 /** Loads an entry point, such as `odradek/streams`, as an application that has installed the checkout. */
 export const loadEntryPoint = <T>(checkout: string, specifier: string): T =>
   createRequire(join(findPackage(checkout, 'odradek'), 'package.json'))(specifier)
+
+/** These contain no product code, so a format can be added and recorded for an earlier release. */
+const RECORDING_FOLDERS = ['test/release/fixtures', 'test/release/formats']
+
+/** Returns why the checkout does not run the code of the commit, if there is a reason. */
+export function findCheckoutMismatch(checkout: string, commit: string): string | undefined {
+  const git = (...args: string[]): string => execFileSync('git', args, { cwd: checkout, encoding: 'utf8' }).trimEnd()
+  const head = git('rev-parse', 'HEAD')
+  if (!head.startsWith(commit)) return `This checkout is at ${head.slice(0, 8)}. Check out ${commit} first.`
+
+  const exclusions = RECORDING_FOLDERS.map((folder) => `:(exclude)${folder}`)
+  const changes = git('status', '--porcelain', '--untracked-files=normal', '--', '.', ...exclusions)
+  if (changes !== '') return `This checkout differs from ${commit}. Undo these changes first:\n${changes}`
+
+  const used = findPackage(checkout, 'odradek')
+  if (used.startsWith(realpathSync(checkout) + sep)) return undefined
+  return `This checkout uses the packages of another one (${used}). Delete node_modules, and run \`npm ci\`.`
+}

@@ -1,33 +1,23 @@
 // The tables of `odradek/postgres`, and the batch id in Kafka. They have a row that is sent but not deleted, a refused
 // row with one behind it, and a job that is not sent yet.
 import assert from 'node:assert/strict'
-import { readFileSync, writeFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
-import { postgresStore, schema } from '@odradek/outbox'
+import { postgresStore } from '@odradek/outbox'
 import { eventually } from '@odradek/testkit'
-import { inTransaction, type TestPool } from '../../outbox/support.ts'
-import { postgresPrograms, toolchain } from '../../support/toolchains.ts'
-import { archived } from './archive.ts'
-import { startPostgres } from './repeatable-postgres.ts'
-import { startNode } from './test-node.ts'
+import { inTransaction } from '../../../outbox/support.ts'
+import { postgresPrograms, toolchain } from '../../../support/toolchains.ts'
+import { archived } from '../archive.ts'
+import { startNode } from '../test-node.ts'
+import { createTables, restoreTables } from './database.ts'
 
-const pg: { Pool: new (options: object) => TestPool } = createRequire(import.meta.url)('pg')
 const WAIT_MS = 60_000
-
-function openPool(port: number) {
-  const pool = new pg.Pool({ host: '127.0.0.1', port, user: 'postgres', ssl: false })
-  pool.on('error', () => {})
-  return Object.assign(pool, { [Symbol.asyncDispose]: () => pool.end() })
-}
 
 export const outbox = archived({
   name: 'outbox',
   title: 'the relay sends each stored row once, and keeps the order behind a refused row',
 
   async record() {
-    using database = await startPostgres()
-    database.sql(schema)
-    await using pool = openPool(database.port)
+    await using database = await createTables()
+    const { pool } = database
     await using node = await startNode({ dataDir: 'data' })
     await node.admin.createTopics([{ name: 'orders', numPartitions: 1, configs: { 'max.message.bytes': '1000' } }])
     const query = ({ text }: { text: string }) =>
@@ -44,21 +34,15 @@ export const outbox = archived({
     stopping.abort()
     await running
     await inTransaction(pool, (tx) => store.add(tx, node.kafka.queue('mail'), 'hello', { at: Date.now() + 3_600_000 }))
-
-    // The settings and commands of pg_dump depend on its version.
-    const dump = database.run('pg_dump', '--username=postgres', '--inserts', '--no-owner')
-    writeFileSync('tables.sql', dump.replace(/^(SET |\\|--).*\n/gm, ''))
+    database.saveTables()
   },
 
   async verify(_, t) {
     if (toolchain(t, 'PostgreSQL', postgresPrograms) === undefined) return
 
-    using database = await startPostgres()
-    database.sql(readFileSync('tables.sql', 'utf8'))
-    database.sql(`${schema}; UPDATE odradek_relay SET until = now()`)
-    await using pool = openPool(database.port)
+    await using database = await restoreTables()
     await using node = await startNode({ dataDir: 'data' })
-    const store = postgresStore(node.kafka, pool)
+    const store = postgresStore(node.kafka, database.pool)
     const holds = (count: string) =>
       eventually(() => assert.equal(database.sql('SELECT count(*) FROM odradek_outbox'), count), WAIT_MS)
     void store.relay()
