@@ -31,7 +31,7 @@ declare module '*.mjs'
 `
 
 export const isPageWithFragments = (path: string): boolean =>
-  /^(README|docs\/((guides|reference)\/)?[^/]+|packages\/[^/]+\/[^/]+\/README)\.md$/.test(path)
+  /^(README|docs\/(?!internals\/).+|packages\/.+\/README)\.md$/.test(path)
 
 /** Returns each TypeScript fragment of a page as a program whose line numbers are those of the page. */
 export function parseFragments(path: string, text: string): [string, string][] {

@@ -14,25 +14,21 @@ import { processIo } from '../../packages/programs/odradek/src/commands/support/
 import { main } from '../../packages/programs/odradek/src/main.ts'
 import { apiRoutes } from '../../packages/services/console/src/api/api.ts'
 import { pageRoutes } from '../../packages/services/console/src/pages/pages.ts'
-import { packageFolders } from '../../scripts/packages.mjs'
+import { findOdradekCommand, findPackage } from './previous/checkout.ts'
+import { ROOT } from './releases.ts'
 
-const root = join(import.meta.dirname, '../..')
 /** The packages that users install; the others are parts of these. */
-const published = ['odradek', 'client', 'cli', 'schema-registry']
+const published = ['odradek', '@odradek/client', '@odradek/cli', '@odradek/schema-registry']
 
 /** The names by their owner: an entry point, a class or a command. */
 export async function publicNames(): Promise<Record<string, string[]>> {
   const names: Record<string, string[]> = { 'broker settings': [...brokerEffects], 'topic settings': [...topicEffects] }
-  for (const folder of published) {
-    const {
-      name,
-      exports,
-      bin = {}
-    } = JSON.parse(readFileSync(join(root, packageFolders[folder], 'package.json'), 'utf8'))
+  for (const name of published) {
+    const { exports, bin = {} } = JSON.parse(readFileSync(join(findPackage(ROOT, name), 'package.json'), 'utf8'))
     names[`commands of ${name}`] = Object.keys(bin)
     for (const [entry, file] of Object.entries<string>(exports)) {
       // The published client has the entry point of the queues.
-      const path = join(root, packageFolders[name + entry === '@odradek/client.' ? 'queue' : folder], file)
+      const path = join(findPackage(ROOT, name + entry === '@odradek/client.' ? '@odradek/queue' : name), file)
       const module = await import(pathToFileURL(path).href)
       names[name + entry.slice(1)] = [...Object.keys(module), ...exportedTypes(path)]
       for (const [key, value] of Object.entries<object>(module))
@@ -99,13 +95,7 @@ async function optionsOfCommands(): Promise<Record<string, string[]>> {
 async function helpOf(words: readonly string[]): Promise<string> {
   // `start` prints to the standard output of its process.
   if (words[0] === 'start')
-    return execFileSync(
-      process.execPath,
-      [join(root, 'packages/programs/odradek/bin/odradek.mjs'), 'start', '--help'],
-      {
-        encoding: 'utf8'
-      }
-    )
+    return execFileSync(process.execPath, [findOdradekCommand(ROOT), 'start', '--help'], { encoding: 'utf8' })
   let text = ''
   const print = { value: (more: string) => (text += more) }
   await main([...words, '--help'], Object.create(processIo, { out: print, err: print }))

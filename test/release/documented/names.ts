@@ -5,19 +5,15 @@ import { join } from 'node:path'
 /** The names by their owner, as in ../names.ts. */
 type Names = Readonly<Record<string, readonly string[]>>
 
-const USER_PAGES = [
-  '{README,CHANGELOG,COMPATIBILITY,SECURITY}.md',
-  'docs/*.md',
-  'docs/{guides,reference}/*.md',
-  '{examples,packages}/*/README.md'
-]
+const USER_PAGES = ['{README,CHANGELOG,COMPATIBILITY,SECURITY}.md', 'docs/**/*.md', '{examples,packages/*}/*/README.md']
 /** These owners list what a shell or `--help` shows. */
 const COMMAND = /^(odradek [a-z]|commands of )/
 /** An entry point, optionally with one of its exports: "Kafka of odradek/kafkajs". */
 const EXPORT = /^(?:(\w+) of )?(@?odradek(?:\/\S+)?)$/
 
 export function keepDocumented(names: Names, root: string): Names {
-  const pages = globSync(USER_PAGES, { cwd: root }).map((page) => readFileSync(join(root, page), 'utf8'))
+  const files = globSync(USER_PAGES, { cwd: root, exclude: ['docs/internals/**'] })
+  const pages = files.map((page) => readFileSync(join(root, page), 'utf8'))
   const code = pages.flatMap((page) => page.match(/```.*?```|`[^`\n]+`/gs) ?? []).join('\n')
   const isShown = (name: string) => new RegExp(`(?<!\\w)${RegExp.escape(name)}(?!\\w)`).test(code)
   // The pages choose their own names for the parameters of a route.

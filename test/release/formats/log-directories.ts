@@ -8,6 +8,7 @@ import { gunzipSync } from 'node:zlib'
 import { eventually, readTar, writeTree } from '@odradek/testkit'
 import { nodeDisk } from '@odradek/world/node'
 import { Kafka, startKafka } from 'odradek'
+import { findOdradekCommand } from '../previous/checkout.ts'
 import { fill, settings, stateOf } from '../program.ts'
 import { ROOT } from '../releases.ts'
 import { pack } from './archive.ts'
@@ -34,7 +35,7 @@ async function recordDirectory(fixture: string, signal: NodeJS.Signals): Promise
   // Frequent snapshots leave a part of the metadata in a snapshot, and the rest in the log after it.
   const config = { ...settings, 'metadata.log.max.record.bytes.between.snapshots': 1500 }
   const overrides = Object.entries(config).flatMap(([key, value]) => ['--override', `${key}=${value}`])
-  const args = [join(ROOT, 'packages/programs/odradek/bin/odradek.mjs'), 'start', '--data', data.path, '--port', '0']
+  const args = [findOdradekCommand(ROOT), 'start', '--data', data.path, '--port', '0']
   using node = spawn(process.execPath, [...args, ...overrides], { stdio: ['ignore', 'pipe', 'inherit'] })
   let output = ''
   node.stdout.on('data', (text) => (output += text))
