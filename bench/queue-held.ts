@@ -8,7 +8,7 @@ import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { Kafka, startKafka } from 'odradek'
-import { HeldRecords } from '../packages/node/broker/src/delivery/held-records.ts'
+import { HeldRecords } from '../packages/node/broker/src/queue/delivery/held-records.ts'
 import { temporaryDir } from '../test/support/brokers.ts'
 import { pickOrder } from './peers/orders.ts'
 

@@ -5,7 +5,7 @@ import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import * as current from 'odradek'
-import { RecentStarts } from '../packages/node/broker/src/share/allowance.ts'
+import { RecentStarts } from '../packages/node/broker/src/queue/limits/allowance.ts'
 
 type Release = Pick<typeof current, 'Kafka' | 'startKafka'>
 

@@ -62,7 +62,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
 const outsideAllowed = /^packages\/(programs|foundation\/(world\/src\/node|testkit)|libraries\/kafkajs)\//
 // The simulated world drives the real event loop and guards the globals, so it needs the real functions.
 const globalsAllowed = /^packages\/foundation\/world\/src\/sim\//
-const knowsWholeBroker = /^packages\/node\/broker\/src\/(node\/|handlers\/|index\.ts)/
+const knowsWholeBroker = /^packages\/node\/broker\/src\/(node\/|handlers\/|context\/|index\.ts)/
 /** The tests of all packages share the simulated clusters. */
 const SIMULATED_CLUSTERS = /^test\/(cluster|tiered)\//
 /** These run a plug-in with the rest of the product, so they may import what the tests in test/ may. */

@@ -8,7 +8,7 @@ const FRAGMENTS: Readonly<Record<string, string>> = {
   mirror: 'mirror',
   backup: 'backup commands/restore',
   outbox: 'outbox odradek/src/postgres.ts',
-  queue: '/queue /share/ share- /job- src/delivery/ broker/test/delivery/ delivery-at',
+  queue: '/queue /share/ share- /job- delivery-at',
   iceberg: 'iceberg commands/table',
   cdc: 'postgres /keyed',
   connect:

@@ -99,7 +99,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/node/broker/test/hostile/bad-input.slow.test.ts',
   'packages/node/broker/test/produce/produce-ahead.slow.test.ts',
   'packages/node/broker/test/request/sliced-requests.slow.test.ts',
-  'packages/node/broker/test/share/workers.slow.test.ts',
+  'packages/node/broker/test/queue/workers.slow.test.ts',
   'packages/programs/cli/test/server-heap.slow.test.ts',
   'packages/libraries/client/test/admin/backlog.sim.ts',
   'packages/libraries/client/test/consumer/failure-paths.sim.ts',

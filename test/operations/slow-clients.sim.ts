@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { mock } from 'node:test'
 import { examineCluster } from '@odradek/operations'
-import { UnreadRecords } from '../../packages/node/broker/src/backlog/unread-records.ts'
+import { UnreadRecords } from '../../packages/node/broker/src/queue/backlog/unread-records.ts'
 import { type Site, scenario } from '../../packages/services/operations/test/support/site.ts'
 import { hideProgress } from '../../packages/services/operations/test/support/without-progress.ts'
 import { TOPIC } from '../cluster/sim-cluster.ts'

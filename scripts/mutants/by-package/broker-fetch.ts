@@ -26,7 +26,7 @@ export const brokerFetchMutants: readonly Mutant[] = [
   {
     name: 'fetch: a new high watermark wakes the cursors of followers',
     breaks: 'the work per record',
-    file: 'packages/node/broker/src/fetch/cursor.ts',
+    file: 'packages/node/broker/src/replica/cursor.ts',
     edits: [['of this.followers) cursor.checkOffsets()', 'of [...this.followers]) cursor.wake()']],
     killedBy: { file: 'test/cluster/fetch-work.sim.ts', title: 'each fetch is decoded once' }
   },

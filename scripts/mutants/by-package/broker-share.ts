@@ -15,7 +15,7 @@ export const brokerShareMutants: readonly Mutant[] = [
   {
     name: 'queue limits: a new leader allows a burst',
     breaks: 'the bound of the rate through leader changes',
-    file: 'packages/node/broker/src/share/queue-limiter.ts',
+    file: 'packages/node/broker/src/queue/limits/queue-limiter.ts',
     edits: [['this.#starts.prepend(', 'void (']],
     killedBy: {
       file: 'packages/libraries/queue/test/limits/limits.sim.ts',
@@ -25,10 +25,10 @@ export const brokerShareMutants: readonly Mutant[] = [
   {
     name: 'queue limits: the time of a leader that stored nothing counts as unused',
     breaks: 'the bound of the rate beside earlier releases',
-    file: 'packages/node/broker/src/share/queue-limiter.ts',
+    file: 'packages/node/broker/src/queue/limits/queue-limiter.ts',
     edits: [[' && [window.leaderEpoch, window.priorEpoch].includes(priorEpoch)', '']],
     killedBy: {
-      file: 'packages/node/broker/test/share/queue-limiter.test.ts',
+      file: 'packages/node/broker/test/queue/limits/queue-limiter.test.ts',
       title: 'the time of a leader that stored nothing is unknown'
     }
   },

@@ -45,7 +45,7 @@ export const brokerMutants: readonly Mutant[] = [
   {
     name: 'access: reauthentication changes the user',
     breaks: 'only valid credentials authenticate a client',
-    file: 'packages/node/broker/src/authentication/sasl-session.ts',
+    file: 'packages/node/broker/src/request/sasl-session.ts',
     edits: [['before.name !== principalName(principal)', 'false']],
     killedBy: {
       file: 'packages/node/broker/test/authentication/authentication.test.ts',
@@ -55,7 +55,7 @@ export const brokerMutants: readonly Mutant[] = [
   {
     name: 'access: reauthentication changes the mechanism',
     breaks: 'only valid credentials authenticate a client',
-    file: 'packages/node/broker/src/authentication/sasl-session.ts',
+    file: 'packages/node/broker/src/request/sasl-session.ts',
     edits: [['mechanism !== this.#mechanism', 'false']],
     killedBy: {
       file: 'packages/node/broker/test/authentication/login-rules.test.ts',
@@ -65,7 +65,7 @@ export const brokerMutants: readonly Mutant[] = [
   {
     name: 'access: a session outlives its token',
     breaks: 'only valid credentials authenticate a client',
-    file: 'packages/node/broker/src/authentication/sasl-session.ts',
+    file: 'packages/node/broker/src/request/sasl-session.ts',
     edits: [['expiresAtMs === undefined ? undefined', 'true ? undefined']],
     killedBy: {
       file: 'packages/node/broker/test/authentication/authentication.test.ts',

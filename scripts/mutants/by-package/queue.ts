@@ -140,7 +140,7 @@ export const queueMutants: readonly Mutant[] = [
   {
     name: 'job results: a running job without a report has left the queue',
     breaks: 'a job is removed only if the queue does not have it',
-    file: 'packages/node/broker/src/backlog/ticket-lookups.ts',
+    file: 'packages/node/broker/src/queue/backlog/ticket-lookups.ts',
     edits: [[': isRunning(offset, ranges)', ': false']],
     killedBy: {
       file: 'packages/libraries/queue/test/results/results.sim.ts',
@@ -246,14 +246,14 @@ export const queueMutants: readonly Mutant[] = [
   {
     name: 'delays: a leader stores a job that its topic does not hold',
     breaks: 'a delayed job never runs early',
-    file: 'packages/node/broker/src/produce/delay-conditions.ts',
+    file: 'packages/node/broker/src/queue/delivery/delay-conditions.ts',
     edits: [['if (!deliversAtTime)', 'if (false)']],
     killedBy: { file: 'packages/libraries/queue/test/model/model.sim.ts', title: 'no job runs early after its topic' }
   },
   {
     name: 'delays: a leader accepts an outdated clock reading',
     breaks: 'a delayed job never runs early',
-    file: 'packages/node/broker/src/produce/delay-conditions.ts',
+    file: 'packages/node/broker/src/queue/delivery/delay-conditions.ts',
     edits: [['errorMs <= DELAY_CLOCK_TOLERANCE_MS', 'true']],
     killedBy: { file: 'test/queue/delay-conditions.sim.ts', title: 'a delay stays the same after the clock' }
   },

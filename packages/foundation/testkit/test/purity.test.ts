@@ -20,7 +20,7 @@ const ALLOWED: Record<string, RegExp> = {
   // converts a given time to a given zone, with a fixed locale
   'services/connect/src/data/local-time.ts': /^Intl$/,
   // checks the name of a time zone, with a fixed locale
-  'node/broker/src/delivery/schedule-times.ts': /^Intl$/,
+  'node/broker/src/queue/delivery/schedule-times.ts': /^Intl$/,
   // rounds a number, with a fixed locale
   'libraries/schema-registry/src/protobuf/confluent-printer.ts': /^Intl$/,
   // handles uncaught errors

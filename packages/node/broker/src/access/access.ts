@@ -6,11 +6,11 @@ import { AclOperation, ConfigResourceType, ErrorCode, ResourceType } from '@odra
 import { CLUSTER_NAME } from '@odradek/security'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { CLOSE_CONNECTION, type Handler, NO_RESPONSE, type RequestContext } from '../request/handler.ts'
+import type { Access, AccessContext, Verdict } from '../request/verdict.ts'
 import type { Auditing } from './admin-actions.ts'
 import { handleAudited } from './admin-actions.ts'
 import type { Authorizing } from './gate.ts'
 import { Gate } from './gate.ts'
-import type { Access, AccessContext, Verdict } from './verdict.ts'
 
 export type { Access, AccessContext, Verdict }
 

@@ -23,10 +23,10 @@ import {
 import { RateLimitedLog, type ServerConnection } from '@odradek/transport'
 import { exactBackoffMs, type Socket, type World } from '@odradek/world'
 import type { AuditLog } from '../access/audit-log.ts'
+import { LoginCounts, type SaslListener, SaslSession, type ServerExchange } from '../request/sasl-session.ts'
 import { TokenLogins } from './delegation-tokens.ts'
 import { GSSAPI, GssapiServer } from './gssapi-server.ts'
 import { ListenerSecurity } from './listener-security.ts'
-import { LoginCounts, type SaslListener, SaslSession, type ServerExchange } from './sasl-session.ts'
 import { OAUTHBEARER, unsecuredOptions } from './token-keys.ts'
 
 export interface AuthenticationOptions {

@@ -2,10 +2,10 @@
 import { ZERO_UUID } from '@odradek/base'
 import type { FetchRequest } from '@odradek/protocol'
 import type { World } from '@odradek/world'
+import type { FetchPartition } from '../replica/cursor.ts'
 import type { Parking } from '../request/parking.ts'
 import { dedupePartitionsInOrder, type PartitionAccessors } from '../request/repeated-partitions.ts'
 import type { RequestContext } from '../request/request-context.ts'
-import type { FetchPartition } from './cursor.ts'
 import { type FetchScope, type FetchSessionCache, FINAL_EPOCH, INVALID_SESSION_ID } from './fetch-session.ts'
 import type { PartitionName } from './subscription.ts'
 

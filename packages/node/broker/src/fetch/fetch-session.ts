@@ -2,8 +2,8 @@
 // response for each, so that requests and responses contain only changes.
 import { FairShare } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
+import type { FetchPartition } from '../replica/cursor.ts'
 import { BulkLimit } from './bulk-limit.ts'
-import type { FetchPartition } from './cursor.ts'
 import { type PartitionName, Subscription } from './subscription.ts'
 
 export const INVALID_SESSION_ID = 0

@@ -5,7 +5,7 @@
 // placeholder, which moves the consumer past the omitted offsets (docs/internals/delivery-at-a-time.md).
 import { DecodeError } from '@odradek/base'
 import { BatchLayout, decodeRecords, ErrorCode, encodeBatch, iterateBatches, RecordBatch } from '@odradek/protocol'
-import type { ReadableEnd } from './delayed-fetch.ts'
+import type { ReadableEnd } from '../replica/delayed-fetch.ts'
 
 /** The last Fetch version that the readers of kafka-go send. kafka-python 2.0 and rskafka send version 4. */
 const OLD_VERSION_MAX = 10

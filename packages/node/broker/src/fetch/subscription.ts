@@ -2,8 +2,8 @@
 // on the number of changes, not on the size of the session. This file uses no clock or I/O.
 import { ZERO_UUID } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
-import { Cursor, type FetchPartition, type RestingSource } from './cursor.ts'
-import type { DelayedFetch, ReadableEnd } from './delayed-fetch.ts'
+import { Cursor, type FetchPartition, type RestingSource } from '../replica/cursor.ts'
+import type { DelayedFetch, ReadableEnd } from '../replica/delayed-fetch.ts'
 
 export type PartitionName = Pick<FetchPartition, 'topic' | 'topicId' | 'partition'>
 

@@ -1,7 +1,7 @@
 import { type BrokerConfig, resolveGroupConfig } from '@odradek/config'
 import type { GroupCoordinatorConfig } from '@odradek/coordinator'
 import { COMPRESSION_TYPES } from '@odradek/protocol'
-import { heapLimit } from '../quotas/heap-limit.ts'
+import { heapLimit } from '../request/heap-limit.ts'
 
 const MINUTE_MS = 60_000
 /** The most responses that may wait for the log at once; a working node stays far below it. */

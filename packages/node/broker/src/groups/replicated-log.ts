@@ -8,7 +8,7 @@ import type {
 import { ErrorCode } from '@odradek/protocol'
 import { RecordsLoan } from '@odradek/storage'
 import type { World } from '@odradek/world'
-import { countAppend } from '../metrics/traffic.ts'
+import { countAppend } from '../instruments/traffic.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 
 type Listener = Parameters<CoordinatorLog['listen']>[1]

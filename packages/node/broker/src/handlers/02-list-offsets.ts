@@ -11,13 +11,13 @@ import {
   unreadReportField
 } from '@odradek/protocol'
 import { DESCRIBE, forEachItem, TOPIC } from '../access/access.ts'
-import { reportBacklog } from '../backlog/backlog-request.ts'
-import { UNREAD_READ_MS } from '../backlog/unread-records.ts'
-import { reportUnread } from '../backlog/unread-request.ts'
-import { missingTopicCode } from '../cluster/topic-lookup.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
+import { reportBacklog } from '../queue/backlog/backlog-request.ts'
+import { UNREAD_READ_MS } from '../queue/backlog/unread-records.ts'
+import { reportUnread } from '../queue/backlog/unread-request.ts'
 import { compactedEndOffset } from '../remote/metadata/compacted-range.ts'
 import type { Partition } from '../replica/partition.ts'
+import { missingTopicCode } from '../replica/topic-lookup.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
 type ListOffsetsRequestListOffsetsPartition = ListOffsetsRequest['topics'][number]['partitions'][number]

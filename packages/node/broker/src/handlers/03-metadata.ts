@@ -9,8 +9,8 @@ import { authorizedClusterOperations, authorizedOperations, createGate, OPERATIO
 import { aliveBrokers } from '../cluster/endpoints.ts'
 import { isInternalTopic } from '../cluster/internal-topics.ts'
 import { type TopicDescription as Topic, TopicDescriptions } from '../cluster/topic-descriptions.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { unlessMetadataHangs } from '../lifecycle/stale-metadata.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 import { buildResponse, SLICE_ITEMS } from '../request/sliced-requests.ts'
 

@@ -3,9 +3,9 @@
 
 import { ErrorCode, OffsetCommitRequest, OffsetCommitResponse } from '@odradek/protocol'
 import { forEachItem, GROUP, inOrder, needs, READ, topicCode } from '../access/access.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { groupContext } from '../groups/group-context.ts'
 import { mergeTopics, splitKnown } from '../groups/known-partitions.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
 type Response = Pick<OffsetCommitResponse, 'topics'>

@@ -6,8 +6,8 @@ import type { OffsetFetchRequestGroup, OffsetFetchResponseGroup } from '@odradek
 import { ErrorCode, type Input, OffsetFetchRequest, OffsetFetchResponse } from '@odradek/protocol'
 import { byHandler, DESCRIBE, GROUP, TOPIC } from '../access/access.ts'
 import { createGate, type Gate } from '../access/gate.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { groupContext } from '../groups/group-context.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 import { limitGroupTopics, limitRepeatedPartitions, limitRepeats } from '../request/request-limits.ts'
 

@@ -15,8 +15,8 @@ import { CLUSTER, CLUSTER_ACTION, DESCRIBE, forEachItem, GROUP, TRANSACTIONAL_ID
 import type { Gate } from '../access/gate.ts'
 import { advertisedEndpoint } from '../cluster/endpoints.ts'
 import { GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from '../cluster/internal-topics.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { unlessMetadataHangs } from '../lifecycle/stale-metadata.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
 type FindCoordinatorResponseCoordinator = FindCoordinatorResponse['coordinators'][number]

@@ -1,8 +1,8 @@
 import { JoinGroupRequest, JoinGroupResponse } from '@odradek/protocol'
 import { GROUP, needs, READ } from '../access/access.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { groupContext } from '../groups/group-context.ts'
 import { park } from '../groups/parked-response.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 
 export const joinGroupHandler = defineHandler<BrokerContext, JoinGroupRequest, JoinGroupResponse>(

@@ -1,7 +1,7 @@
 import { HeartbeatRequest, HeartbeatResponse } from '@odradek/protocol'
 import { GROUP, needs, READ } from '../access/access.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { groupContext } from '../groups/group-context.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 
 export const heartbeatHandler = defineHandler<BrokerContext, HeartbeatRequest, HeartbeatResponse>(

@@ -1,8 +1,8 @@
 import { SyncGroupRequest, SyncGroupResponse } from '@odradek/protocol'
 import { GROUP, needs, READ } from '../access/access.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { groupContext } from '../groups/group-context.ts'
 import { park } from '../groups/parked-response.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 
 export const syncGroupHandler = defineHandler<BrokerContext, SyncGroupRequest, SyncGroupResponse>(

@@ -1,8 +1,8 @@
 import { DescribeGroupsRequest, DescribeGroupsResponse } from '@odradek/protocol'
 import { DESCRIBE, forEachItem, GROUP } from '../access/access.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { withOperations } from '../groups/described-groups.ts'
 import { groupContext } from '../groups/group-context.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 import { limitRepeats } from '../request/request-limits.ts'
 

@@ -1,7 +1,7 @@
 import { ListGroupsRequest, ListGroupsResponse } from '@odradek/protocol'
 import { DESCRIBE, filterAuthorized, GROUP, unlessCluster } from '../access/access.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { groupContext } from '../groups/group-context.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 
 export const listGroupsHandler = defineHandler<BrokerContext, ListGroupsRequest, ListGroupsResponse>(

@@ -1,7 +1,7 @@
 // SaslHandshake: a client selects its mechanism, at the beginning or to authenticate again.
 import { ErrorCode, type Input, SaslHandshakeRequest, SaslHandshakeResponse } from '@odradek/protocol'
 import { anyone } from '../access/access.ts'
-import type { NodeContext } from '../node/node-context.ts'
+import type { NodeContext } from '../context/node-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 import { respondWithFailure } from './36-sasl-authenticate.ts'
 

@@ -3,7 +3,7 @@ import { decodeBrokerProcess } from '@odradek/metadata'
 import { ApiKey, ApiVersionsRequest, ApiVersionsResponse, ErrorCode, type Input } from '@odradek/protocol'
 import { anyone } from '../access/access.ts'
 import { isClusterMember } from '../access/gate.ts'
-import type { NodeContext } from '../node/node-context.ts'
+import type { NodeContext } from '../context/node-context.ts'
 import { defineHandler, type Handler, type RequestContext } from '../request/handler.ts'
 
 type Served = ReadonlyMap<number, Pick<Handler<never>, 'api' | 'maxVersion' | 'isAdvertised'>>

@@ -16,10 +16,10 @@ import {
   readExtension
 } from '@odradek/protocol'
 import { DELETE, forEachItem, TOPIC } from '../access/access.ts'
-import { missingTopicCode } from '../cluster/topic-lookup.ts'
-import { findDelivery } from '../delivery/deliveries.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
+import { findDelivery } from '../queue/delivery/deliveries.ts'
 import type { Partition } from '../replica/partition.ts'
+import { missingTopicCode } from '../replica/topic-lookup.ts'
 import { defineHandler } from '../request/handler.ts'
 import { dedupePartitions, type PartitionAccessors } from '../request/repeated-partitions.ts'
 

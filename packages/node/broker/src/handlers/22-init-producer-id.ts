@@ -13,7 +13,7 @@ import {
   WRITE,
   whole
 } from '../access/access.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 import { fencedCode } from '../transactions/fenced-code.ts'
 

@@ -1,7 +1,7 @@
 import { ErrorCode, type Input, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } from '@odradek/protocol'
 import { CLUSTER_ACTION, DESCRIBE, forEachItem, TOPIC, unlessCluster } from '../access/access.ts'
-import { missingTopicCode } from '../cluster/topic-lookup.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
+import { missingTopicCode } from '../replica/topic-lookup.ts'
 import { defineHandler } from '../request/handler.ts'
 
 type OffsetForLeaderEpochRequestOffsetForLeaderPartition =

@@ -12,7 +12,7 @@ import {
   WRITE
 } from '../access/access.ts'
 import { isInternalTopic } from '../cluster/internal-topics.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 import { fencedCode } from '../transactions/fenced-code.ts'
 

@@ -3,7 +3,7 @@
 import { AddOffsetsToTxnRequest, AddOffsetsToTxnResponse } from '@odradek/protocol'
 import { GROUP, inOrder, needs, READ, TRANSACTIONAL_ID, WRITE } from '../access/access.ts'
 import { GROUP_METADATA_TOPIC } from '../cluster/internal-topics.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 import { fencedCode } from '../transactions/fenced-code.ts'
 

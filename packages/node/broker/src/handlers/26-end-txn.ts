@@ -1,6 +1,6 @@
 import { EndTxnRequest, EndTxnResponse } from '@odradek/protocol'
 import { needs, TRANSACTIONAL_ID, WRITE } from '../access/access.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 import { fencedCode } from '../transactions/fenced-code.ts'
 

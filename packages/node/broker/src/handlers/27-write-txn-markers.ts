@@ -2,7 +2,7 @@
 
 import { type Input, WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '@odradek/protocol'
 import { ALTER, CLUSTER_ACTION, needsCluster, unlessCluster } from '../access/access.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 import { writeMarker } from '../transactions/write-marker.ts'
 

@@ -5,9 +5,9 @@
 import { ErrorCode, type Input, TxnOffsetCommitRequest, TxnOffsetCommitResponse } from '@odradek/protocol'
 import { forEachItem, GROUP, inOrder, needs, READ, TRANSACTIONAL_ID, topicCode, WRITE } from '../access/access.ts'
 import { GROUP_METADATA_TOPIC } from '../cluster/internal-topics.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { groupContext } from '../groups/group-context.ts'
 import { mergeTopics, splitKnown } from '../groups/known-partitions.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
 type Response = Input<TxnOffsetCommitResponse>

@@ -3,7 +3,7 @@ import { AclOperation, DescribeAclsRequest, DescribeAclsResponse, ErrorCode, typ
 import type { AclEntry } from '@odradek/security'
 import type { Steps } from '@odradek/world'
 import { DESCRIBE, needsCluster } from '../access/access.ts'
-import type { NodeContext } from '../node/node-context.ts'
+import type { NodeContext } from '../context/node-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 import { buildResponse, SLICE_ITEMS } from '../request/sliced-requests.ts'
 

@@ -3,7 +3,7 @@
 import { AlterConfigsRequest, AlterConfigsResponse, type Input } from '@odradek/protocol'
 import { ALTER_CONFIGS, configsCode, forEachItem } from '../access/access.ts'
 import { refuseAlteration, screenResources, whenAltered } from '../cluster/config-admin.ts'
-import type { NodeContext } from '../node/node-context.ts'
+import type { NodeContext } from '../context/node-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
 export const alterConfigsHandler = defineHandler<NodeContext, AlterConfigsRequest, AlterConfigsResponse>(

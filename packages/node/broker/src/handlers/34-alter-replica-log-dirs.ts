@@ -5,9 +5,9 @@ import { OdradekError } from '@odradek/base'
 import { AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, ErrorCode, type Input } from '@odradek/protocol'
 import { hasRoomForFutureName, METADATA_TOPIC } from '@odradek/storage'
 import { ALTER, needsCluster } from '../access/access.ts'
-import { missingTopicCode } from '../cluster/topic-lookup.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { isCordoned } from '../lifecycle/cordoned.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import { missingTopicCode } from '../replica/topic-lookup.ts'
 import { defineHandler } from '../request/handler.ts'
 
 type Response = Input<AlterReplicaLogDirsResponse>

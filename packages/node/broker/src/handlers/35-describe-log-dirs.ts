@@ -1,8 +1,8 @@
 import { DescribeLogDirsRequest, DescribeLogDirsResponse, ErrorCode, type Input } from '@odradek/protocol'
 import type { DirectoryInfo, PartitionLog } from '@odradek/storage'
 import { DESCRIBE, needsCluster } from '../access/access.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { isCordoned } from '../lifecycle/cordoned.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 
 type Result = Input<DescribeLogDirsResponse['results'][number]>

@@ -4,9 +4,9 @@
 import { ErrorCode, SaslAuthenticateRequest, SaslAuthenticateResponse } from '@odradek/protocol'
 import { sleep } from '@odradek/world'
 import { anyone } from '../access/access.ts'
-import type { SaslOutcome } from '../authentication/sasl-session.ts'
-import type { NodeContext } from '../node/node-context.ts'
+import type { NodeContext } from '../context/node-context.ts'
 import { CLOSE_CONNECTION, defineHandler, type HandlerResponse, type RequestContext } from '../request/handler.ts'
+import type { SaslOutcome } from '../request/sasl-session.ts'
 
 type Response = HandlerResponse<SaslAuthenticateResponse>
 

@@ -1,7 +1,7 @@
 import { ErrorCode, ExpireDelegationTokenRequest, ExpireDelegationTokenResponse } from '@odradek/protocol'
 import { byHandler } from '../access/access.ts'
 import { tokenRequester, tokensCode } from '../authentication/delegation-tokens.ts'
-import type { NodeContext } from '../node/node-context.ts'
+import type { NodeContext } from '../context/node-context.ts'
 import { defineHandler } from '../request/handler.ts'
 
 /** The controller checks the owner of the token. */

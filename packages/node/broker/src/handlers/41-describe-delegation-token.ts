@@ -13,7 +13,7 @@ import { parsePrincipal, principalName } from '@odradek/security'
 import { byHandler, DESCRIBE } from '../access/access.ts'
 import { createGate } from '../access/gate.ts'
 import { tokensCode } from '../authentication/delegation-tokens.ts'
-import type { NodeContext } from '../node/node-context.ts'
+import type { NodeContext } from '../context/node-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
 const REQUESTER_VERSION = 3

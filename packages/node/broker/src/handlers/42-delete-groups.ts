@@ -1,7 +1,7 @@
 import { DeleteGroupsRequest, DeleteGroupsResponse } from '@odradek/protocol'
 import { DELETE, forEachItem, GROUP } from '../access/access.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { groupContext } from '../groups/group-context.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 
 export const deleteGroupsHandler = defineHandler<BrokerContext, DeleteGroupsRequest, DeleteGroupsResponse>(

@@ -32,7 +32,7 @@ import {
   screenResources,
   whenAltered
 } from '../cluster/config-admin.ts'
-import type { NodeContext } from '../node/node-context.ts'
+import type { NodeContext } from '../context/node-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
 type Resource = IncrementalAlterConfigsRequest['resources'][number]

@@ -1,8 +1,8 @@
 import { ErrorCode, type Input, OffsetDeleteRequest, OffsetDeleteResponse } from '@odradek/protocol'
 import { DELETE, forEachItem, GROUP, inOrder, needs, READ, TOPIC } from '../access/access.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { groupContext } from '../groups/group-context.ts'
 import { mergeTopics, splitKnown } from '../groups/known-partitions.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
 export const offsetDeleteHandler = defineHandler<BrokerContext, OffsetDeleteRequest, OffsetDeleteResponse>(

@@ -1,7 +1,7 @@
 import { type ClientQuotaImage, type MetadataImage, quotaNameKey } from '@odradek/metadata'
 import { DescribeClientQuotasRequest, DescribeClientQuotasResponse, ErrorCode, type Input } from '@odradek/protocol'
 import { DESCRIBE_CONFIGS, needsCluster } from '../access/access.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 
 type Component = DescribeClientQuotasRequest['components'][number]

@@ -3,7 +3,7 @@ import { type MetadataImage, scramCredentialKey, scramMechanisms } from '@odrade
 import { DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse, ErrorCode } from '@odradek/protocol'
 import { PLAIN_USER_QUERY } from '@odradek/security'
 import { DESCRIBE, needsCluster } from '../access/access.ts'
-import type { NodeContext } from '../node/node-context.ts'
+import type { NodeContext } from '../context/node-context.ts'
 import { defineHandler } from '../request/handler.ts'
 
 type Result = DescribeUserScramCredentialsResponse['results'][number]

@@ -3,7 +3,7 @@
 
 import { ErrorCode, errorByCode, type Input, UpdateFeaturesRequest, UpdateFeaturesResponse } from '@odradek/protocol'
 import { ALTER, needsCluster } from '../access/access.ts'
-import type { NodeContext } from '../node/node-context.ts'
+import type { NodeContext } from '../context/node-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
 export const updateFeaturesHandler = defineHandler<NodeContext, UpdateFeaturesRequest, UpdateFeaturesResponse>(

@@ -16,7 +16,7 @@ import {
 } from '@odradek/protocol'
 import { ANONYMOUS, Identity } from '@odradek/security'
 import { CLUSTER_ACTION, handleAdmitted, needsCluster } from '../access/access.ts'
-import type { NodeContext } from '../node/node-context.ts'
+import type { NodeContext } from '../context/node-context.ts'
 import { defineHandler, type Handler, type HandlerTable, type RequestContext } from '../request/handler.ts'
 
 const SIZE_BYTES = 4

@@ -2,8 +2,8 @@ import { DescribeClusterRequest, DescribeClusterResponse, ErrorCode, type Input 
 import { ALTER, anyone, needsCluster } from '../access/access.ts'
 import { authorizedClusterOperations, OPERATIONS_NOT_ASKED } from '../access/gate.ts'
 import { advertisedEndpoint } from '../cluster/endpoints.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
-import type { NodeContext } from '../node/node-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
+import type { NodeContext } from '../context/node-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
 const BROKERS = 1

@@ -7,8 +7,8 @@ import {
   type Input
 } from '@odradek/protocol'
 import { forEachItem, READ, TOPIC } from '../access/access.ts'
-import { missingTopicCode } from '../cluster/topic-lookup.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
+import { missingTopicCode } from '../replica/topic-lookup.ts'
 import { defineHandler } from '../request/handler.ts'
 import { limitRepeatedPartitions } from '../request/request-limits.ts'
 

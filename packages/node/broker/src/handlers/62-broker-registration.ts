@@ -6,7 +6,7 @@ import {
   findTooOldRelease
 } from '@odradek/protocol'
 import { CLUSTER_ACTION, needsCluster } from '../access/access.ts'
-import type { NodeContext } from '../node/node-context.ts'
+import type { NodeContext } from '../context/node-context.ts'
 import { defineHandler } from '../request/handler.ts'
 
 const LOGGER = 'kafka.server.ControllerApis'

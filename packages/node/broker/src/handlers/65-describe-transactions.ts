@@ -1,6 +1,6 @@
 import { DescribeTransactionsRequest, DescribeTransactionsResponse } from '@odradek/protocol'
 import { DESCRIBE, forEachItem, inOrder, TOPIC, TRANSACTIONAL_ID } from '../access/access.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 import { limitRepeats } from '../request/request-limits.ts'
 

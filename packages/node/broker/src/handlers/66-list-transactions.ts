@@ -1,6 +1,6 @@
 import { ListTransactionsRequest, ListTransactionsResponse } from '@odradek/protocol'
 import { DESCRIBE, filterAuthorized, TRANSACTIONAL_ID } from '../access/access.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 
 export const listTransactionsHandler = defineHandler<BrokerContext, ListTransactionsRequest, ListTransactionsResponse>(

@@ -3,8 +3,8 @@
 import { ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ErrorCode } from '@odradek/protocol'
 import { DESCRIBE, describesTopics, GROUP, inOrder, needs, READ, TOPIC } from '../access/access.ts'
 import { createGate } from '../access/gate.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { groupContext } from '../groups/group-context.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
 export const consumerGroupHeartbeatHandler = defineHandler<

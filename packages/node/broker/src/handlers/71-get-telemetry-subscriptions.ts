@@ -5,7 +5,7 @@
 import { randomUuid, ZERO_UUID } from '@odradek/base'
 import { ErrorCode, GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse } from '@odradek/protocol'
 import { anyone } from '../access/access.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 import { matchSubscription } from '../telemetry/client-telemetry.ts'
 

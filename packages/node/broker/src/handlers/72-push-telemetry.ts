@@ -1,7 +1,7 @@
 import { ZERO_UUID } from '@odradek/base'
 import { ErrorCode, PushTelemetryRequest, PushTelemetryResponse } from '@odradek/protocol'
 import { anyone } from '../access/access.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 import { matchSubscription, noSubscription } from '../telemetry/client-telemetry.ts'
 

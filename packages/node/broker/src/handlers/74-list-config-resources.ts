@@ -7,7 +7,7 @@ import {
   ListConfigResourcesResponse
 } from '@odradek/protocol'
 import { DESCRIBE_CONFIGS, needsCluster } from '../access/access.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
 const LISTABLE: ReadonlySet<number> = new Set([

@@ -12,7 +12,7 @@ import { byHandler, DESCRIBE, TOPIC } from '../access/access.ts'
 import { authorizedOperations, createGate, type Gate, OPERATIONS_NOT_ASKED } from '../access/gate.ts'
 import { advertisedEndpoint, offlineReplicas } from '../cluster/endpoints.ts'
 import { isInternalTopic } from '../cluster/internal-topics.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
 type DescribeTopicPartitionsResponsePartition = DescribeTopicPartitionsResponse['topics'][number]['partitions'][number]

@@ -10,8 +10,8 @@ import {
   ShareGroupHeartbeatResponse
 } from '@odradek/protocol'
 import { describesTopics, GROUP, inOrder, needs, READ } from '../access/access.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { groupContext } from '../groups/group-context.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 import { hasShareGroups, NO_SHARE_GROUPS } from '../share/share-version.ts'
 

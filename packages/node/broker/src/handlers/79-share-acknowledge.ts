@@ -9,7 +9,7 @@ import {
 import { GROUP, needs, READ } from '../access/access.ts'
 import { createGate } from '../access/gate.ts'
 import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/current-leader.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 import { acknowledge } from '../share/acknowledgements.ts'
 import { FINAL_EPOCH, INITIAL_EPOCH } from '../share/share-sessions.ts'

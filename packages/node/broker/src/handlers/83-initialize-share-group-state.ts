@@ -1,6 +1,6 @@
 import { InitializeShareGroupStateRequest, InitializeShareGroupStateResponse } from '@odradek/protocol'
 import { CLUSTER_ACTION, needsCluster } from '../access/access.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 import { handleEachPartition, refuseEach } from '../share/state-handlers.ts'
 

@@ -8,8 +8,8 @@ import { CLUSTER_NAME } from '@odradek/security'
 import { CLUSTER, CREATE, describesTopics, GROUP, inOrder, needs, READ, TOPIC } from '../access/access.ts'
 import { createGate } from '../access/gate.ts'
 import { isInternalTopic } from '../cluster/internal-topics.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { groupContext } from '../groups/group-context.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 
 type Request = StreamsGroupHeartbeatRequest

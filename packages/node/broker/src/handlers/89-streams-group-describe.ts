@@ -1,7 +1,7 @@
 import { ErrorCode, type Input, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse } from '@odradek/protocol'
 import { DESCRIBE, filterAuthorizedGroups, forEachItem, GROUP, inOrder } from '../access/access.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { refusedGroups, withOperations } from '../groups/described-groups.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 import { limitRepeats } from '../request/request-limits.ts'
 import { hasStreamsGroups } from './88-streams-group-heartbeat.ts'

@@ -8,7 +8,7 @@ import {
 } from '@odradek/protocol'
 import { DESCRIBE, forEachItem, GROUP, TOPIC } from '../access/access.ts'
 import { createGate, type Gate } from '../access/gate.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 import { limitRepeats } from '../request/request-limits.ts'
 import { SLICE_ITEMS } from '../request/sliced-requests.ts'

@@ -5,7 +5,7 @@ import {
   errorByCode
 } from '@odradek/protocol'
 import { forEachItem, GROUP, inOrder, needs, READ, TOPIC } from '../access/access.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 import { hasShareGroups, NO_SHARE_GROUPS } from '../share/share-version.ts'
 

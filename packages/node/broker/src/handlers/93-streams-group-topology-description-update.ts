@@ -6,7 +6,7 @@ import {
   StreamsGroupTopologyDescriptionUpdateResponse as Response
 } from '@odradek/protocol'
 import { GROUP, needs, READ } from '../access/access.ts'
-import type { BrokerContext } from '../node/broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 
 export const topologyDescriptionUpdateHandler = defineHandler<BrokerContext, Request, Response>(

@@ -5,7 +5,7 @@
 import { DaySeries, MINUTE_MS, type MinuteMetrics } from '@odradek/base'
 import { ClusterMetric } from '@odradek/protocol'
 import type { TimerHandle } from '@odradek/world'
-import type { Traffic } from '../metrics/traffic.ts'
+import type { Traffic } from '../instruments/traffic.ts'
 import { type LagSources, Lags } from './lags.ts'
 
 export const HISTORY_KINDS = [

@@ -3,9 +3,9 @@
 import type { BrokerConfig } from '@odradek/config'
 import type { MetadataImage, MetadataNode } from '@odradek/metadata'
 import type { FileStat, World } from '@odradek/world'
+import { Histogram } from '../instruments/histogram.ts'
+import { counter, type Family, gauge, labelled } from '../instruments/prometheus-text.ts'
 import type { Elections } from './elections.ts'
-import { Histogram } from './histogram.ts'
-import { counter, type Family, gauge, labelled } from './prometheus-text.ts'
 import { summarize, summaryFamilies } from './summaries.ts'
 
 interface Sources {

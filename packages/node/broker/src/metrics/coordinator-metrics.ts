@@ -1,6 +1,6 @@
 // The partitions that a coordinator of groups, transactions or share state has loaded.
 import type { RuntimeMetrics } from '@odradek/coordinator'
-import { counter, type Family, gauge, labelled } from './prometheus-text.ts'
+import { counter, type Family, gauge, labelled } from '../instruments/prometheus-text.ts'
 
 export function* coordinatorFamilies(prefix: string, metrics: Readonly<RuntimeMetrics>): Generator<Family> {
   const states = metrics.partitionStates()

@@ -1,8 +1,8 @@
 // The free space and the state of each directory that is not offline, including a separate metadata directory.
 import type { LogDirectory, LogManager } from '@odradek/storage'
 import type { World } from '@odradek/world'
+import type { Family } from '../instruments/prometheus-text.ts'
 import { DiskRead } from './disk-read.ts'
-import type { Family } from './prometheus-text.ts'
 
 type Space = Awaited<ReturnType<LogManager['space']>>
 

@@ -1,8 +1,8 @@
 // The groups that this node coordinates: Kafka's own gauges, and their members with the name of kafka_exporter.
 import type { GroupCoordinator } from '@odradek/coordinator'
 import { ErrorCode, ListGroupsRequest } from '@odradek/protocol'
+import { counter, type Family, gauge, labelled, type Sample } from '../instruments/prometheus-text.ts'
 import { coordinatorFamilies } from './coordinator-metrics.ts'
-import { counter, type Family, gauge, labelled, type Sample } from './prometheus-text.ts'
 
 const PREFIX = 'kafka_server_group_coordinator_metrics'
 export const OWN_REQUEST = { apiVersion: 5, clientId: 'metrics', clientHost: '' }

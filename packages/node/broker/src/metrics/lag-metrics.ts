@@ -2,8 +2,8 @@
 // `odradek.metrics.group.detail` selects. A sum with an unknown part is left out, because a lower lag would look like
 // progress.
 import type { GroupCoordinator } from '@odradek/coordinator'
+import { END_OF_CHUNK, type Family, type Sample } from '../instruments/prometheus-text.ts'
 import type { CountedLags } from './delayed-lags.ts'
-import { END_OF_CHUNK, type Family, type Sample } from './prometheus-text.ts'
 
 type Offsets = Pick<GroupCoordinator, 'committedOffsets'>
 /** Returns NaN for an unknown value. */

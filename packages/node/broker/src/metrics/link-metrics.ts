@@ -3,9 +3,9 @@
 // such a request unanswered. A healthy cluster gets no probes.
 import { isActive, probePort } from '@odradek/metadata'
 import type { ClusterView } from '../cluster/cluster-view.ts'
+import { type Family, labelled } from '../instruments/prometheus-text.ts'
 import type { Isolation } from '../lifecycle/isolation.ts'
 import type { Transactions } from '../transactions/transactions.ts'
-import { type Family, labelled } from './prometheus-text.ts'
 
 interface Sources extends ClusterView {
   readonly isolation: Isolation | undefined

@@ -3,9 +3,9 @@
 import type { BrokerConfig } from '@odradek/config'
 import type { LogManager } from '@odradek/storage'
 import type { World } from '@odradek/world'
+import { counter, type Family, gauge, labelled } from '../instruments/prometheus-text.ts'
 import { isCordoned } from '../lifecycle/cordoned.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
-import { counter, type Family, gauge, labelled } from './prometheus-text.ts'
 
 interface Sources {
   readonly world: World

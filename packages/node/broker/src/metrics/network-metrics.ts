@@ -2,7 +2,7 @@
 // them, so each has only the network processor 0.
 import type { MemoryBudget, SocketServer } from '@odradek/transport'
 import type { Authentication } from '../authentication/authentication.ts'
-import { type Family, gauge, type Sample } from './prometheus-text.ts'
+import { type Family, gauge, type Sample } from '../instruments/prometheus-text.ts'
 
 export interface MeasuredListeners {
   readonly requestMemory: MemoryBudget

@@ -3,9 +3,9 @@
 // the partitions that have no leader, from the metadata, so that alerts on their replicas keep firing.
 import { METADATA_TOPIC } from '@odradek/base'
 import { type MetadataImage, type MetadataNode, NO_LEADER } from '@odradek/metadata'
+import { type Family, gauge, type Sample } from '../instruments/prometheus-text.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
-import { type Family, gauge, type Sample } from './prometheus-text.ts'
 
 type Reader = (partition: Partition, image: MetadataImage) => number
 type Readers = readonly (readonly [name: string, read: Reader])[]

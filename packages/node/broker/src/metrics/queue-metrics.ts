@@ -8,13 +8,13 @@ import {
   JOB_ID_PARTITION,
   readQueueSettings
 } from '@odradek/protocol'
-import { breakDownJobs } from '../backlog/job-breakdown.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
-import { findDelivery } from '../delivery/deliveries.ts'
+import type { Family, Sample } from '../instruments/prometheus-text.ts'
+import { breakDownJobs } from '../queue/backlog/job-breakdown.ts'
+import { findDelivery } from '../queue/delivery/deliveries.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import { shareSettings } from '../share/share-settings.ts'
 import type { Sharing } from '../share/sharing.ts'
-import type { Family, Sample } from './prometheus-text.ts'
 
 /** A count that takes longer is left out, and the next scrape continues it. */
 const TIMEOUT_MS = 2000

@@ -2,7 +2,7 @@
 // previous scrape.
 import type { MetadataNode } from '@odradek/metadata'
 import type { ConnectionObserver } from '@odradek/transport'
-import { counter, type Family, gauge } from './prometheus-text.ts'
+import { counter, type Family, gauge } from '../instruments/prometheus-text.ts'
 import { QuorumRates } from './quorum-rates.ts'
 
 export class QuorumMetrics {

@@ -1,6 +1,7 @@
 // The clients that have a quota; others are not measured.
+
+import { type Family, gauge } from '../instruments/prometheus-text.ts'
 import type { ClientQuotas } from '../quotas/client-quotas.ts'
-import { type Family, gauge } from './prometheus-text.ts'
 
 const QUOTAS = [
   ['produce', 'byte_rate', 'producer_byte_rate'],

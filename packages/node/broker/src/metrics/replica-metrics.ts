@@ -2,11 +2,11 @@
 
 import type { MetadataImage } from '@odradek/metadata'
 import type { FetchSessionCache } from '../fetch/fetch-session.ts'
+import { counter, type Family, gauge, labelled, type Sample } from '../instruments/prometheus-text.ts'
 import type { ReplicaFetcher } from '../replica/replica-fetcher.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { Replication } from '../replica/replication.ts'
 import { isUnderReplicated } from './partition-metrics.ts'
-import { counter, type Family, gauge, labelled, type Sample } from './prometheus-text.ts'
 
 interface Sources {
   readonly image: MetadataImage

@@ -1,6 +1,6 @@
 // The metrics of requests: their numbers, errors, sizes and times.
 import { apiKeys, errorByCode } from '@odradek/protocol'
-import type { Family, Sample } from './prometheus-text.ts'
+import type { Family, Sample } from '../instruments/prometheus-text.ts'
 import type { ApiMetrics, RequestMetrics } from './request-metrics.ts'
 import { QUANTILES, type Summary, summarize, summaryFamilies } from './summaries.ts'
 

@@ -2,8 +2,8 @@
 // listener nothing is measured.
 import { ApiKey, apiKeys, type ErrorCodeCounter, errorCodeCounter, type FetchRequest } from '@odradek/protocol'
 import type { World } from '@odradek/world'
+import { Histogram } from '../instruments/histogram.ts'
 import type { RequestContext } from '../request/handler.ts'
-import { Histogram } from './histogram.ts'
 
 const REPLICA_STATE_VERSION = 15
 

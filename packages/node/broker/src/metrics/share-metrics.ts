@@ -4,12 +4,12 @@
 import type { GroupCoordinator } from '@odradek/coordinator'
 import { ErrorCode, ListGroupsRequest } from '@odradek/protocol'
 import type { World } from '@odradek/world'
+import { counter, type Family, gauge, labelled, type Sample } from '../instruments/prometheus-text.ts'
 import type { SharePartition } from '../share/share-partition.ts'
 import type { Sharing } from '../share/sharing.ts'
 import { coordinatorFamilies } from './coordinator-metrics.ts'
 import { OWN_REQUEST } from './group-metrics.ts'
 import { LagSums } from './lag-metrics.ts'
-import { counter, type Family, gauge, labelled, type Sample } from './prometheus-text.ts'
 
 interface Sources {
   readonly groups: Pick<GroupCoordinator, 'listGroups'> & {

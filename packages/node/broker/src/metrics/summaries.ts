@@ -1,6 +1,6 @@
 // The families that the JMX exporter makes of a histogram: its quantiles and its count.
-import type { Histogram } from './histogram.ts'
-import type { Family, Labels } from './prometheus-text.ts'
+import type { Histogram } from '../instruments/histogram.ts'
+import type { Family, Labels } from '../instruments/prometheus-text.ts'
 
 export interface Summary {
   readonly labels?: Labels

@@ -1,9 +1,9 @@
 // The traffic of a broker, by topic and in total.
 
 import type { LogManager } from '@odradek/storage'
+import { counter, type Family, type Sample } from '../instruments/prometheus-text.ts'
+import type { Traffic } from '../instruments/traffic.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
-import { counter, type Family, type Sample } from './prometheus-text.ts'
-import type { Traffic } from './traffic.ts'
 
 interface Sources {
   readonly logs: LogManager

@@ -1,11 +1,11 @@
 // Producers and transactions: those in the partitions of this node, and those that it coordinates.
 
 import { ListTransactionsRequest } from '@odradek/protocol'
+import { counter, type Family, gauge } from '../instruments/prometheus-text.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { Sharing } from '../share/sharing.ts'
 import type { Transactions } from '../transactions/transactions.ts'
 import { coordinatorFamilies } from './coordinator-metrics.ts'
-import { counter, type Family, gauge } from './prometheus-text.ts'
 
 interface Sources {
   readonly sharing: Sharing

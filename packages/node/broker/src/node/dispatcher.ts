@@ -19,10 +19,10 @@ import {
 import type { FrameHandler, FrameResult, ReleaseFrame, ServerConnection } from '@odradek/transport'
 import { atEndOfTurn, type FileRegion, namedPause, type Pause, sleep, type World } from '@odradek/world'
 import { handleAdmitted } from '../access/access.ts'
-import type { SaslSession } from '../authentication/sasl-session.ts'
+import type { NodeContext } from '../context/node-context.ts'
 import { clientSoftware } from '../handlers/18-api-versions.ts'
+import type { Histogram } from '../instruments/histogram.ts'
 import type { Isolation } from '../lifecycle/isolation.ts'
-import type { Histogram } from '../metrics/histogram.ts'
 import type { ApiMetrics, RequestMetrics } from '../metrics/request-metrics.ts'
 import { countProduced, type Served, throttleMs } from '../quotas/throttle.ts'
 import { CLOSE_CONNECTION, type Handler, type HandlerTable, NO_RESPONSE } from '../request/handler.ts'
@@ -31,9 +31,9 @@ import { LARGE_RESPONSE_ELEMENTS, LargeRequests, type Slicing } from '../request
 import { PARKED, Parking } from '../request/parking.ts'
 import { isSaslRequest, RequestContext } from '../request/request-context.ts'
 import { decodeLargeRequest, decodeWithin, isFromFollower, smallRequestLimits } from '../request/request-limits.ts'
+import type { SaslSession } from '../request/sasl-session.ts'
 import { encodeInSlices, handleInSlices } from '../request/sliced-requests.ts'
 import { describeUnsupportedVersion } from '../request/unsupported-version.ts'
-import type { NodeContext } from './node-context.ts'
 
 export interface DispatcherOptions<B extends NodeContext> {
   readonly world: World

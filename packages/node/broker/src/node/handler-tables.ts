@@ -1,6 +1,8 @@
 // The APIs of each kind of listener. An API that is not in the table is not advertised, and a request for it closes the
 // connection.
 
+import type { BrokerContext } from '../context/broker-context.ts'
+import type { NodeContext } from '../context/node-context.ts'
 import { produceHandler } from '../handlers/00-produce.ts'
 import { fetchHandler } from '../handlers/01-fetch.ts'
 import { fetchMetadataLogHandler } from '../handlers/01-fetch-metadata-log.ts'
@@ -94,8 +96,6 @@ import { deleteShareGroupOffsetsHandler } from '../handlers/92-delete-share-grou
 import { topologyDescriptionUpdateHandler } from '../handlers/93-streams-group-topology-description-update.ts'
 import { unregisterControllerHandler } from '../handlers/94-unregister-controller.ts'
 import { type Handler, type HandlerTable, handlerTable } from '../request/handler.ts'
-import type { BrokerContext } from './broker-context.ts'
-import type { NodeContext } from './node-context.ts'
 
 /** APIs of consumer, share and streams groups, and of the state of share groups. */
 const newGroupHandlers: readonly Handler<BrokerContext>[] = [

@@ -12,8 +12,8 @@ import {
   type RecordReader
 } from '@odradek/protocol'
 import { type ForgottenBatch, findStoredBatch, type PartitionLog } from '@odradek/storage'
-import { readDeliverAt, readHeaders } from '../delivery/deliver-at.ts'
-import { decodeDelivery } from '../delivery/delivery-records.ts'
+import { readDeliverAt, readHeaders } from '../queue/delivery/deliver-at.ts'
+import { decodeDelivery } from '../queue/delivery/delivery-records.ts'
 
 /** A batch as the log stores it. */
 interface StoredRecords {

@@ -1,7 +1,7 @@
 // The metrics of tiered storage, under the names of Apache Kafka. Sizes and lags are those of the partitions that this
 // broker leads.
 import type { OffsetSpan } from '@odradek/base'
-import { counter, type Family, gauge } from '../metrics/prometheus-text.ts'
+import { counter, type Family, gauge } from '../instruments/prometheus-text.ts'
 
 export interface HeldUp {
   /** Milliseconds since 1970. */

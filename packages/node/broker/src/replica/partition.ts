@@ -21,11 +21,11 @@ import {
   type PartitionLog,
   type RecordsLoan
 } from '@odradek/storage'
-import { RestingReaders, type RestingSource } from '../fetch/cursor.ts'
-import type { DelayedFetch, ReadableEnd } from '../fetch/delayed-fetch.ts'
 import { AppendedBytes } from './appended-bytes.ts'
 import { CompactionGuard } from './compaction-guard.ts'
 import { takeEpochs } from './copied-epochs.ts'
+import { RestingReaders, type RestingSource } from './cursor.ts'
+import type { DelayedFetch, ReadableEnd } from './delayed-fetch.ts'
 import { type FetchedRecords, upToEpoch } from './fetched-records.ts'
 import { type CommitRules, type FollowerFetch, LeaderState, type ReplicaProgress } from './leader-state.ts'
 import { type OffsetWaiter, OffsetWaiters } from './offset-waiters.ts'

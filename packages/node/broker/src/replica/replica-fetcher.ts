@@ -24,7 +24,7 @@ import {
 import { type PartitionLog, RecordsLoan } from '@odradek/storage'
 import { FetchSession, type SendOptions, type SessionPartition, type SessionRequest } from '@odradek/transport'
 import { atEndOfTurn, exactBackoffMs, type TimerHandle, type World } from '@odradek/world'
-import type { Traffic } from '../metrics/traffic.ts'
+import type { Traffic } from '../instruments/traffic.ts'
 import { appendFailure, type FetchFailure, leaderFailure, restoreFailure, truncationFailure } from './fetch-failures.ts'
 import { alignWithLeader, confirmSuccessors, type LeaderQueries } from './lost-successors.ts'
 import type { Partition } from './partition.ts'

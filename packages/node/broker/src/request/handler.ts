@@ -5,9 +5,9 @@ import { assert } from '@odradek/base'
 import type { Input, MessageCodec } from '@odradek/protocol'
 import { type ApiInfo, apiKeys, errorByCode } from '@odradek/protocol'
 import type { FileRegion } from '@odradek/world'
-import type { Access } from '../access/verdict.ts'
 import type { PARKED } from './parking.ts'
 import type { RequestContext } from './request-context.ts'
+import type { Access } from './verdict.ts'
 
 export type { RequestContext }
 

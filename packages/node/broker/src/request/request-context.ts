@@ -6,9 +6,9 @@ import { ApiKey } from '@odradek/protocol'
 import { anonymous, type Identity } from '@odradek/security'
 import type { ReleaseFrame, ServerConnection } from '@odradek/transport'
 import type { Pause, Socket } from '@odradek/world'
-import type { SaslSession } from '../authentication/sasl-session.ts'
 import type { Slicing } from './large-requests.ts'
 import type { Parking } from './parking.ts'
+import type { SaslSession } from './sasl-session.ts'
 
 export interface RequestFacts {
   readonly apiKey: number

@@ -8,8 +8,8 @@ import type { MetadataImage, TopicImage } from '@odradek/metadata'
 import { AclOperation, ApiKey, DecodeLimitError, type DecodeLimits, ResourceType } from '@odradek/protocol'
 import { CLUSTER_NAME, type Identity } from '@odradek/security'
 import type { Authorizer } from '../access/authorizer.ts'
-import { heapLimit } from '../quotas/heap-limit.ts'
 import type { Handler } from './handler.ts'
+import { heapLimit } from './heap-limit.ts'
 
 interface LimitingNode {
   readonly config: BrokerConfig

@@ -2,7 +2,7 @@
 // all topics.
 import type { Uuid } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
-import type { Traffic } from '../metrics/traffic.ts'
+import type { Traffic } from '../instruments/traffic.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 
 interface Outcome {

@@ -7,7 +7,7 @@
 import { assert } from '@odradek/base'
 import type { StateBatch } from '@odradek/coordinator'
 import { ErrorCode, LockResult } from '@odradek/protocol'
-import type { Starts } from './allowance.ts'
+import type { Starts } from '../queue/limits/allowance.ts'
 import type { Offer } from './offers.ts'
 
 /** Only Apache Kafka stores ARCHIVING (share.version 2), for a record whose dead letter is not written yet. */

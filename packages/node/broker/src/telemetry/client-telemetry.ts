@@ -13,9 +13,9 @@ import {
   type PushTelemetryRequest
 } from '@odradek/protocol'
 import type { Clock, World } from '@odradek/world'
-import type { Family, Labels, Sample } from '../metrics/prometheus-text.ts'
+import type { Family, Labels, Sample } from '../instruments/prometheus-text.ts'
 import { FairCache } from '../quotas/fair-cache.ts'
-import { heapLimit } from '../quotas/heap-limit.ts'
+import { heapLimit } from '../request/heap-limit.ts'
 import type { RequestFacts } from '../request/request-context.ts'
 import { type MetricPoint, readMetrics, withAttributes } from './otlp.ts'
 import { OtlpForwarder } from './otlp-forwarder.ts'

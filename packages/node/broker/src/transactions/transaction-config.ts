@@ -1,6 +1,6 @@
 import type { BrokerConfig } from '@odradek/config'
 import type { TransactionCoordinatorConfig } from '@odradek/coordinator'
-import { heapLimit } from '../quotas/heap-limit.ts'
+import { heapLimit } from '../request/heap-limit.ts'
 
 /** The most responses that may wait for the log at once; a working node stays far below it. */
 const PENDING_WRITES_MAX = 100_000

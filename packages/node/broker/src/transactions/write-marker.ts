@@ -5,10 +5,10 @@ import { encodeEndMarker, type TransactionMarker } from '@odradek/coordinator'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { GROUP_METADATA_TOPIC } from '../cluster/internal-topics.ts'
-import type { LocalReplicas } from '../cluster/topic-lookup.ts'
-import { missingTopicCode } from '../cluster/topic-lookup.ts'
-import { countAppend } from '../metrics/traffic.ts'
+import { countAppend } from '../instruments/traffic.ts'
 import { isBeingRestored } from '../produce/restored-batches.ts'
+import type { LocalReplicas } from '../replica/topic-lookup.ts'
+import { missingTopicCode } from '../replica/topic-lookup.ts'
 import type { TransactionVerification } from './verification.ts'
 
 interface MarkerTarget extends LocalReplicas {

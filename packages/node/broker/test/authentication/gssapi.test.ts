@@ -5,7 +5,7 @@ import { ErrorCode } from '@odradek/protocol'
 import type { Kerberos } from '@odradek/world'
 import { createSimulation } from '@odradek/world/sim'
 import { GssapiServer } from '../../src/authentication/gssapi-server.ts'
-import { type Authenticated, SaslSession } from '../../src/authentication/sasl-session.ts'
+import { type Authenticated, SaslSession } from '../../src/request/sasl-session.ts'
 
 test('a failure of the Kerberos library stays retriable or final, and only the operator gets its cause', async () => {
   const { world } = createSimulation({ seed: 1 }).node('broker')

@@ -5,8 +5,8 @@ import { ErrorCode } from '@odradek/protocol'
 import { anonymous } from '@odradek/security'
 import { partial } from '@odradek/testkit/partial'
 import { TokenLogins, tokensCode } from '../../src/authentication/delegation-tokens.ts'
-import { SaslSession } from '../../src/authentication/sasl-session.ts'
 import type { RequestContext } from '../../src/request/request-context.ts'
+import { SaslSession } from '../../src/request/sasl-session.ts'
 
 test('an anonymous client may not use the requests for delegation tokens', () => {
   const context = partial<RequestContext>({ identity: anonymous('10.0.0.9') })

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { ZERO_UUID } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
-import type { FetchPartition } from '../../src/fetch/cursor.ts'
 import {
   FetchSessionCache,
   type FetchSessionRequest,
@@ -10,6 +9,7 @@ import {
   INITIAL_EPOCH,
   recordOutcome
 } from '../../src/fetch/fetch-session.ts'
+import type { FetchPartition } from '../../src/replica/cursor.ts'
 
 const MINUTE = 60_000
 

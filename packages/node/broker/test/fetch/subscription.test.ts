@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ZERO_UUID } from '@odradek/base'
-import type { FetchPartition } from '../../src/fetch/cursor.ts'
 import { Subscription } from '../../src/fetch/subscription.ts'
+import type { FetchPartition } from '../../src/replica/cursor.ts'
 
 import { ALL } from '../support/four-partitions.ts'
 

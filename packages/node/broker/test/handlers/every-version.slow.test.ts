@@ -14,7 +14,7 @@ import {
   OffsetCommitRequest,
   OffsetCommitResponse
 } from '@odradek/protocol'
-import type { BrokerContext } from '../../src/node/broker-context.ts'
+import type { BrokerContext } from '../../src/context/broker-context.ts'
 import { brokerHandlers, controllerHandlers } from '../../src/node/handler-tables.ts'
 import type { Handler } from '../../src/request/handler.ts'
 import { expectedResponse } from '../support/expected-responses.ts'

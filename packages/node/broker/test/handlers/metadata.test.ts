@@ -19,7 +19,7 @@ import {
 import { partial } from '@odradek/testkit/partial'
 import { aliveBrokers } from '../../src/cluster/endpoints.ts'
 import { TopicCreation, type TopicCreationOptions } from '../../src/cluster/topic-creation.ts'
-import type { BrokerContext } from '../../src/node/broker-context.ts'
+import type { BrokerContext } from '../../src/context/broker-context.ts'
 import type { RequestContext } from '../../src/request/handler.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { batchOf, createTopic, produce, startBroker, type TestBroker } from '../support/test-broker.ts'

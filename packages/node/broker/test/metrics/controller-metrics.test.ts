@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { partial } from '@odradek/testkit/partial'
+import { formatFamilies } from '../../src/instruments/prometheus-text.ts'
 import { controllerFamilies } from '../../src/metrics/controller-metrics.ts'
 import { Elections } from '../../src/metrics/elections.ts'
-import { formatFamilies } from '../../src/metrics/prometheus-text.ts'
 import { VirtualNode } from '../support/virtual-node.ts'
 
 test('the controller counts all, leaderless and imbalanced partitions without visiting one', async (t) => {

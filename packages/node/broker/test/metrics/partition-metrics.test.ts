@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { formatFamilies } from '../../src/instruments/prometheus-text.ts'
 import { partitionFamilies } from '../../src/metrics/partition-metrics.ts'
-import { formatFamilies } from '../../src/metrics/prometheus-text.ts'
 import { VirtualNode } from '../support/virtual-node.ts'
 
 test("one broker reports kafka_exporter's series of a partition without a leader, except leader and offsets", async () => {

@@ -9,8 +9,8 @@ import {
   toCommandHeaders
 } from '@odradek/protocol'
 import { type LogConfig, parseProducerSnapshot } from '@odradek/storage'
-import { PartitionDelivery } from '../../src/delivery/partition-delivery.ts'
 import { produceHandler } from '../../src/handlers/00-produce.ts'
+import { PartitionDelivery } from '../../src/queue/delivery/partition-delivery.ts'
 import { callHandler, contextFor } from '../support/virtual-handlers.ts'
 import { TOPIC_ID, VirtualNode } from '../support/virtual-node.ts'
 

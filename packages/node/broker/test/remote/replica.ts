@@ -22,7 +22,6 @@ import {
 import { simulate } from '@odradek/testkit'
 import { sleep, type World } from '@odradek/world'
 import type { SimNode, Simulation } from '@odradek/world/sim'
-import type { DelayedFetch } from '../../src/fetch/delayed-fetch.ts'
 import { AbandonedCopies, segmentUpdate } from '../../src/remote/copy/delete-segments.ts'
 import { SegmentCopier } from '../../src/remote/copy/segment-copier.ts'
 import { SegmentOffload } from '../../src/remote/copy/segment-offload.ts'
@@ -32,6 +31,7 @@ import { RemoteTraffic } from '../../src/remote/remote-metrics.ts'
 import { RemoteLimits, type RemoteServices } from '../../src/remote/remote-services.ts'
 import { TieredPartition } from '../../src/remote/tiered-partition.ts'
 import { CopyChecks } from '../../src/remote/verify/copy-checks.ts'
+import type { DelayedFetch } from '../../src/replica/delayed-fetch.ts'
 
 export const ID = { topic: 'orders', partition: 0, topicId: 'XNkZ0VXkR3WP0739P1Z0EQ' }
 export const INTERVAL_MS = 30_000

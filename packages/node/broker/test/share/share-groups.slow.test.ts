@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import * as kafka from '@odradek/protocol'
-import { formatFamilies } from '../../src/metrics/prometheus-text.ts'
+import { formatFamilies } from '../../src/instruments/prometheus-text.ts'
 import { shareFamilies } from '../../src/metrics/share-metrics.ts'
 import { AcknowledgeType } from '../../src/share/shared-records.ts'
 import { openGroup } from '../group-answers/play.ts'

@@ -6,7 +6,7 @@ import { partial } from '@odradek/testkit/partial'
 import type { ServerConnection } from '@odradek/transport'
 import type { AuditEvent } from '../../src/access/audit-log.ts'
 import { Authentication } from '../../src/authentication/authentication.ts'
-import type { SaslSession } from '../../src/authentication/sasl-session.ts'
+import type { SaslSession } from '../../src/request/sasl-session.ts'
 import { createWorld } from './virtual-node.ts'
 
 export type Settings = Readonly<Record<string, string>>

@@ -9,7 +9,7 @@ import {
   WriteTxnMarkersResponse
 } from '@odradek/protocol'
 import { partial, type Some } from '@odradek/testkit/partial'
-import type { BrokerContext } from '../../src/node/broker-context.ts'
+import type { BrokerContext } from '../../src/context/broker-context.ts'
 import type { Partition } from '../../src/replica/partition.ts'
 import type { RequestContext } from '../../src/request/handler.ts'
 import { MarkerSender } from '../../src/transactions/marker-sender.ts'

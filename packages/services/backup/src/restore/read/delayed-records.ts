@@ -1,4 +1,4 @@
-// Replays the control records of delayed delivery (broker/src/delivery/delivery-records.ts).
+// Replays the control records of delayed delivery (broker/src/queue/delivery/delivery-records.ts).
 import { decodeRecords, ExtensionValue, type RecordBatch, readEntryNames } from '@odradek/protocol'
 import type { Selection } from '../plan/selection.ts'
 import { type HeldId, HeldIds } from './held-ids.ts'

@@ -1,4 +1,4 @@
-// The layout of the control records of delayed delivery (broker/src/delivery/delivery-records.ts).
+// The layout of the control records of delayed delivery (broker/src/queue/delivery/delivery-records.ts).
 import { hash } from 'node:crypto'
 import { ExtensionValue, type KafkaRecord, RecordBatch } from '@odradek/protocol'
 
@@ -42,7 +42,7 @@ export function encodeHeldValue(dueMs: number, batch: Buffer): Buffer {
   return Buffer.concat([fields, batch])
 }
 
-/** An OPEN value of version 1 without pending groups (broker/src/delivery/id-list.ts). */
+/** An OPEN value of version 1 without pending groups (broker/src/queue/delivery/id-list.ts). */
 export function encodeRunningIds(offsets: ReadonlyMap<string, number>): Buffer {
   const start = Buffer.alloc(18)
   start.writeInt16BE(1, 0)
