@@ -56,7 +56,6 @@ export const FULL_SUITE_TITLES: Readonly<Record<string, readonly string[] | unde
     'the target follows random DDL, maintenance and writes (PostgreSQL 18, restricted roles)',
     'the target follows random DDL, maintenance and writes (PostgreSQL 18, PgBouncer, restricted roles)'
   ],
-  'test/outbox/tables.e2e.ts': ['a message is never stored outside the transaction of its call (PgBouncer)'],
   'packages/plugins/connect-postgres/test/integration/processes.e2e.ts': [
     'the guide copies all tables to both sinks without warnings or leftover staging',
     'the guide copies a table, follows its changes and cleans up',

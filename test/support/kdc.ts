@@ -7,16 +7,17 @@ import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { eventually } from '@odradek/testkit'
 import { freePort, temporaryDir } from './brokers.ts'
-import { cacheDir, ToolchainMissing } from './toolchains.ts'
+import { programFolder } from './programs.ts'
+import { ToolchainMissing } from './toolchains.ts'
 
 const REALMS = ['EXAMPLE.TEST', 'PARTNER.TEST']
 
 /** Throws ToolchainMissing. */
 export function kerberosProgram(name: string): string {
-  const own = ['sbin', 'bin'].map((folder) => join(cacheDir, 'kerberos', folder))
+  const own = ['sbin', 'bin'].map((folder) => join(programFolder('kerberos'), folder))
   const folders = [...own, ...(process.env.PATH ?? '').split(delimiter), '/usr/sbin']
   const found = folders.map((folder) => join(folder, name)).find(existsSync)
-  if (found === undefined) throw new ToolchainMissing(`${name} is missing; .ci/run shows how to install it`)
+  if (found === undefined) throw new ToolchainMissing(`${name} is missing; ".ci/run --all" installs it`)
   return found
 }
 

@@ -378,13 +378,6 @@ export function debeziumMySqlPlugin(): string {
   })
 }
 
-/** The folder with `mysqld` and `mysql`, which `.ci/run --all` installs (MYSQL_BIN names another). */
-export function mySqlPrograms(): string {
-  const folder = process.env.MYSQL_BIN ?? join(cacheDir, 'mysql/bin')
-  if (!existsSync(join(folder, 'mysqld'))) throw new ToolchainMissing('install MySQL, and set MYSQL_BIN')
-  return folder
-}
-
 /** The Java agent that serves JMX metrics to Prometheus. */
 export function jmxExporterJar(): string {
   const version = '1.0.1'
@@ -543,13 +536,6 @@ export function pinnedPostgresPrograms(version: PostgresVersion): string {
   if (existsSync(join(dir, 'postgres'))) return dirname(realpathSync(join(dir, 'postgres')))
   rmSync(dir, { recursive: true, force: true })
   return pinnedPostgresPrograms(version)
-}
-
-/** PgBouncer, which `.ci/run --all` installs (PGBOUNCER names another). */
-export function pgBouncerProgram(): string {
-  const program = process.env.PGBOUNCER ?? join(cacheDir, 'pgbouncer/bin/pgbouncer')
-  if (!existsSync(program)) throw new ToolchainMissing('install PgBouncer, and set PGBOUNCER')
-  return program
 }
 
 /** The jar of Apicurio Registry. */

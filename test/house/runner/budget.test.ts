@@ -32,9 +32,7 @@ test('the gate runs the test of every mutant with all its seeds', () => {
   const parts = planGate([...readCosts().keys()], readCosts())
   const weakened = allMutants.filter(({ killedBy: { file, title } }) => {
     const { omittedTitles = [], seedLimits = {} } = parts.get(file) ?? {}
-    // The title of a PgBouncer variant contains that of the plain test, which kills the mutant.
-    const omitted = omittedTitles.filter((each) => !each.endsWith('(PgBouncer)') || title.includes('PgBouncer'))
-    return [...omitted, ...Object.keys(seedLimits)].some((each) => each.includes(title))
+    return [...omittedTitles, ...Object.keys(seedLimits)].some((each) => each.includes(title))
   })
   assert.deepEqual(weakened, [])
 })

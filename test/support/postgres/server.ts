@@ -1,13 +1,8 @@
 // The tests of one file share a PostgreSQL server of each version, and each test gets a new database.
 import { after, type TestContext, test } from 'node:test'
 import { freePort } from '../brokers.ts'
-import {
-  type PostgresVersion,
-  pgBouncerProgram,
-  pinnedPostgresPrograms,
-  postgresPrograms,
-  toolchain
-} from '../toolchains.ts'
+import { pgBouncerProgram } from '../programs.ts'
+import { type PostgresVersion, pinnedPostgresPrograms, postgresPrograms, toolchain } from '../toolchains.ts'
 import { Server, TestDatabase } from './instance.ts'
 import { Pooler } from './pooler.ts'
 

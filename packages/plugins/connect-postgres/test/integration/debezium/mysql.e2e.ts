@@ -11,11 +11,11 @@ import { Shell } from '../../../../../../test/connect/shell.ts'
 import { parseSteps, saveFiles } from '../../../../../../test/house/transcript.ts'
 import { freePort } from '../../../../../../test/support/brokers.ts'
 import { PASSWORD, postgresTest, soon } from '../../../../../../test/support/postgres/server.ts'
+import { mySqlPrograms } from '../../../../../../test/support/programs.ts'
 import {
   connectClassPath,
   debeziumMySqlPlugin,
   lightJava,
-  mySqlPrograms,
   repositoryRoot,
   toolchain
 } from '../../../../../../test/support/toolchains.ts'
