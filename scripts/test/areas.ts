@@ -1,6 +1,5 @@
 // An area is a feature with all its sources and tests. Areas are defined by paths, because imports reach too far and
-// do not show which tests spawn a broker. A test can be in several areas. A source file selects the first area that
-// matches it, so features come before the packages that contain them.
+// do not show which tests spawn a broker. A file can be in several areas.
 
 /** A path is in an area if it contains one of these fragments, which are separated by spaces. */
 const FRAGMENTS: Readonly<Record<string, string>> = {
@@ -46,6 +45,4 @@ export function isInArea(path: string, area: string): boolean {
   return FRAGMENTS[area].split(' ').some((fragment) => `^${path}`.includes(fragment))
 }
 
-export function findArea(path: string): string | undefined {
-  return AREAS.find((area) => isInArea(path, area))
-}
+export const findAreas = (path: string): string[] => AREAS.filter((area) => isInArea(path, area))

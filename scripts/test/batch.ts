@@ -45,11 +45,11 @@ for (const file of files) {
     await withTracking(() => import(pathToFileURL(file).href))
     // Node writes the cache at the exit, and until then other processes would compile the same sources.
     flushCompileCache()
-    await recorder?.startRecording()
+    recorder?.startRecording()
   })
   // A suite cannot be awaited, but the test behind it can.
   await test(import.meta.filename)
-  await recorder?.saveRecording(file)
+  recorder?.saveRecording(file)
   recordCpuTime(file)
   if (!(await isQuiet())) break
 }

@@ -1,13 +1,15 @@
-// Decides which edits can change the result of a test file. Every test depends on the code. Four kinds of input are read
-// by few tests, and an edit of one of them keeps the saved results of the others.
+// Decides which edits can change the result of a test file. An edit of the product's sources keeps the saved results of
+// the end-to-end tests of other areas, except for those of the gate. Four other kinds of input are read by few tests,
+// and an edit of one of them keeps the results of the rest. Every test depends on all remaining files, the `code`.
 //
 // A test counts as a reader if it mentions the input, or if a support file or script that it names by path does, directly
 // or through others. That finds too many readers rather than too few, and includes what their child processes read.
 import { posix } from 'node:path'
-import { isTestFile } from './test-files.ts'
+import { AREAS, findAreas } from './areas.ts'
+import { isTestFile, testKind } from './test-files.ts'
 import { isInGate } from './tiers.ts'
 
-export type Input = 'code' | 'tests' | 'documents' | 'version' | 'releases'
+export type Input = 'code' | `product of ${string}` | 'tests' | 'documents' | 'version' | 'releases'
 
 const MENTIONS = {
   documents: /\.md\b|\bdocs\b|llms\.txt/,
@@ -20,11 +22,19 @@ const PRODUCT = /^packages\/[^/]+\/[^/]+\/(src|bin)\//
 /** These walk through the checkout, or clone it. */
 const READS_EVERYTHING = /^test\/(house|release)\//
 
+/** These only decide which tests run, or check them. */
+const TEST_TABLES = /^scripts\/(mutants\/by-package\/|test\/(tiers\.ts|measured\/costs\.tsv)$)/
+
+const productOf = (area: string): Input => `product of ${area}`
+
 /** The copies of the version are parts of other files, so no file has that kind. */
-export function classifyFile(file: string): Input {
-  if (isTestFile(file) || /^scripts\/test\/measured\/.*\.tsv$/.test(file)) return 'tests'
-  if (/^test\/release\/(fixtures\/|documented\/breaks\.ts$)/.test(file)) return 'releases'
-  return file.endsWith('.md') || file === 'llms.txt' ? 'documents' : 'code'
+export function classifyFile(file: string): Input[] {
+  if (isTestFile(file) || TEST_TABLES.test(file)) return ['tests']
+  if (/^test\/release\/(fixtures\/|documented\/breaks\.ts$)/.test(file)) return ['releases']
+  if (file.endsWith('.md') || file === 'llms.txt') return ['documents']
+
+  const areas = PRODUCT.test(file) ? findAreas(file) : []
+  return areas.length > 0 ? areas.map(productOf) : ['code']
 }
 
 export class TestInputs {
@@ -38,9 +48,10 @@ export class TestInputs {
 
   /** `name` is a test file, or a static check. The inputs of a test also include its own file. */
   list(name: string): Input[] {
-    if (!isTestFile(name)) return ['code', 'tests', 'documents', 'version', 'releases']
+    if (!isTestFile(name)) return ['code', ...AREAS.map(productOf), 'tests', 'documents', 'version', 'releases']
 
-    const inputs = new Set<Input>(['code'])
+    const areas = testKind(name) === 'e2e' && !isInGate(name) ? findAreas(name) : AREAS
+    const inputs = new Set<Input>(['code', ...areas.map(productOf)])
     // Some tests of the gate check other tests. Clients send the version to brokers, which the gate tests often enough.
     if (isInGate(name)) inputs.add('tests').add('version')
     if (READS_EVERYTHING.test(name)) inputs.add('documents').add('version').add('releases')

@@ -2,7 +2,8 @@
 // `N passed, N failed, N skipped`.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { availableParallelism, constants, tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { delimiter, join } from 'node:path'
+import { listCommandFolders } from '../../test/support/programs.ts'
 import { type Part, planGate } from './budget.ts'
 import { concludeRun, openResults } from './full-suite.ts'
 import { runInLanes } from './lanes.ts'
@@ -13,7 +14,7 @@ import { type BatchOptions, type Counts, runBatch } from './run-batch.ts'
 import { planNearest, planSchedule } from './schedule.ts'
 import { type Selection, selectTests, USAGE } from './selection.ts'
 import { differsFromUpstream, runStaticCheck, STATIC_CHECKS } from './static-checks.ts'
-import { findTestFiles, root, testKind } from './test-files.ts'
+import { findTestFiles, root, runsInOneProcess, testKind } from './test-files.ts'
 import { reportExpensiveFiles, writeTimes } from './times.ts'
 import { prepareToolchains } from './toolchains.ts'
 
@@ -37,8 +38,9 @@ else if (selection.action === 'list') printSelection()
 else await runSelection()
 
 function printSelection(): void {
-  const nearest = planNearest(selection.nearest, selection.neighbours, estimate).flat()
-  console.log([...new Set([...nearest, ...selection.files])].join('\n'))
+  const { files, nearest } = selection
+  const first = nearest === undefined ? [] : planNearest(files.filter(runsInOneProcess), nearest, estimate).flat()
+  console.log([...new Set([...first, ...files])].join('\n'))
 }
 
 function readCommandLine(): Selection {
@@ -56,18 +58,12 @@ async function runSelection(): Promise<void> {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => onInterrupt(signal))
 
   const { checks, files } = findWork()
-  // End-to-end and fuzz tests need their own lanes, and are expensive anyway.
-  const nearest = isMeasuring
-    ? []
-    : files.filter((file) => selection.nearest.includes(file) && !/\.(e2e|fuzz)\.ts$/.test(file))
-  const others = files.filter((file) => !nearest.includes(file))
-  await runUntilFailure(nearest)
+  const { inOrder = [], others = [] } = Object.groupBy(files, (file) =>
+    selection.nearest !== undefined && runsInOneProcess(file) && !isMeasuring ? 'inOrder' : 'others'
+  )
+  await runUntilFailure(inOrder)
   if (totals.failed > 0) notes.push('The run stopped at its first failure.')
-  else {
-    if (nearest.length > 0 && others.length > 0)
-      console.log(`The ${nearest.length} nearest files have passed. ${others.length} more follow.`)
-    await runScheduled(checks, others)
-  }
+  else await runScheduled(checks, others)
 
   const times = writeTimes(elapsedSeconds, cpuLog)
   if (isMeasuring) notes.push(updateMeasurements(recordings, allFiles))
@@ -82,7 +78,7 @@ async function runSelection(): Promise<void> {
 }
 
 async function runUntilFailure(files: readonly string[]): Promise<void> {
-  const batches = planNearest(files, selection.neighbours, estimate).values()
+  const batches = planNearest(files, selection.nearest ?? [], estimate).values()
   const stop = new AbortController()
   const lane = async (): Promise<void> => {
     for (const batch of batches) {
@@ -113,6 +109,8 @@ function setUpEnvironment(): { cpuLog: string; recordings: string } {
   process.chdir(root)
   // A test then fails instead of being skipped when its toolchain is missing.
   if (isStrict) process.env.CI = 'true'
+  process.env.TEST_TIER = tier
+  process.env.PATH = [...listCommandFolders(isGate ? 'gate' : 'full'), process.env.PATH].join(delimiter)
   // Test files share most of their imports, so they share a compile cache.
   process.env.NODE_COMPILE_CACHE ??= join(root, 'node_modules/.cache/odradek')
   // The TypeScript compiler is a Go program. Collecting garbage less often saves a fifth of its time.

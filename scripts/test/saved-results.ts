@@ -78,24 +78,17 @@ function takeSnapshot(checkout: string): Snapshot | undefined {
     .sort()
   const withoutVersion = readWithoutVersion(checkout)
   const scripts = new Map<string, string>()
-  const parts: Record<Input, string[]> = {
-    code: [process.version],
-    tests: [],
-    documents: [],
-    version: [],
-    releases: []
-  }
+  const parts = new Map<Input, string[]>([['code', [process.version]]])
   for (const file of files) {
     const content = readFileSync(join(checkout, file))
     if (/\.(ts|m?js)$/.test(file)) scripts.set(file, String(content))
 
-    const input = classifyFile(file)
-    const rest = input === 'code' ? withoutVersion.get(file) : undefined
-    parts[input].push(file, sha256(rest ?? content))
-    if (rest !== undefined) parts.version.push(file, sha256(content))
+    const rest = withoutVersion.get(file)
+    for (const input of classifyFile(file)) parts.getOrInsert(input, []).push(file, sha256(rest ?? content))
+    if (rest !== undefined) parts.getOrInsert('version', []).push(file, sha256(content))
   }
 
-  const hashes = Object.fromEntries(Object.entries(parts).map(([input, lines]) => [input, sha256(lines.join('\0'))]))
+  const hashes = Object.fromEntries(parts.entries().map(([input, lines]) => [input, sha256(lines.join('\0'))]))
   const inputs = new TestInputs(scripts)
   const key = (name: string): string =>
     `${name} ${sha256([scripts.get(name), ...inputs.list(name).map((input) => hashes[input])].join('\0'))}`

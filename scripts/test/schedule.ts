@@ -49,8 +49,8 @@ export function planSchedule(files: readonly string[], estimate: Estimate, { isG
 }
 
 /** For a run that stops at its first failure. It takes only unit tests, golden tests and simulations. */
-export function planNearest(files: readonly string[], neighbours: readonly string[], estimate: Estimate): string[][] {
-  const { own = [], others = [] } = Object.groupBy(files, (file) => (neighbours.includes(file) ? 'own' : 'others'))
+export function planNearest(files: readonly string[], nearest: readonly string[], estimate: Estimate): string[][] {
+  const { own = [], others = [] } = Object.groupBy(files, (file) => (nearest.includes(file) ? 'own' : 'others'))
   return [...planCheapestFirst(own, estimate), ...planCheapestFirst(others, estimate)]
 }
 

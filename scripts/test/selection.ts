@@ -1,24 +1,23 @@
 // Decides which test files a command line of `npm test` runs.
 import { statSync } from 'node:fs'
-import { isAbsolute, join, relative } from 'node:path'
+import { isAbsolute, join, posix, relative } from 'node:path'
 import { parseArgs } from 'node:util'
-import { AREAS, findArea, isInArea } from './areas.ts'
-import { readTestMap, type TestMap } from './measured/test-map.ts'
-import { findNearestTests, isNeighbour } from './nearest.ts'
-import { KINDS, root, testKind, withSlashes } from './test-files.ts'
+import { allMutants } from '../mutants/all.ts'
+import { AREAS, findAreas, isInArea } from './areas.ts'
+import { KINDS, root, runsInOneProcess, testKind, withSlashes } from './test-files.ts'
 import { isInGate, isInQuickTier } from './tiers.ts'
 
 export const USAGE = `Usage: npm test -- [OPTIONS] [AREA | SOURCE_FILE | PART_OF_A_TEST_PATH]...
 
   (no arguments)   the quick tests; the gate if CI=true
-  SOURCE_FILE      the tests that run this file, until one fails: those of its folder first, then the cheapest
+  SOURCE_FILE      the tests of its package and its areas, until one fails: its folder's first, then the cheapest
   --gate           the gate, as CI runs it
   --all            the full suite, except files that have already passed with the same sources
   --shard 2/4      with --all: only the second of four shards
   --restart        with --all: discard the saved results first
   --only KINDS     only these kinds, separated by commas: ${KINDS.join(', ')}
   --broker apache  use Apache Kafka in tests that spawn a broker
-  --measure        update the costs and the test map with the selected files; by default, those of the gate
+  --measure        update the costs of the selected files; by default, those of the gate
   --list           print the selected files without running them
 
 Areas: ${AREAS.join(', ')}
@@ -30,10 +29,8 @@ export type Tier = 'quick' | 'gate' | 'full' | 'custom'
 export interface Selection {
   readonly tier: Tier
   readonly files: readonly string[]
-  /** Those of the files that are nearest to a source file that was named. They run first. */
-  readonly nearest: readonly string[]
-  /** Those of the nearest files that are in a source file's own folder. They run before the others. */
-  readonly neighbours: readonly string[]
+  /** If a source file was named, the run stops at its first failure, and these files run before the others. */
+  readonly nearest?: readonly string[]
   readonly hasStaticChecks: boolean
   readonly action: 'run' | 'restart' | 'measure' | 'list' | 'help'
 }
@@ -51,7 +48,7 @@ const IS_IN_TIER: Readonly<Record<Tier, (file: string) => boolean>> = {
 /** Throws if an argument is invalid or matches nothing, so that a typo cannot produce a passing run. */
 export function selectTests(
   args: string[],
-  { allFiles, isCi, testMap }: { allFiles: readonly string[]; isCi: boolean; testMap?: TestMap }
+  { allFiles, isCi }: { allFiles: readonly string[]; isCi: boolean }
 ): Selection {
   const { values, positionals } = parseArgs({
     args,
@@ -70,20 +67,18 @@ export function selectTests(
 
   const kinds = parseKinds(values.only)
   const shard = parseShard(values.shard ?? '1/1')
-  const matches = positionals.map((word) => matchFiles(word, allFiles, testMap))
-  const named = new Set(
-    matches.length > 0 ? matches.flatMap(({ nearest, others }) => [...nearest, ...others]) : allFiles
-  )
+  const paths = positionals.map(toPath)
+  const named = new Set(paths.length > 0 ? paths.flatMap((path) => matchFiles(path, allFiles)) : allFiles)
   const files = allFiles
     .filter((file) => named.has(file) && kinds.includes(testKind(file)) && IS_IN_TIER[tier](file))
     .filter((_, index) => index % shard.count === shard.index)
   if (files.length === 0) throw new Error('No test file matches all the arguments.')
 
   const action = (['help', 'list', 'measure', 'restart'] as const).find((name) => values[name]) ?? 'run'
-  const nearest = files.filter((file) => matches.some((match) => match.nearest.includes(file)))
-  const neighbours = nearest.filter((file) => positionals.some((word) => isNeighbour(file, toPath(word))))
+  const sources = paths.filter((path) => isFile(path) && !allFiles.includes(path))
+  const nearest = sources.length > 0 ? sources.flatMap((source) => findNearest(source, files)) : undefined
   const hasStaticChecks = !isFiltered && shard.index === 0 && !values.measure
-  return { tier, files, nearest, neighbours, hasStaticChecks, action }
+  return { tier, files, nearest, hasStaticChecks, action }
 }
 
 function toPath(word: string): string {
@@ -94,23 +89,33 @@ function isFile(path: string): boolean {
   return statSync(join(root, path), { throwIfNoEntry: false })?.isFile() === true
 }
 
-function matchFiles(
-  word: string,
-  allFiles: readonly string[],
-  testMap?: TestMap
-): Record<'nearest' | 'others', string[]> {
-  const path = toPath(word)
-  if (allFiles.includes(path)) return { nearest: [], others: [path] }
+function matchFiles(path: string, allFiles: readonly string[]): string[] {
+  if (allFiles.includes(path)) return [path]
 
-  const map = isFile(path) ? (testMap ?? readTestMap(allFiles)) : undefined
-  const nearest = map === undefined ? [] : findNearestTests(path, allFiles, map)
-  if (map?.has(path)) return { nearest, others: [] }
+  const files = isFile(path)
+    ? findTestsOfSource(path, allFiles)
+    : allFiles.filter((file) => (AREAS.includes(path) ? isInArea(file, path) : file.includes(path)))
+  if (files.length === 0) throw new Error(`"${path}" matches no area and no test file.`)
+  return files
+}
 
-  // No test is known to run this source file, so its area follows the guesses.
-  const area = map === undefined ? AREAS.find((name) => name === path) : findArea(path)
-  const others = allFiles.filter((file) => (area === undefined ? file.includes(path) : isInArea(file, area)))
-  if (nearest.length + others.length === 0) throw new Error(`"${word}" matches no area and no test file.`)
-  return { nearest, others }
+/** Of the end-to-end tests, only those of the gate count. Some areas, such as the outbox, have hardly any other test. */
+function findTestsOfSource(source: string, allFiles: readonly string[]): string[] {
+  const areas = findAreas(source)
+  const ownPackage = /^packages\/[^/]+\/[^/]+\//.exec(source)?.[0]
+  const nearest = new Set(findNearest(source, allFiles))
+  const isRelated = (file: string): boolean =>
+    nearest.has(file) ||
+    (ownPackage !== undefined && file.startsWith(ownPackage)) ||
+    areas.some((area) => isInArea(file, area))
+  return allFiles.filter((file) => isRelated(file) && (runsInOneProcess(file) || isInGate(file)))
+}
+
+/** The tests in the folder that mirrors the source file's, and those that kill its mutants. */
+function findNearest(source: string, files: readonly string[]): string[] {
+  const folder = posix.dirname(source.replace('/src/', '/test/'))
+  const killers = allMutants.filter(({ file }) => file === source).map(({ killedBy }) => killedBy.file)
+  return files.filter((file) => posix.dirname(file) === folder || killers.includes(file))
 }
 
 function parseKinds(text: string | undefined): readonly string[] {

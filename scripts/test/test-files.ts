@@ -25,3 +25,6 @@ export function testKind(file: string): Kind {
   if (file.endsWith('.golden.test.ts')) return 'golden'
   return KINDS.find((kind) => file.endsWith(`.${kind}.ts`)) ?? 'unit'
 }
+
+/** Unit tests, golden tests and simulations. The others start programs or run for long, and need their own lanes. */
+export const runsInOneProcess = (file: string): boolean => !['e2e', 'fuzz'].includes(testKind(file))

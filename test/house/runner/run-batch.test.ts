@@ -28,13 +28,7 @@ const SOURCES = {
   'empty-suite': "describe('has no tests', () => {})",
   scenarios: SCENARIOS,
   'same-titles': SCENARIOS,
-  calling: `import { parseSeeds } from ${url('packages/foundation/testkit/src/simulation/sweep.ts')}
-    test('calls', (t) => t.test('subtest', () => parseSeeds('')))`,
-  'calling-again': `import { parseSeeds } from ${url('packages/foundation/testkit/src/simulation/sweep.ts')}
-    test('calls again', () => parseSeeds(''))`,
-  loading: `import { parseSeeds } from ${url('packages/foundation/testkit/src/simulation/sweep.ts')}
-    parseSeeds('')
-    test('only loads', () => {})`
+  nested: "test('outer', (t) => t.test('subtest', () => {}))"
 }
 type Name = keyof typeof SOURCES
 
@@ -104,18 +98,14 @@ test('a part omits tests and seeds of its own file, and of no other', () => {
   assert.deepEqual(runFiles(['scenarios', 'same-titles'], { firstPart }), { ...counts, failed: 2 })
 })
 
-test('a recording has the tests of one file, and the functions that they have called', () => {
+test('a recording has the tests of one file, each with its subtests', () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-recordings-'))
   const recordings = join(folder.path, 'log')
-  runFiles(['calling', 'loading', 'calling-again'], { recordings })
+  runFiles(['nested', 'passing'], { recordings })
 
   const lines = readFileSync(recordings, 'utf8').trim().split('\n')
   assert.deepEqual(
-    lines.map((line): Recording => JSON.parse(line)).map(({ tests, functions }) => [tests, functions].map(Object.keys)),
-    [
-      [['calls'], ['packages/foundation/testkit/src/simulation/sweep.ts']],
-      [['only loads'], []],
-      [['calls again'], ['packages/foundation/testkit/src/simulation/sweep.ts']]
-    ]
+    lines.map((line): Recording => JSON.parse(line)).map(({ tests }) => Object.keys(tests)),
+    [['outer'], ['passes']]
   )
 })

@@ -68,6 +68,26 @@ test('an edit of a test invalidates that test and the gate, and an edit of its s
   assert.deepEqual(remainingAfterEdit('test/support.ts'), names)
 })
 
+test("a fix in the product repeats the gate, the tests in one process, and its own area's end-to-end tests", (t) => {
+  const { open, write } = createCheckout(t)
+  const always = ['test/queue/apache.e2e.ts', 'test/cluster/model/model.sim.ts', 'lint']
+  const names = ['test/mirror/apache.e2e.ts', 'test/streams/recovery.e2e.ts', ...always]
+  for (const [file, expected] of [
+    ['packages/services/mirror/src/a.ts', [names[0]]],
+    ['packages/libraries/streams/src/a.ts', [names[1]]],
+    ['packages/node/unlisted/src/a.ts', [names[0], names[1]]],
+    ['package-lock.json', [names[0], names[1]]]
+  ] as const) {
+    open().record(names, 'passed')
+    write(file, '1')
+    assert.deepEqual(open().remaining(names), [...expected, ...always], file)
+  }
+
+  open().record(names, 'passed')
+  write('scripts/mutants/by-package/mirror.ts', '1')
+  assert.deepEqual(open().remaining(names), [always[0], 'lint'])
+})
+
 test('an edit of a document, the version or a release repeats only the tests that read it', (t) => {
   const { open, write } = createCheckout(t)
   const tests = {
@@ -98,7 +118,11 @@ test('an edit of a document, the version or a release repeats only the tests tha
       ['test/version.e2e.ts', 'test/gate.test.ts']
     ],
     ['package.json', manifest('0.10.0', '0.10.0'), Object.keys(tests)],
-    ['packages/foundation/base/src/version.ts', "export const VERSION = '0.10.0' + 1", Object.keys(tests)]
+    [
+      'packages/foundation/base/src/version.ts',
+      "export const VERSION = '0.10.0' + 1",
+      ['test/version.e2e.ts', 'test/gate.test.ts']
+    ]
   ] as const) {
     open().record(names, 'passed')
     write(file, text)

@@ -1,29 +1,25 @@
 import assert from 'node:assert/strict'
 import { globSync } from 'node:fs'
-import { dirname } from 'node:path'
 import { test } from 'node:test'
 import { allMutants } from '../../../scripts/mutants/all.ts'
-import { AREAS, findArea, isInArea } from '../../../scripts/test/areas.ts'
+import { AREAS, findAreas, isInArea } from '../../../scripts/test/areas.ts'
 import { planNearest, planSchedule } from '../../../scripts/test/schedule.ts'
 import { selectTests } from '../../../scripts/test/selection.ts'
 import { findTestFiles, root } from '../../../scripts/test/test-files.ts'
 import { FULL_SUITE_ONLY, GATE_END_TO_END } from '../../../scripts/test/tiers.ts'
 
 const allFiles = findTestFiles()
-const testMap = new Map([
-  ['packages/node/coordinator/src/offsets/bulk-deletions.ts', ['test/cluster/replication.sim.ts']]
-])
-const select = (...args: string[]) => selectTests(args, { allFiles, isCi: false, testMap })
+const select = (...args: string[]) => selectTests(args, { allFiles, isCi: false })
 const missingFrom = (files: readonly string[], expected: readonly string[]) =>
   expected.filter((file) => !files.includes(file))
 
 test('every test file and every source file belongs to an area', () => {
   const others = globSync(['packages/*/*/src/**/*.ts', '{packages/*/*/test,test}/**/*.long.ts'], { cwd: root })
   assert.deepEqual(
-    [...allFiles, ...others].filter((file) => findArea(file) === undefined),
+    [...allFiles, ...others].filter((file) => findAreas(file).length === 0),
     []
   )
-  assert.equal(findArea('packages/unlisted/test/a.test.ts'), undefined)
+  assert.deepEqual(findAreas('packages/node/unlisted/test/a.test.ts'), [])
 })
 
 test('the gate has an end-to-end test of every area, and each of those files exists', () => {
@@ -43,62 +39,31 @@ test('CI runs the gate, which includes the quick tests and every simulation that
 })
 
 for (const [source, area, distantTest] of [
-  ['packages/libraries/client/src/share/worker/worker.ts', 'queue', 'test/queue/apache.e2e.ts'],
-  ['./packages/services/backup/src/index.ts', 'backup', 'test/backup/commands.e2e.ts'],
-  [
-    `${root}/packages/plugins/connect-postgres/src/database.ts`,
-    'cdc',
-    'packages/plugins/connect-postgres/test/integration/debezium.e2e.ts'
-  ],
-  ['packages/services/operations/src/live/subscription.ts', 'http', 'test/http/service.e2e.ts'],
-  ['deploy/helm/odradek/values.yaml', 'deploy', 'test/deploy/shipped.e2e.ts']
+  ['packages/libraries/client/src/share/worker/worker.ts', 'queue', 'packages/libraries/queue/test/work.sim.ts'],
+  ['./packages/services/backup/src/index.ts', 'backup', 'test/backup/schemas.sim.ts'],
+  [`${root}/packages/node/broker/src/replica/partition.ts`, 'cluster', 'test/cluster/replication.sim.ts'],
+  ['packages/libraries/outbox/src/index.ts', 'outbox', 'test/outbox/outbox.e2e.ts'],
+  ['deploy/helm/odradek/values.yaml', 'deploy', 'test/deploy/chart.e2e.ts']
 ]) {
-  test(`a source file of the area ${area} that is not in the map selects the whole area`, () => {
-    assert.deepEqual(missingFrom(select(source).files, select(area).files), [])
-    assert.ok(select(source).files.includes(distantTest))
+  test(`a source file selects the unit tests and simulations of the area ${area}, and its part of the gate`, () => {
+    const { files } = select(source)
+    assert.deepEqual(missingFrom(files, select(area, '--only', 'unit,golden,sim').files), [])
+    assert.ok(files.includes(distantTest))
+    assert.deepEqual(
+      missingFrom(
+        GATE_END_TO_END,
+        files.filter((file) => file.endsWith('.e2e.ts'))
+      ),
+      []
+    )
+    assert.ok(!files.includes('test/mirror/chain.sim.ts'))
   })
 }
 
-test('a source file in the map selects its tests, those that import it, and new tests in its folder', () => {
-  const source = 'packages/node/broker/src/lifecycle/isolation-rules.ts'
-  const measured = 'packages/node/broker/test/lifecycle/listeners.test.ts'
-  const { files, nearest } = selectTests([source], {
-    allFiles,
-    isCi: false,
-    testMap: new Map([
-      [source, ['test/cluster/replication.sim.ts']],
-      ['other.ts', [measured]]
-    ])
-  })
-  assert.deepEqual(files, nearest)
-  const expected = [
-    'packages/node/broker/test/lifecycle/isolation-rules.test.ts',
-    'packages/node/broker/test/lifecycle/start-steps.sim.ts',
-    'test/cluster/replication.sim.ts'
-  ]
-  assert.deepEqual(missingFrom(files, expected), [])
-  assert.deepEqual(missingFrom(files, [measured, 'packages/node/broker/test/replica/leading.test.ts']).length, 2)
-  assert.deepEqual(select('storage').nearest, [])
-})
-
-test('a source file selects the tests that kill its mutants, even if the map omits them', () => {
-  const source = 'packages/node/broker/src/handlers/44-incremental-alter-configs.ts'
-  const killers = allMutants.filter(({ file }) => file === source).map(({ killedBy }) => killedBy.file)
-  const { nearest } = selectTests([source], { allFiles, isCi: false, testMap: new Map([[source, []]]) })
-  assert.ok(killers.length > 0)
-  assert.deepEqual(missingFrom(nearest, killers), [])
-})
-
-test('a source file that is not in the map starts with the tests that import it, and those of its importers', () => {
-  assert.ok(
-    select('packages/foundation/world/src/node/tls/tls-server.ts').nearest.includes(
-      'packages/foundation/world/test/node/tls-server.test.ts'
-    )
-  )
-  assert.ok(select('scripts/test/areas.ts').nearest.includes('test/house/runner/selection.test.ts'))
-  assert.ok(
-    select('packages/node/coordinator/src/offsets/delete.ts').nearest.includes('test/cluster/replication.sim.ts')
-  )
+test('every source file selects the tests that kill its mutants, and runs them first', () => {
+  // One source file of each package keeps the test quick.
+  const samples = new Map(allMutants.map((mutant) => [mutant.file.split('/src/')[0], mutant]))
+  for (const { file, killedBy } of samples.values()) assert.ok(select(file).nearest?.includes(killedBy.file), file)
 })
 
 test('long batches start first, but the nearest tests start with the cheapest', () => {
@@ -109,17 +74,13 @@ test('long batches start first, but the nearest tests start with the cheapest', 
 })
 
 test("the tests of a source file's own folder run before cheaper ones", () => {
-  const folder = 'packages/node/broker/test/lifecycle'
-  const source = 'packages/node/broker/src/lifecycle/isolation-rules.ts'
-  const distant = 'test/cluster/replication.sim.ts'
-  const { nearest, neighbours } = selectTests([source], {
-    allFiles,
-    isCi: false,
-    testMap: new Map([[source, [distant]]])
-  })
-  const order = planNearest(nearest, neighbours, (file) => (file === distant ? 1 : 9)).flat()
-  assert.ok(neighbours.includes(`${folder}/start-steps.sim.ts`))
-  assert.equal(order.indexOf(distant), nearest.filter((file) => dirname(file) === folder).length)
+  const own = 'packages/node/broker/test/lifecycle/start-steps.sim.ts'
+  const distant = 'packages/node/broker/test/replica/leading.test.ts'
+  const { files, nearest = [] } = select('packages/node/broker/src/lifecycle/isolation-rules.ts')
+  const order = planNearest(files, nearest, (file) => (file === distant ? 1 : 9)).flat()
+  assert.ok(nearest.includes(own))
+  assert.equal(order.indexOf(distant), nearest.length)
+  assert.equal(select('storage').nearest, undefined)
 })
 
 test('the gate fills its batches by cost, and the files of a batch form the same batch again', () => {
