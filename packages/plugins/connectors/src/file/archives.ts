@@ -3,6 +3,7 @@
 import { createRequire } from 'node:module'
 import { pipeline, type Transform } from 'node:stream'
 import { createGunzip, createZstdDecompress } from 'node:zlib'
+import { errorText } from '@odradek/base'
 
 export interface ArchiveFormat {
   /** Throws if the archive is corrupt or truncated. */
@@ -14,6 +15,11 @@ export interface ArchiveFormat {
 type ByteStream = ReadableStream<Uint8Array>
 type BitReader = { readonly bytesRead: number }
 
+interface XzStreamClass {
+  new (input: ByteStream): ByteStream
+  _contextMutex: { acquire(): void; release(): void }
+}
+
 interface Bzip2Decoder {
   /** Returns the block size in units of 100,000 bytes. */
   header(bits: BitReader): number
@@ -21,6 +27,7 @@ interface Bzip2Decoder {
   decompress(bits: BitReader, write: (byte: number) => void, work: Int32Array, size: number, crc: number): number | null
 }
 
+const XZ_OPTIONS_ERROR = 6
 const BZIP2_BLOCK_BYTES_MAX = 900_000
 /** Enough input for any block: a Huffman code has at most 20 bits. */
 const BZIP2_LOOKAHEAD_BYTES = 3 * BZIP2_BLOCK_BYTES_MAX
@@ -39,19 +46,20 @@ function zlibFormat(create: () => Transform): ArchiveFormat {
   return { decompress: (chunks) => pipeline(chunks, create(), () => {}) }
 }
 
-/** npm skips the native library on some supported Node versions. The WebAssembly library runs everywhere. */
-function loadXz(): (input: ByteStream) => ByteStream {
-  try {
-    return load<{ decompressStream(input: ByteStream): ByteStream }>('@napi-rs/lzma', '/xz').decompressStream
-  } catch {
-    const { XzReadableStream } = load<{ XzReadableStream: new (input: ByteStream) => ByteStream }>('xz-decompress')
-    return (input) => new XzReadableStream(input)
-  }
-}
-
 async function* decompressXz(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  for await (const bytes of loadXz()(ReadableStream.from(chunks)))
-    yield Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  const { XzReadableStream } = load<{ XzReadableStream: XzStreamClass }>('xz-decompress')
+  // The library's lock allows one open archive in a process, but a reader looks at the start of the archive that it reads.
+  XzReadableStream._contextMutex = { acquire() {}, release() {} }
+
+  try {
+    for await (const bytes of new XzReadableStream(ReadableStream.from(chunks)))
+      yield Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  } catch (cause) {
+    // Foreign text: the library reports only the number of XZ Embedded's error.
+    const isUnsupported = errorText(cause).endsWith(`error code ${XZ_OPTIONS_ERROR}`)
+    const problem = isUnsupported ? 'unsupported xz options, such as --check=sha256' : 'corrupt or truncated xz data'
+    throw new Error(problem, { cause })
+  }
 }
 
 /** Calls the library's block decoder directly, because its stream decodes all buffered blocks without backpressure. */

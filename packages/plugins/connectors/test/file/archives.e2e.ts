@@ -1,7 +1,7 @@
 // Reads archives that liblzma and libbzip2 wrote, through Python's bindings.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { createRequire, Module } from 'node:module'
+import { Module } from 'node:module'
 import { type TestContext, test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { createDiskError } from '@odradek/world'
@@ -17,7 +17,6 @@ const TEXTS = [Buffer.of(), lines(1), Buffer.concat([lines(6000), noise(70_000),
 const WRITERS = [
   ['xz', 'lzma.compress(text)'],
   ['xz', 'lzma.compress(text, check=0, filters=[dict(id=lzma.FILTER_LZMA2, dict_size=4096, lc=1, lp=2, pb=0)])'],
-  ['xz', 'lzma.compress(text[:9], check=lzma.CHECK_SHA256) + bytes(4) + lzma.compress(text[9:], preset=0)'],
   ['bz2', 'bz2.compress(text)'],
   ['xz', 'lzma.compress(text[:9], check=lzma.CHECK_CRC32) + bytes(4) + lzma.compress(text[9:], preset=0)'],
   ['bz2', 'bz2.compress(text[:9]) + bz2.compress(text[9:], 1)']
@@ -43,52 +42,56 @@ function hidePackages(context: TestContext, names: RegExp): void {
   })
 }
 
-/** npm omits this optional dependency if the Node that runs npm is too old for it. */
-function hasNativeLibrary(): boolean {
-  try {
-    return createRequire(import.meta.url).resolve('@napi-rs/lzma') !== undefined
-  } catch {
-    return false
-  }
-}
-
-for (const isNative of [true, false]) {
-  const skip = isNative && !hasNativeLibrary() && '@napi-rs/lzma is not installed: run npm ci with Node 26'
-  const variant = `${isNative ? 'with' : 'without'} the native library`
-  const writers = WRITERS.filter(([suffix, expression]) => (isNative ? suffix === 'xz' : !/SHA256/.test(expression)))
-
-  test(`single and concatenated streams are decoded ${variant}`, { skip }, async (t) => {
-    if (!isNative) hidePackages(t, /lzma/)
-    for (const [suffix, expression] of writers) {
-      for (const given of TEXTS) {
-        const { text, damage } = await read(suffix, compress(given, expression))
-        assert.deepEqual([damage, text.equals(given)], [undefined, true], `${expression} of ${given.length} bytes`)
-      }
+test(`single and concatenated streams are decoded`, async () => {
+  for (const [suffix, expression] of WRITERS) {
+    for (const given of TEXTS) {
+      const { text, damage } = await read(suffix, compress(given, expression))
+      assert.deepEqual([damage, text.equals(given)], [undefined, true], `${expression} of ${given.length} bytes`)
     }
-  })
+  }
+})
 
-  test(`a damaged archive is reported and returns no wrong bytes ${variant}`, { skip }, async (t) => {
-    if (!isNative) hidePackages(t, /lzma/)
-    for (const [suffix, expression] of writers.filter(([, expression]) => expression.endsWith('(text)'))) {
-      // xz stores random bytes uncompressed, so only the checksum protects them.
-      for (const given of [lines(100), noise(400)]) {
-        const archive = compress(given, expression)
-        for (let at = 1; at < archive.length; at += at < 40 ? 1 : 13) {
-          const flipped = Buffer.from(archive)
-          flipped[at] ^= 1 << prng.below(8)
-          for (const damaged of [flipped, archive.subarray(0, at)]) {
-            const { text, damage } = await read(suffix, damaged)
-            assert.ok(text.equals(given.subarray(0, text.length)), `${suffix} at ${at}`)
-            assert.ok(damage !== undefined || text.length === given.length, `${suffix} at ${at}`)
-          }
+test(`a damaged archive is reported and returns no wrong bytes`, async () => {
+  for (const [suffix, expression] of WRITERS.filter(([, expression]) => expression.endsWith('(text)'))) {
+    // xz stores random bytes uncompressed, so only the checksum protects them.
+    for (const given of [lines(100), noise(400)]) {
+      const archive = compress(given, expression)
+      for (let at = 1; at < archive.length; at += at < 40 ? 1 : 13) {
+        const flipped = Buffer.from(archive)
+        flipped[at] ^= 1 << prng.below(8)
+        for (const damaged of [flipped, archive.subarray(0, at)]) {
+          const { text, damage } = await read(suffix, damaged)
+          assert.ok(text.equals(given.subarray(0, text.length)), `${suffix} at ${at}`)
+          assert.ok(damage !== undefined || text.length === given.length, `${suffix} at ${at}`)
         }
       }
     }
+  }
+})
+
+test('an archive can be read while it and others are half read', { timeout: 60_000 }, async () => {
+  const disk = createMemoryDisk()
+  const texts = [lines(20_000), lines(30_000)]
+  const readers = texts.map(async (given, at) => {
+    await disk.writeFileAtomic(`/${at}.xz`, compress(given, 'lzma.compress(text, preset=0)'))
+    const content = (await Content.open(disk, `/${at}.xz`)) ?? assert.fail()
+    const chunks: Buffer[] = []
+    for await (const chunk of content.verifiedChunks(0, Infinity)) {
+      chunks.push(chunk)
+      assert.deepEqual(await content.read(0, 2), given.subarray(0, 2))
+    }
+    return Buffer.concat(chunks).equals(given)
   })
-}
+  assert.deepEqual(await Promise.all(readers), [true, true])
+})
+
+test('an xz archive with a SHA-256 checksum is reported as unsupported', async () => {
+  const { damage } = await read('xz', compress(lines(1), 'lzma.compress(text, check=lzma.CHECK_SHA256)'))
+  assert.match(String(damage), /--check=sha256/)
+})
 
 test('a missing library is reported with its installation command', async (t) => {
-  hidePackages(t, /lzma|xz|bzip2/)
+  hidePackages(t, /xz|bzip2/)
   assert.match(String((await read('xz', noise(9))).damage), /npm install xz-decompress/)
   assert.match(String((await read('bz2', noise(9))).damage), /npm install unbzip2-stream/)
 })
