@@ -1,6 +1,6 @@
 // npm run bench [-- --part PART] [ARGUMENTS]: runs a file of bench/; warm.ts without --part.
 import { join } from 'node:path'
-import { installMissing, root, runInNode } from './setup.mjs'
+import { installAndRun, root } from './setup.mjs'
 
 const args = process.argv.slice(2)
 const at = args.indexOf('--part')
@@ -16,5 +16,4 @@ if (part !== undefined && !Object.hasOwn(files, part)) {
   console.error(`--part is one of ${Object.keys(files).join(', ')}, not ${part}`)
   process.exit(2)
 }
-installMissing()
-runInNode([join(root, 'bench', files[part ?? 'warm']), ...args])
+installAndRun([join(root, 'bench', files[part ?? 'warm']), ...args])

@@ -1,6 +1,5 @@
 // npm start [-- --port N --data DIR --override key=value …]: a broker from a fresh clone.
 import { join } from 'node:path'
-import { installMissing, root, runInNode } from './setup.mjs'
+import { installAndRun, root } from './setup.mjs'
 
-installMissing()
-runInNode([join(root, 'packages/programs/odradek/bin/odradek.mjs'), 'start', ...process.argv.slice(2)])
+installAndRun([join(root, 'packages/programs/odradek/bin/odradek.mjs'), 'start', ...process.argv.slice(2)])

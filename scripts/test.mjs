@@ -1,7 +1,7 @@
 // npm test: installs what is missing, and starts test/run-tests.ts. `npm test -- --help` lists the arguments.
 // `--broker apache` gives Apache Kafka to the tests that start a broker in its own process.
 import { join } from 'node:path'
-import { installMissing, root, runInNode } from './setup.mjs'
+import { installAndRun, root } from './setup.mjs'
 
 const args = process.argv.slice(2)
 if (args.includes('--broker')) {
@@ -12,5 +12,4 @@ if (args.includes('--broker')) {
   }
   process.env.ODRADEK_INTEROP_BROKER = broker
 }
-installMissing()
-runInNode([join(root, 'scripts/test/run-tests.ts'), ...args])
+installAndRun([join(root, 'scripts/test/run-tests.ts'), ...args])

@@ -3,13 +3,13 @@
 //
 // The sources are TypeScript that Node runs as it is; a built package contains each module that it imports, compiled
 // by tsc and bundled, in lib/<source package>. So every package stands alone: none needs another one of this
-// repository. This script is plain JavaScript for any Node, because npm runs it when the repository is installed by its
-// git URL (prepare.mjs).
+// repository. npm also runs this script when the repository is installed by its git URL (prepare.mjs).
 import { spawnSync } from 'node:child_process'
 import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
+import { oldestNode } from '../../packages/programs/cli/bin/node-version.mjs'
 import { packageFolders } from '../packages.mjs'
 import { installMissing, root } from '../setup.mjs'
 import { bundle, bundledPackages, bundleServers, serverLoader } from './bundle.mjs'
@@ -19,12 +19,11 @@ import {
   declarationsOf,
   linkDeclarations,
   markConstantsPure,
-  refuseOldNode,
+  prependNodeCheck,
   writeCommonJs
 } from './library.mjs'
 import { acceptUndefinedOptions } from './option-types.mjs'
 
-export const oldestNode = '26.0'
 /** A node starts these modules by their paths, so no import leads to them. */
 const childPrograms = [
   'server/connect/tasks/configs-program.js',
@@ -154,16 +153,11 @@ async function writeLib(emitted, to, modules, folders) {
   if (modules.includes(kafkajsEntry)) writeKafkajsPaths(to)
   await acceptUndefinedOptions(join(lib, 'cjs'))
   linkDeclarations(lib, modules)
+  // The client of the HTTP service runs in browsers.
+  const nodeModules = modules.filter((module) => module !== 'odradek/http/index.js')
+  if (existsSync(join(lib, 'protocol'))) prependNodeCheck(lib, nodeModules)
   if (modules.length > 0) await writeCommonJs(lib, modules)
   if (hasServer) await bundleServers(lib)
-  if (existsSync(join(lib, 'protocol'))) {
-    // The client of the HTTP service runs in browsers.
-    refuseOldNode(
-      lib,
-      modules.filter((module) => module !== 'odradek/http/index.js'),
-      oldestNode
-    )
-  }
   await markConstantsPure(lib)
   return parts
 }

@@ -34,7 +34,7 @@ export async function bundle(folder, entries) {
     cwd: folder,
     platform: 'node',
     external: /^node:|^@odradek\//,
-    // An import of JSON is a syntax error for older bundlers, and for a Node that should get the version message.
+    // An import of JSON is a syntax error for older bundlers.
     plugins: [{ name: 'parsed-json', load: asParsedJson }],
     preserveEntrySignatures: 'strict',
     // A running process keeps its sources in memory, so the comments stay in the declarations only.

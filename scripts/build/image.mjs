@@ -27,7 +27,8 @@ import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { parseArgs } from 'node:util'
 import { gzipSync } from 'node:zlib'
-import { findNode, installMissing, root } from '../setup.mjs'
+import { exitOnOldNode } from '../../packages/programs/cli/bin/node-version.mjs'
+import { installMissing, root } from '../setup.mjs'
 import { buildForImage } from './build.mjs'
 import { imageNames } from './image-names.mjs'
 import { tarOf } from './tar.mjs'
@@ -80,7 +81,7 @@ function findLibraries(program) {
 /** Node, a shell, and what both need. */
 function baseLayer() {
   const entries = new Map()
-  const files = new Map([['usr/bin/node', findNode()]])
+  const files = new Map([['usr/bin/node', process.execPath]])
   for (const name of programs) {
     const path = find(name)
     if (path !== undefined) files.set(`usr/bin/${name}`, path)
@@ -262,6 +263,7 @@ if (process.platform !== 'linux') {
   )
   process.exit(1)
 }
+exitOnOldNode()
 installMissing()
 const built = mkdtempSync(join(tmpdir(), 'odradek-image-'))
 try {

@@ -1,7 +1,6 @@
 // Fits the modules of a built package to the tools of applications: bundlers, Jest, TypeScript, and a Node that is too
 // old.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { isBuiltin } from 'node:module'
 import { join, sep } from 'node:path'
 import { bundledPackages, scriptOptions } from './bundle.mjs'
 import { traceableModule } from './kafkajs-paths.mjs'
@@ -42,15 +41,6 @@ export function linkDeclarations(lib, modules) {
   }
 }
 
-const versionCheck = (oldestNode) => `
-if (!process.versions.bun && !process.versions.deno && process.versions.node.localeCompare('${oldestNode}', 'en', { numeric: true }) < 0)
-  throw new Error('Odradek needs Node ${oldestNode} or later; this is ' + process.version);
-`
-
-/** Jest 26 hides these globals of Node from the modules that it loads. */
-const restoreGlobals = `for (const name of ['AbortController', 'AbortSignal', 'performance'])
-  globalThis[name] ??= require('vm').runInThisContext(name);`
-
 /**
  * Writes `modules` and all that they import to `lib`/cjs, for loaders without `require` of ES modules, such as Jest's.
  */
@@ -70,9 +60,6 @@ export async function writeCommonJs(lib, modules) {
       format: 'cjs',
       strict: true,
       exports: 'named',
-      intro: ({ isEntry }) => (isEntry ? restoreGlobals : ''),
-      // Jest 26 takes a name with `node:` for a file.
-      paths: (name) => (name.startsWith('node:') && isBuiltin(name.slice(5)) ? name.slice(5) : name),
       dynamicImportInCjs: false,
       comments: false,
       minifyInternalExports: false,
@@ -86,18 +73,12 @@ function modulesIn(lib, isWanted) {
   return files.filter((file) => file.endsWith('.js') && isWanted(file.split(sep)[0])).map((file) => join(lib, file))
 }
 
-/** Makes both forms of `modules` check the version of Node before anything else. */
-export function refuseOldNode(lib, modules, oldestNode) {
-  writeFileSync(join(lib, 'node-version.js'), versionCheck(oldestNode))
-  for (const module of modules) {
-    edit(join(lib, module), (code) => `import '${toLib(module)}node-version.js';\n${code}`)
-    edit(join(lib, 'cjs', `${scriptName(module)}.js`), (code) => `'use strict';${versionCheck(oldestNode)}${code}`)
-  }
-  // A missing name of an import is an error before any module runs.
-  const newNames = /^import (\{[^}]*\}) from ['"]node:(zlib|crypto)['"];/gm
-  const late = (_, names, from) => `const ${names.replaceAll(' as ', ': ')} = process.getBuiltinModule('node:${from}');`
-  for (const file of modulesIn(lib, (folder) => !['cjs', 'scripts'].includes(folder)))
-    edit(file, (code) => code.replace(newNames, late))
+/** Makes `modules` refuse an old Node while they load. Otherwise it would fail later, at its first missing function. */
+export function prependNodeCheck(lib, modules) {
+  const source = readFileSync(new URL('../../packages/programs/cli/bin/node-version.mjs', import.meta.url), 'utf8')
+  const check = 'const problem = findNodeProblem()\nif (problem !== undefined) throw new Error(problem)\n'
+  writeFileSync(join(lib, 'node-version.js'), `${source}\n${check}`)
+  for (const module of modules) edit(join(lib, module), (code) => `import '${toLib(module)}node-version.js';\n${code}`)
 }
 
 /**

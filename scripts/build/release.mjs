@@ -7,7 +7,8 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writ
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { findNode, installMissing, root } from '../setup.mjs'
+import { exitOnOldNode } from '../../packages/programs/cli/bin/node-version.mjs'
+import { installMissing, root } from '../setup.mjs'
 import { packageChart } from './chart.mjs'
 
 const STEP_TIMEOUT_MS = 10 * 60_000
@@ -26,7 +27,7 @@ const NAMESPACES = ['--map-root-user', '--net', '--mount', '--pid', '--fork', '-
 
 /** Returns what the program prints, and throws if it fails. */
 function run(program, args, cwd = root) {
-  const env = { ...process.env, PATH: `${dirname(findNode())}:${process.env.PATH}` }
+  const env = { ...process.env, PATH: `${dirname(process.execPath)}:${process.env.PATH}` }
   return execFileSync(program, args, { cwd, env, encoding: 'utf8', stdio: 'pipe', timeout: STEP_TIMEOUT_MS })
 }
 
@@ -115,8 +116,9 @@ function writeChecksums(out) {
 const { values } = parseArgs({
   options: { out: { type: 'string', default: join(root, 'dist/release') }, 'allow-skipped': { type: 'boolean' } }
 })
+exitOnOldNode()
 installMissing()
-const fullSuite = spawnSync(findNode(), [join(root, 'scripts/test/full-suite.ts'), ...process.argv.slice(2)], {
+const fullSuite = spawnSync(process.execPath, [join(root, 'scripts/test/full-suite.ts'), ...process.argv.slice(2)], {
   stdio: 'inherit'
 })
 if (fullSuite.status !== 0) process.exit(1)

@@ -1,13 +1,14 @@
 // node scripts/build/wheel.mjs [--out FOLDER --built FOLDER]: builds the Python package as one pure wheel, and prints its
 // path. The wheel has python/odradek, and in odradek/js the package `odradek` with its required dependencies. --built
-// names an output of `npm run build` to reuse. pip runs this script through python/build_backend.py, with any Node.
+// names an output of `npm run build` to reuse. pip runs this script through python/build_backend.py.
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, relative, resolve, sep } from 'node:path'
 import { parseArgs } from 'node:util'
+import { oldestNode } from '../../packages/programs/cli/bin/node-version.mjs'
 import { installMissing, root } from '../setup.mjs'
-import { buildMainPackage, oldestNode } from './build.mjs'
+import { buildMainPackage } from './build.mjs'
 
 const readManifest = (folder) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
 const toPosix = (path) => path.replaceAll(sep, '/')

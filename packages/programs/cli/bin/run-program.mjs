@@ -1,5 +1,5 @@
 // Runs a program as if it had replaced this process: it gets the descriptors and each signal once, and does not outlive
-// this process. The hand-over from an old Node uses it too, so it is plain JavaScript.
+// this process.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { accessSync, constants as fileConstants, readFileSync, readlinkSync } from 'node:fs'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -88,17 +88,4 @@ test('a server is identified by its overrides, its environment and the file of -
     assert.equal(spawnSync(stop, ['--node-id', String(nodeId + index)]).status, 0)
     assert.deepEqual(await once(child, 'exit'), [9, null])
   }
-})
-
-const oldNode = (process.env.PATH ?? '')
-  .split(':')
-  .map((entry) => join(entry, 'node'))
-  .find((node) => /^v(18|2[0-5])\./.test(spawnSync(node, ['-v'], { encoding: 'utf8' }).stdout ?? ''))
-const hasNewerNode = existsSync(join(import.meta.dirname, '../../../../scripts/node/node_modules'))
-
-test('an old Node hands over to the one installed as a dependency', {
-  skip: !(oldNode && hasNewerNode) && 'it needs a Node older than 26 on the path, and `npm ci --prefix scripts/node`'
-}, () => {
-  const result = spawnSync(oldNode as string, [stop, `--node-id=${nodeId}`], { encoding: 'utf8' })
-  assert.deepEqual([result.status, result.stdout, result.stderr], [1, 'No kafka server to stop\n', ''])
 })

@@ -14,9 +14,8 @@ export const nodeClock: Clock = {
   monotonicMs: () => performance.now()
 }
 
-/** Before 22.19 and 23.9, Node cannot measure a thread, so this is the CPU time of the whole process. */
 export function threadCpuMs(): number {
-  const { user, system } = process.threadCpuUsage?.() ?? process.cpuUsage()
+  const { user, system } = process.threadCpuUsage()
   return (user + system) / 1000
 }
 

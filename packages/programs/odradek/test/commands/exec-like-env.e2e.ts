@@ -1,28 +1,14 @@
-// `odradek exec --propagate-sigint` and the real `env` must give the same results, also behind the hand-over from an old Node.
+// `odradek exec --propagate-sigint` and the real `env` must give the same results.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { delimiter, join } from 'node:path'
+import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { odradek, spawnCommand } from '../support/spawn-command.ts'
 
-const oldNode = (process.env.PATH ?? '')
-  .split(delimiter)
-  .map((folder) => join(folder, 'node'))
-  .find((node) => /^v(18|2[0-5])\./.test(spawnSync(node, ['-v'], { encoding: 'utf8' }).stdout ?? ''))
-
-/** `.ci/run --all` installs a Node to hand over to, and so does `npm ci` on an old Node. */
-const hasNewerNode = existsSync(join(import.meta.dirname, '../../../../../scripts/node/node_modules'))
-const handOverSkip =
-  !(oldNode && hasNewerNode) && 'it needs a Node older than 26 on the path, and `npm ci --prefix scripts/node`'
-
-const exec = ['exec', '--propagate-sigint', '--']
-const runners: [name: string, words: string[], skip: string | false][] = [
-  ['env', ['env'], false],
-  ['exec', [...odradek, ...exec], false],
-  ['exec on an old Node', [oldNode ?? '', odradek[1], ...exec], handOverSkip]
-]
+const exec = [...odradek, 'exec', '--propagate-sigint', '--']
+const options = { skip: process.platform !== 'linux', timeout: 120_000 }
 
 /** Prints the name of each signal. */
 const REPORTER = `for (const name of ['INT', 'QUIT', 'TERM', 'HUP', 'USR1', 'USR2']) process.on('SIG' + name, () => console.log(name))
@@ -35,9 +21,7 @@ function bash(t: TestContext, script: string, runner: readonly string[]) {
   return { ...started, signalGroup: (signal: string) => process.kill(-Number(started.child.pid), signal) }
 }
 
-for (const [name, runner, skip] of runners) {
-  const options = { skip: process.platform !== 'linux' || skip, timeout: 120_000 }
-
+for (const [name, runner] of Object.entries({ env: ['env'], exec })) {
   test(`${name}: Ctrl-C ends the calling script, and leaves no files`, options, async (t) => {
     const folder = mkdtempSync(join(tmpdir(), 'odradek-exec-'))
     t.after(() => rmSync(folder, { recursive: true }))
@@ -99,19 +83,15 @@ for (const [name, runner, skip] of runners) {
   })
 }
 
-for (const [name, runner, skip] of runners.slice(1)) {
-  const options = { skip: process.platform !== 'linux' || skip, timeout: 120_000 }
-
-  test(`${name}: by default, SIGINT to it or its group gives exit code 130`, options, async (t) => {
-    const plain = runner.filter((word) => word !== '--propagate-sigint')
-    for (const sign of [1, -1]) {
-      const { child, nextLine, ended } = bash(t, 'exec "$@"', [...plain, 'sh', '-c', 'echo ready; exec sleep 60'])
-      assert.equal(await nextLine(), 'ready')
-      process.kill(sign * Number(child.pid), 'SIGINT')
-      assert.deepEqual([(await ended).code, child.signalCode], [130, null])
-    }
-  })
-}
+test('by default, SIGINT to exec or its group gives exit code 130', options, async (t) => {
+  const plain = exec.filter((word) => word !== '--propagate-sigint')
+  for (const sign of [1, -1]) {
+    const { child, nextLine, ended } = bash(t, 'exec "$@"', [...plain, 'sh', '-c', 'echo ready; exec sleep 60'])
+    assert.equal(await nextLine(), 'ready')
+    process.kill(sign * Number(child.pid), 'SIGINT')
+    assert.deepEqual([(await ended).code, child.signalCode], [130, null])
+  }
+})
 
 const hideShell = ['unshare', '-rm', 'bash', '-c', 'mount --bind /dev/null /bin/sh && exec "$@"', 'bash']
 const canHideShell = spawnSync(hideShell[0], [...hideShell.slice(1), 'true']).status === 0

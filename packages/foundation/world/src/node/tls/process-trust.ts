@@ -1,7 +1,7 @@
 // The process-wide trust store: -Djavax.net.ssl.trustStore in KAFKA_OPTS. As in Java, it replaces the public CAs for
 // every connection that configures no CAs, and a missing file is ignored. NODE_EXTRA_CA_CERTS still adds to it.
 import { readFileSync, statSync } from 'node:fs'
-import * as tls from 'node:tls'
+import { getCACertificates } from 'node:tls'
 import { errorText, isError } from '@odradek/base'
 import { readKeyStore, storeInvalid, toPem } from '@odradek/base/key-stores'
 import { javaProperties } from '../java-properties.ts'
@@ -27,7 +27,7 @@ function read(path: string, password: string | undefined): string[] | Error {
   try {
     const { trusted } = readKeyStore(bytes, password)
     if (trusted.length === 0) throw new Error('it holds no certificate')
-    return [...trusted.map(toPem), ...(tls.getCACertificates?.('extra') ?? [])]
+    return [...trusted.map(toPem), ...getCACertificates('extra')]
   } catch (error) {
     return storeInvalid(`The trust store ${path} of KAFKA_OPTS cannot be read: ${errorText(error)}`, error)
   }
