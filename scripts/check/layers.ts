@@ -57,12 +57,37 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   odradek: ['cli', 'embedded', 'kafkajs', 'backup', 'outbox']
 }
 
+/** The folders of the broker's sources. None imports from a later one, not even a type. */
+export const BROKER_FOLDERS: readonly string[] = [
+  'instruments',
+  'request',
+  'access',
+  'quotas',
+  'authentication',
+  'cluster',
+  'replica',
+  'fetch',
+  'groups',
+  'share',
+  'queue',
+  'produce',
+  'transactions',
+  'remote',
+  'repair',
+  'lifecycle',
+  'telemetry',
+  'metrics',
+  'history',
+  'context',
+  'handlers',
+  'node'
+]
+
 // The outside world is reached through ports: in sources only world/src/node may touch it, and the entry files of the
 // commands.
 const outsideAllowed = /^packages\/(programs|foundation\/(world\/src\/node|testkit)|libraries\/kafkajs)\//
 // The simulated world drives the real event loop and guards the globals, so it needs the real functions.
 const globalsAllowed = /^packages\/foundation\/world\/src\/sim\//
-const knowsWholeBroker = /^packages\/node\/broker\/src\/(node\/|handlers\/|context\/|index\.ts)/
 /** The tests of all packages share the simulated clusters. */
 const SIMULATED_CLUSTERS = /^test\/(cluster|tiered)\//
 /** These run a plug-in with the rest of the product, so they may import what the tests in test/ may. */
@@ -138,9 +163,15 @@ function wrongRelative(file: string, owner: string, isSource: boolean, specifier
   if (!isSource && (SIMULATED_CLUSTERS.test(target) || PLUGIN_INTEGRATION.test(file))) return []
   if (!target.startsWith(`${packageFolders[owner]}/`)) return [`imports ${specifier}, which is outside of its package`]
   if (isSource && target === `${packageFolders[owner]}/src/index.ts`) return ['imports the index.ts of its own package']
-  if (target.startsWith('packages/node/broker/src/node/') && isSource && !knowsWholeBroker.test(file))
-    return [`imports ${specifier}: a part of the broker names what it needs in an interface of its own`]
+  if (rankInBroker(target) > rankInBroker(file))
+    return [`imports ${specifier} from a later folder of the broker: declare what it needs in an interface of its own`]
   return []
+}
+
+/** Infinity for a file that is in none of the broker's folders, such as its index or a test. */
+function rankInBroker(file: string): number {
+  const rank = BROKER_FOLDERS.indexOf(/^packages\/node\/broker\/src\/([^/]+)\//.exec(file)?.[1] ?? '')
+  return rank < 0 ? Infinity : rank
 }
 
 function reachable(owner: string): ReadonlySet<string> {

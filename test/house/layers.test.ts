@@ -1,9 +1,16 @@
 import assert from 'node:assert/strict'
-import { existsSync, globSync, readFileSync } from 'node:fs'
+import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { test } from 'node:test'
 import { findCircles, findImportCircles } from '../../scripts/check/circles.ts'
-import { findViolations, importsOf, mayImport, PARTS, violationsOf } from '../../scripts/check/layers.ts'
+import {
+  BROKER_FOLDERS,
+  findViolations,
+  importsOf,
+  mayImport,
+  PARTS,
+  violationsOf
+} from '../../scripts/check/layers.ts'
 import { packageFolders } from '../../scripts/packages.mjs'
 
 const root = join(import.meta.dirname, '../..')
@@ -137,10 +144,18 @@ test("a package's tests may import the simulated clusters, and only a plug-in's 
   )
 })
 
-test('only node/ and handlers/ know the whole broker', () => {
-  const text = "import type { BrokerContext } from '../node/broker-context.ts'"
-  assert.equal(wrong('packages/node/broker/src/share/sharing.ts', text), 1)
-  assert.equal(wrong('packages/node/broker/src/handlers/00-produce.ts', text), 0)
+test('a folder of the broker imports only from earlier ones', () => {
+  const count = (from: string, to: string) => wrong(`packages/node/broker/${from}`, `import type { A } from '${to}'`)
+  assert.equal(count('src/share/sharing.ts', '../queue/limits/allowance.ts'), 1)
+  assert.equal(count('src/queue/limits/allowance.ts', '../../context/broker-context.ts'), 1)
+  assert.equal(count('src/queue/limits/allowance.ts', '../../share/sharing.ts'), 0)
+  assert.equal(count('src/queue/limits/allowance.ts', '../queues.ts'), 0)
+  assert.equal(count('test/share/sharing.test.ts', '../../src/node/broker-server.ts'), 0)
+})
+
+test('the order has every folder of the broker, and ARCHITECTURE.md shows it', () => {
+  assert.deepEqual(readdirSync(join(root, 'packages/node/broker/src')).sort(), [...BROKER_FOLDERS, 'index.ts'].sort())
+  assert.deepEqual(architecture.match(/(?<=^\| `)\w+(?=\/` \|)/gm), BROKER_FOLDERS)
 })
 
 test('the broker has no import cycle, not even of types', () => {

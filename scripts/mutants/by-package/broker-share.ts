@@ -99,8 +99,8 @@ export const brokerShareMutants: readonly Mutant[] = [
   {
     name: "a leader does not follow the progress of the queue's group",
     breaks: 'a retry belongs to the run that failed',
-    file: 'packages/node/broker/src/share/share-partitions.ts',
-    edits: [['if (delivery !== undefined) delivery.workers = shared', '']],
+    file: 'packages/node/broker/src/queue/queues.ts',
+    edits: [['if (delivery !== undefined) delivery.workers = workers', '']],
     killedBy: {
       file: 'packages/libraries/queue/test/ids/retries.sim.ts',
       title: 'a record with an id that no leader has released is retried'
@@ -109,8 +109,8 @@ export const brokerShareMutants: readonly Mutant[] = [
   {
     name: 'queue limits: new workers reset the rate window',
     breaks: 'at most `jobs` start in a window',
-    file: 'packages/node/broker/src/share/share-partitions.ts',
-    edits: [['    this.openBatches.drop(shared)\n', '    this.#limiters.delete(shared.partition)\n']],
+    file: 'packages/node/broker/src/queue/queues.ts',
+    edits: [['this.limiters.open(', 'new QueueLimiters({ cluster, replicas, partitions, store }).open(']],
     killedBy: {
       file: 'packages/libraries/queue/test/limits/limits.sim.ts',
       title: 'a burst starts at once, and new workers do not reset the window'

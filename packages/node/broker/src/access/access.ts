@@ -2,17 +2,17 @@
 // the handler runs. Denied resources are removed from the request, and the handler's `failure` function builds their
 // error responses. The handler sees only the authorized resources.
 
+import type { MetadataImage } from '@odradek/metadata'
 import { AclOperation, ConfigResourceType, ErrorCode, ResourceType } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
-import type { ClusterView } from '../cluster/cluster-view.ts'
 import { CLOSE_CONNECTION, type Handler, NO_RESPONSE, type RequestContext } from '../request/handler.ts'
-import type { Access, AccessContext, Verdict } from '../request/verdict.ts'
+import type { Access, AccessContext, Gate, Verdict } from '../request/verdict.ts'
 import type { Auditing } from './admin-actions.ts'
 import { handleAudited } from './admin-actions.ts'
 import type { Authorizing } from './gate.ts'
-import { Gate } from './gate.ts'
+import { AuthorizerGate } from './gate.ts'
 
-export type { Access, AccessContext, Verdict }
+export type { Access, AccessContext, Gate, Verdict }
 
 export const {
   READ,
@@ -144,7 +144,7 @@ export function handleAdmitted<B extends Authorizing & Auditing>(
 ): unknown {
   const { authorizer } = node
   if (authorizer === undefined) return handleAudited(handler, node, request, context)
-  const verdict = handler.access(request, { gate: new Gate(authorizer, context), node, context })
+  const verdict = handler.access(request, { gate: new AuthorizerGate(authorizer, context), node, context })
   if (verdict === undefined) return handleAudited(handler, node, request, context)
   const { rest, refused, filter } = verdict
   const complete = (response: unknown): unknown => {
@@ -184,7 +184,7 @@ export function withRefused(response: unknown, refusal: unknown): unknown {
 export function topicCode(operation: number, idsVersion: number) {
   return (
     { name, topicId }: { readonly name: string; readonly topicId: string },
-    { gate, node, context }: AccessContext<Pick<ClusterView, 'image'>>
+    { gate, node, context }: AccessContext<{ readonly image: MetadataImage }>
   ): number =>
     gate.codeFor(operation, TOPIC, context.apiVersion >= idsVersion ? node.image.topicById(topicId)?.name : name)
 }

@@ -4,7 +4,10 @@ import { REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
 import { AclOperation, ErrorCode, ResourceType } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
 import type { RequestContext } from '../request/request-context.ts'
+import type { Gate } from '../request/verdict.ts'
 import type { Authorizer } from './authorizer.ts'
+
+export type { Gate }
 
 export interface Authorizing {
   readonly authorizer: Authorizer | undefined
@@ -39,7 +42,7 @@ const codes: Readonly<Record<number, number>> = {
   [ResourceType.USER]: ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED
 }
 
-export class Gate {
+export class AuthorizerGate implements Gate {
   readonly #authorizer: Authorizer
   readonly #context: RequestContext
 
@@ -83,7 +86,7 @@ export class Gate {
 }
 
 export function createGate({ authorizer }: Authorizing, context: RequestContext): Gate | undefined {
-  return authorizer === undefined ? undefined : new Gate(authorizer, context)
+  return authorizer === undefined ? undefined : new AuthorizerGate(authorizer, context)
 }
 
 /** True if the sender may act as a cluster node. Used for requests that anyone may send, even before authentication. */

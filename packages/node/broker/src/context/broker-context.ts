@@ -10,6 +10,7 @@ import type { Isolation } from '../lifecycle/isolation.ts'
 import type { ProducerIds } from '../produce/producer-ids.ts'
 import type { RefusedBatches } from '../produce/refused-batches.ts'
 import type { SchemaValidation } from '../produce/schema-validation.ts'
+import type { Queues } from '../queue/queues.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { Sharing } from '../share/sharing.ts'
 import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
@@ -28,6 +29,7 @@ export interface BrokerContext extends NodeContext {
   readonly groups: GroupCoordinator
   readonly transactions: Transactions
   readonly sharing: Sharing
+  readonly queues: Queues
   readonly fetchSessions: FetchSessionCache
   readonly producerIds: ProducerIds
   readonly refusedBatches: RefusedBatches

@@ -40,7 +40,7 @@ export interface NodeContext extends ForwardingNode {
   /** Undefined on a controller listener, and without a remote store. */
   readonly remote?: { status(): TieredStatus[]; storeStatus(): StoreStatus } | undefined
   /** Undefined on a controller listener. */
-  readonly sharing?: { readonly partitions: { findHoldReason(topic: string): HoldReason | undefined } }
+  readonly queues?: { findHoldReason(topic: string): HoldReason | undefined }
   /** Undefined when the levels of the logger cannot be changed. */
   readonly loggers: LoggerLevels | undefined
   /** The address of this node for clients of the listener. */

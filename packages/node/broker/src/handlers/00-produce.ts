@@ -6,32 +6,22 @@
 // error closes the connection.
 
 import { pushed, type Uuid, ZERO_UUID } from '@odradek/base'
-import {
-  ErrorCode,
-  ExtensionTag,
-  ExtensionValue,
-  extensionField,
-  type Input,
-  ProduceRequest,
-  ProduceResponse,
-  RecordBatch,
-  type RestoringUser,
-  readExtension
-} from '@odradek/protocol'
+import { ErrorCode, ExtensionValue, type Input, ProduceRequest, ProduceResponse, RecordBatch } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
-import { type AppendResult, RecordsLoan } from '@odradek/storage'
+import { RecordsLoan } from '@odradek/storage'
 import type { Pause } from '@odradek/world'
 import { ALTER, CLUSTER, forEachItem, inOrder, needs, TRANSACTIONAL_ID, topicCode, WRITE } from '../access/access.ts'
 import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/current-leader.ts'
 import { isInternalTopic } from '../cluster/internal-topics.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
-import { findOriginal } from '../produce/late-retries.ts'
+import { acknowledgeIfStored } from '../produce/late-retries.ts'
 import { ProduceAcks } from '../produce/produce-acks.ts'
 import { isCheap, type ValidatedBatches, validateBatchesAhead } from '../produce/produce-ahead.ts'
-import { checkProduceRecords, isTransactional, type RecordsRefusal } from '../produce/produce-records.ts'
+import { checkProduceRecords, isTransactional, type ProducedBatch } from '../produce/produce-records.ts'
+import { failed, invalidRecords, type PartitionResponse, rejected, setAckResult } from '../produce/produce-responses.ts'
 import { readSentBatch, type SentBatch } from '../produce/refused-batches.ts'
-import { appendRestored, isBeingRestored } from '../produce/restored-batches.ts'
-import { checkDelayCondition } from '../queue/delivery/delay-conditions.ts'
+import { answerRestoreProbe, isBeingRestored, restoreBatches } from '../produce/restored-batches.ts'
+import { checkDelayCondition, confirmDelayCheck } from '../queue/delivery/delay-conditions.ts'
 import { findCommandCheck } from '../queue/delivery/stray-commands.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { LocalTopic } from '../replica/replica-manager.ts'
@@ -44,24 +34,14 @@ import {
   type RequestContext
 } from '../request/handler.ts'
 import { dedupePartitions, type PartitionAccessors } from '../request/repeated-partitions.ts'
-import { type ProducedBatch, type VerifiedBatches, verifyBatches } from '../transactions/produce-verification.ts'
+import { type VerifiedBatches, verifyBatches } from '../transactions/produce-verification.ts'
 
 type ProduceRequestTopicProduceData = ProduceRequest['topicData'][number]
 type ProduceRequestPartitionProduceData = ProduceRequest['topicData'][number]['partitionData'][number]
-type ProduceResponsePartitionProduceResponse = ProduceResponse['responses'][number]['partitionResponses'][number]
-
-type PartitionResponse = Input<ProduceResponsePartitionProduceResponse> & { index: number; errorCode: number }
 type Outcome = HandlerResponse<ProduceResponse> | Promise<HandlerResponse<ProduceResponse>>
 
 const TOPIC_IDS_VERSION = 13
 const CURRENT_LEADER_VERSION = 10
-/** With these errors, Apache Kafka's response has no log start offset. */
-const WITHOUT_LOG_START: ReadonlySet<number> = new Set([
-  ErrorCode.CORRUPT_MESSAGE,
-  ErrorCode.MESSAGE_TOO_LARGE,
-  ErrorCode.RECORD_LIST_TOO_LARGE,
-  ErrorCode.KAFKA_STORAGE_ERROR
-])
 /** These errors compare a batch with the producer's state in the log. Some clients treat them as fatal. */
 const PRODUCER_STATE_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
@@ -71,7 +51,6 @@ const PRODUCER_STATE_ERRORS: ReadonlySet<number> = new Set([
 const LOCAL_WRITE_MS = 1_000
 /** Only Kafka's own admin client may write to internal topics. */
 const ADMIN_CLIENT_ID = '__admin_client'
-const DELAYS_CHECKED = [extensionField(ExtensionTag.DELAY_CONDITION)]
 const BEHIND_REFUSED_BATCH = 'An earlier batch of this producer was refused with this error, and must be retried first'
 
 export const produceHandler = defineHandler<BrokerContext, ProduceRequest, ProduceResponse>(
@@ -348,13 +327,14 @@ function appendPartition(broker: BrokerContext, appends: Appends, append: Partit
   const { index } = data
   const { refusedBatches } = broker
   const partition = topic?.partitions[index]
-  if (request.acks === ExtensionValue.RESTORE_ACKS) return restorePartition(broker, appends, append)
+  if (request.acks === ExtensionValue.RESTORE_ACKS) {
+    if (index === ExtensionValue.RESTORE_PROBE_PARTITION) return answerRestoreProbe(broker, context)
+    if (partition === undefined) return failed(index, missingCode(broker, topicData, index, context))
+    return restoreBatches(partition, data, appends, append.now)
+  }
 
   const sent = readSentBatch(topicData.name || topicData.topicId, index, data.records)
-  const condition = readExtension(data, ExtensionTag.DELAY_CONDITION)
-  const refusal: AppendError | undefined =
-    refuse(appends, append, partition) ??
-    (condition && partition && checkDelayCondition(condition, partition.log.config, append.now))
+  const refusal = refuse(appends, append, partition)
   let response: PartitionResponse
   if (refusal !== undefined) {
     response = { ...failed(index, refusal.errorCode, refusal.message), logStartOffset: refusal.logStartOffset ?? -1 }
@@ -369,7 +349,7 @@ function appendPartition(broker: BrokerContext, appends: Appends, append: Partit
   }
 
   if (response.errorCode !== ErrorCode.NONE) refusedBatches.add(context, sent, response.errorCode)
-  if (condition !== undefined) response.unknownTaggedFields = DELAYS_CHECKED
+  confirmDelayCheck(data, response)
   return response
 }
 
@@ -441,39 +421,6 @@ function appendBatch(
   return response
 }
 
-/**
- * Replaces a sequence error with the original offset if the batch is a late retry of a committed batch. After that error,
- * Java's producer would retry until its delivery timeout, librdkafka would stop, and franz-go would write a duplicate.
- */
-function acknowledgeIfStored(
-  { acks, searches }: Appends,
-  partition: Partition,
-  batch: RecordBatch,
-  response: PartitionResponse
-): void {
-  const wanted = partition.log.state.producers.locateForgotten(batch)
-  if (wanted === undefined) return
-
-  // The request's memory is reused before the search runs.
-  const retry = new RecordBatch(Buffer.from(batch.bytes()), 0)
-  const search = async (): Promise<void> => {
-    const stored = await findOriginal(partition.log, retry, wanted)
-    if (stored === undefined) {
-      // If the log has failed or was closed during the search, the next leader decides.
-      setAckResult(response, partition.checkLeader() || response.errorCode)
-      return
-    }
-    response.errorCode = ErrorCode.NONE
-    response.baseOffset = stored.baseOffset
-    response.logAppendTimeMs = stored.maxTimestamp
-  }
-  const onResult = (errorCode: number): void => {
-    if (errorCode === ErrorCode.NONE) searches.push(search)
-    else setAckResult(response, errorCode)
-  }
-  acks.add({ partition, offset: wanted.endOffset, isForAll: true, bytes: 0, onResult })
-}
-
 function needsConfirmation(broker: BrokerContext, partition: Partition): boolean {
   return mayBeReplaced(broker, partition) && !broker.config.get('odradek.acks.one.without.quorum.enable')
 }
@@ -481,34 +428,6 @@ function needsConfirmation(broker: BrokerContext, partition: Partition): boolean
 /** True if another replica may have become the leader without this broker's knowledge. Its log then proves nothing. */
 function mayBeReplaced({ metadata }: BrokerContext, { isr }: Partition): boolean {
   return isr.length > 1 && metadata.isIsolated
-}
-
-/** Appends batches of `odradek restore`, which keep their offsets. */
-function restorePartition(
-  broker: BrokerContext,
-  { context, loan, acks }: Appends,
-  { topicData, topic, data: { index, records }, now }: PartitionAppend
-): PartitionResponse {
-  const partition = topic?.partitions[index]
-  const response = failed(index, ErrorCode.NONE)
-  if (index === ExtensionValue.RESTORE_PROBE_PARTITION)
-    return { ...response, errorMessage: describeUser(broker, context) }
-  if (partition === undefined) return failed(index, missingCode(broker, topicData, index, context))
-
-  const refusal = appendRestored(partition, records, { now, loan })
-  if (refusal !== undefined) return invalidRecords(index, refusal)
-
-  const onResult = (errorCode: number): void => setAckResult(response, errorCode)
-  acks.add({ partition, offset: partition.log.logEndOffset, isForAll: true, bytes: records?.length ?? 0, onResult })
-  return response
-}
-
-/**
- * Returns the client's principal to `odradek restore`, which needs it to predict the effect of the ACLs that it adds.
- */
-function describeUser({ authorizer }: BrokerContext, { identity }: RequestContext): string | null {
-  if (authorizer === undefined || authorizer.isSuperUser(identity)) return null
-  return JSON.stringify({ principal: identity.name, host: identity.host } satisfies RestoringUser)
 }
 
 interface AppendError {
@@ -520,7 +439,7 @@ interface AppendError {
 /** Returns the reason to refuse the append before it reaches the log, if there is one. */
 function refuse(
   { request, context, verified }: Appends,
-  { topic, data }: PartitionAppend,
+  { topic, data, now }: PartitionAppend,
   partition: Partition | undefined
 ): AppendError | undefined {
   const malformed = checkProduceRecords(data.records, context.apiVersion)
@@ -542,7 +461,7 @@ function refuse(
   if (request.acks === -1 && partition.isUnderMinIsr) {
     return { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, logStartOffset: partition.log.logStartOffset }
   }
-  return undefined
+  return checkDelayCondition(data, partition.log.config, now)
 }
 
 function missingCode(
@@ -556,38 +475,6 @@ function missingCode(
     return topic === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : missingPartitionCode(broker, topic, index)
   }
   return missingTopicCode(broker, data.name, index)
-}
-
-/** The response for a batch that the log has refused. */
-function rejected(index: number, result: AppendResult, exceedsMaxMessageBytes: boolean): PartitionResponse {
-  const { errorCode, recordErrors, logStartOffset } = result
-  // Apache Kafka sends a message only for invalid records. It has no limit after decompression, so we explain ours.
-  const isTooLargeUnpacked = errorCode === ErrorCode.MESSAGE_TOO_LARGE && !exceedsMaxMessageBytes
-  const message = recordErrors.length > 0 || isTooLargeUnpacked ? (result.message ?? undefined) : undefined
-  return {
-    ...invalidRecords(index, { errorCode, message, recordErrors }),
-    logStartOffset: WITHOUT_LOG_START.has(errorCode) ? -1 : logStartOffset
-  }
-}
-
-function invalidRecords(index: number, { errorCode, message, recordErrors = [] }: RecordsRefusal): PartitionResponse {
-  return {
-    ...failed(index, errorCode, message),
-    recordErrors: recordErrors.map(({ batchIndex, message }) => ({ batchIndex, batchIndexErrorMessage: message }))
-  }
-}
-
-/** Puts the result of the wait into the response. As in Apache Kafka, a batch that is in the log keeps its offsets. */
-function setAckResult(response: PartitionResponse, errorCode: number): void {
-  response.errorCode = errorCode
-  if (errorCode !== ErrorCode.KAFKA_STORAGE_ERROR) return
-  response.baseOffset = -1
-  response.logAppendTimeMs = -1
-  response.logStartOffset = -1
-}
-
-function failed(index: number, errorCode: number, errorMessage: string | null = null): PartitionResponse {
-  return { index, errorCode, baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1, errorMessage }
 }
 
 function failAll(request: ProduceRequest, errorCode: number, context: RequestContext): Input<ProduceResponse> {

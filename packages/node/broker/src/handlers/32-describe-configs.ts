@@ -141,13 +141,13 @@ function describe(
   return { ...result, unknownTaggedFields: [extensionField(ExtensionTag.QUEUE_LIMITS, report)] }
 }
 
-function reportQueue({ image, world, sharing }: NodeContext, topic: string): QueueReport {
+function reportQueue({ image, world, queues }: NodeContext, topic: string): QueueReport {
   const leaders = new Set(image.topic(topic)?.partitions.map(({ leader }) => leader))
   return {
     metadataOffset: image.provenance.offset,
     nowMs: Math.floor(world.clock.now()),
     leaders: [...leaders].filter((leader) => leader >= 0),
-    heldBy: sharing?.partitions.findHoldReason(topic) ?? ''
+    heldBy: queues?.findHoldReason(topic) ?? ''
   }
 }
 

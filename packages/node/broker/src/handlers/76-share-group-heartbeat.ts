@@ -59,6 +59,6 @@ async function heartbeat(
       ShareGroupHeartbeatRequest.create({ groupId, memberId, memberEpoch: LEAVE_EPOCH })
     )
   const worker = { connectionId: context.connectionId, heartbeatIntervalMs, remove }
-  broker.sharing.lostWorkers.onHeartbeat(request, isWorker ? worker : undefined)
+  broker.queues.lostWorkers.onHeartbeat(request, isWorker ? worker : undefined)
   return response
 }

@@ -89,7 +89,7 @@ export class History {
       if (kind !== 'lag') this.#series[kind].add(minute, this.#measure(kind))
     }
     for (const partition of replicas.partitions()) {
-      if (partition.isLeader) this.#sources.sharing.ages.sample(partition)
+      if (partition.isLeader) this.#sources.queues.ages.sample(partition)
     }
     void this.#lags.measure().then((lags) => this.#series.lag.add(minute, lags))
     this.#countedBytes.bytesIn = replicas.traffic.bytesIn

@@ -6,6 +6,7 @@ import type { GroupCoordinator } from '@odradek/coordinator'
 import type { TopicImage } from '@odradek/metadata'
 import { mayHaveDelayedRecords } from '@odradek/storage'
 import type { ClusterView } from '../cluster/cluster-view.ts'
+import type { Queues } from '../queue/queues.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { Sharing } from '../share/sharing.ts'
 
@@ -14,6 +15,7 @@ export interface LagSources {
   readonly replicas: ReplicaManager
   readonly groups: GroupCoordinator
   readonly sharing: Sharing
+  readonly queues: Queues
 }
 
 /** Limits the cost of a measurement. Groups beyond this many offsets report no lag. */
@@ -75,7 +77,7 @@ export class Lags {
 
 /** Yields where other work may run. */
 function* lagSteps(sources: LagSources): Generator<void, MinuteMetrics> {
-  const { groups, sharing } = sources
+  const { groups, sharing, queues } = sources
   const { image } = sources.cluster
   const parts = new Map<string, number>()
   let [total, offsets, stepStart] = [0, 0, 0]
@@ -116,19 +118,19 @@ function* lagSteps(sources: LagSources): Generator<void, MinuteMetrics> {
     const offsetCount = lagAt(topic, key.partition, startOffset + deliveryCompleteCount)
     const replica = sources.replicas.get(topic, key.partition)
     const needsCount = offsetCount > 0 && replica !== undefined && mayHaveDelayedRecords(replica.log.config)
-    add(key.groupId, needsCount ? Math.min(offsetCount, sharing.lags.sample(key.groupId, replica)) : offsetCount)
+    add(key.groupId, needsCount ? Math.min(offsetCount, queues.lags.sample(key.groupId, replica)) : offsetCount)
   }
   return groups.isLoading ? partial : { total, parts }
 }
 
 /** The previous count on a topic with delayed delivery, and otherwise Infinity. */
 function sampleUnread(
-  { replicas, sharing }: LagSources,
+  { replicas, queues }: LagSources,
   { groupId, topic, partition, offset }: { groupId: string; topic: string; partition: number; offset: number }
 ): number {
   const replica = replicas.get(topic, partition)
   if (replica === undefined || !mayHaveDelayedRecords(replica.log.config)) return Infinity
-  const { lags, unread } = sharing
+  const { lags, unread } = queues
   return lags.sample(groupId, replica, () => unread.countInBackground(replica, offset))
 }
 

@@ -13,8 +13,8 @@ import {
 } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { Peers } from '../cluster/broker-peers.ts'
+import type { Queues } from '../queue/queues.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
-import type { Sharing } from '../share/sharing.ts'
 
 interface Sources {
   readonly world: World
@@ -22,7 +22,7 @@ interface Sources {
   readonly image: MetadataImage
   readonly groups: GroupCoordinator
   readonly replicas: ReplicaManager
-  readonly sharing: Sharing
+  readonly queues: Queues
 }
 
 /** Returns NaN for an unknown lag, and undefined where Kafka's formula applies. */
@@ -86,7 +86,7 @@ async function collectOffsets({
   return byTopic
 }
 
-async function countLocally({ replicas, sharing: { unread }, world }: Sources, all: readonly Counted[]): Promise<void> {
+async function countLocally({ replicas, queues: { unread }, world }: Sources, all: readonly Counted[]): Promise<void> {
   const { deadlineMs } = unread
   const pause = world.scheduler.slices('metrics')
   const count = async ({ topic, partition, lags }: Counted): Promise<void> => {

@@ -19,6 +19,7 @@ import { counter, type Family, formatFamilies, gauge, labelled, type Sample } fr
 import type { DirectoryAssignments } from '../lifecycle/directory-assignments.ts'
 import type { Isolation } from '../lifecycle/isolation.ts'
 import { describeReadiness, type Readiness } from '../lifecycle/readiness.ts'
+import type { Queues } from '../queue/queues.ts'
 import type { ClientQuotas } from '../quotas/client-quotas.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { Replication } from '../replica/replication.ts'
@@ -67,6 +68,7 @@ interface MeasuredParts extends ClusterView {
   readonly groups: GroupCoordinator
   readonly transactions: Transactions
   readonly sharing: Sharing
+  readonly queues: Queues
   readonly telemetry: ClientTelemetry | undefined
   readonly readiness: Readiness
   readonly isolation: Isolation | undefined

@@ -12,16 +12,16 @@ import type { ClusterView } from '../cluster/cluster-view.ts'
 import type { Family, Sample } from '../instruments/prometheus-text.ts'
 import { breakDownJobs } from '../queue/backlog/job-breakdown.ts'
 import { findDelivery } from '../queue/delivery/deliveries.ts'
+import type { Queues } from '../queue/queues.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import { shareSettings } from '../share/share-settings.ts'
-import type { Sharing } from '../share/sharing.ts'
 
 /** A count that takes longer is left out, and the next scrape continues it. */
 const TIMEOUT_MS = 2000
 
 /** The leader of partition 0 reports a queue. Only `odradek_queue_paused` exists for a queue without limits. */
 export function* queueLimitFamilies(
-  broker: ClusterView & { readonly replicas: ReplicaManager; readonly sharing: Sharing }
+  broker: ClusterView & { readonly replicas: ReplicaManager; readonly queues: Queues }
 ): Generator<Family> {
   const [paused, concurrencies, perGroup, jobs, windows, held]: Sample[][] = [[], [], [], [], [], []]
   for (const { name, partitions } of broker.replicas.topics()) {
@@ -41,7 +41,7 @@ export function* queueLimitFamilies(
     }
     if (!isPaused && (concurrency ?? concurrencyPerGroup ?? rate) === undefined) continue
 
-    const heldBy = isPaused ? 'pause' : broker.sharing.partitions.findHoldReason(name)
+    const heldBy = isPaused ? 'pause' : broker.queues.findHoldReason(name)
     for (const reason of HOLD_REASONS) held.push({ labels: { ...labels, reason }, value: Number(reason === heldBy) })
   }
 
@@ -82,7 +82,7 @@ export function* queueOrderFamilies(
 }
 
 export async function failedJobSamples(
-  broker: ClusterView & { readonly replicas: ReplicaManager; readonly sharing: Sharing }
+  broker: ClusterView & { readonly replicas: ReplicaManager; readonly queues: Queues }
 ): Promise<Sample[]> {
   const { clock, scheduler } = broker.world
   const deadlineMs = clock.monotonicMs() + TIMEOUT_MS
@@ -102,7 +102,7 @@ export async function failedJobSamples(
     const hasGroupIsolation = shareSettings(broker, names.groupId).isCommitted
     if (classifyCandidate({ hasGroupIsolation, topics: [undefined] }) !== 'queue') continue
 
-    const failed = await broker.sharing.backlogs.failedJobs.count(partition, pause).catch(() => undefined)
+    const failed = await broker.queues.backlogs.failedJobs.count(partition, pause).catch(() => undefined)
     if (failed !== undefined) samples.push({ labels: { queue: names.name }, value: failed.count })
   }
   return samples

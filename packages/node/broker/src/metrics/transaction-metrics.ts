@@ -2,13 +2,13 @@
 
 import { ListTransactionsRequest } from '@odradek/protocol'
 import { counter, type Family, gauge } from '../instruments/prometheus-text.ts'
+import type { Queues } from '../queue/queues.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
-import type { Sharing } from '../share/sharing.ts'
 import type { Transactions } from '../transactions/transactions.ts'
 import { coordinatorFamilies } from './coordinator-metrics.ts'
 
 interface Sources {
-  readonly sharing: Sharing
+  readonly queues: Queues
   readonly replicas: ReplicaManager
   readonly transactions: Transactions
 }
@@ -29,7 +29,7 @@ export async function listTransactionStates({ transactions }: Sources): Promise<
 }
 
 export function* transactionFamilies(
-  { replicas, transactions, sharing }: Sources,
+  { replicas, transactions, queues }: Sources,
   states: readonly string[] | undefined
 ): Generator<Family> {
   let [producerIds, late] = [0, 0]
@@ -37,7 +37,7 @@ export function* transactionFamilies(
     const { producers } = partition.log.state
     producerIds += producers.size
     const isOpen = partition.isLeader && producers.ongoingTxns.length > 0
-    if (isOpen && sharing.ages.oldestTransaction(partition).isTransactionLate) late++
+    if (isOpen && queues.ages.oldestTransaction(partition).isTransactionLate) late++
   }
   yield gauge('kafka_server_replicamanager_produceridcount', producerIds)
   yield gauge('kafka_server_replicamanager_partitionswithlatetransactionscount', late)

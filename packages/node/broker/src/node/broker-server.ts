@@ -46,6 +46,7 @@ import { decideReadiness, type Readiness, type ReadinessFacts } from '../lifecyc
 import { ProducerIds } from '../produce/producer-ids.ts'
 import { RefusedBatches } from '../produce/refused-batches.ts'
 import { type BatchChecker, SchemaValidation } from '../produce/schema-validation.ts'
+import { Queues } from '../queue/queues.ts'
 import type { ClientQuotas } from '../quotas/client-quotas.ts'
 import type { RemoteLogManager } from '../remote/remote-log-manager.ts'
 import type { Scrubber } from '../repair/scrubber.ts'
@@ -105,6 +106,7 @@ export class BrokerServer implements BrokerContext {
   readonly groups: GroupCoordinator
   readonly transactions: Transactions
   readonly sharing: Sharing
+  readonly queues: Queues
   readonly history: History
   readonly loggers: LoggerLevels | undefined
   readonly authorizer: Authorizer | undefined
@@ -197,13 +199,14 @@ export class BrokerServer implements BrokerContext {
     // The coordinators of share groups, groups and transactions.
     const { replicas, producerIds, topicCreation } = this
     const sharing = new Sharing({ cluster, replicas, topicCreation })
+    const queues = new Queues({ cluster, replicas, sharing })
     const groups = new GroupCoordinator({
       world,
       config: groupConfigFrom(config),
       image,
       shareState: sharing.state,
       endOffset: (topic, partition) => sharing.endOffset(topic, partition),
-      countLag: (key) => sharing.lags.count(key),
+      countLag: (key) => queues.lags.count(key),
       log: new ReplicatedLog({ world, replicas, topic: GROUP_METADATA_TOPIC }),
       partitions: coordinatorPartitionCount(cluster, GROUP_METADATA_TOPIC, () =>
         config.get('offsets.topic.num.partitions')
@@ -212,18 +215,20 @@ export class BrokerServer implements BrokerContext {
     const mayBeReplaced = (): boolean => this.metadata.isIsolated
     const transactions = new Transactions({ cluster, replicas, groups, producerIds, mayBeReplaced })
     this.sharing = sharing
+    this.queues = queues
     this.groups = groups
     this.transactions = transactions
 
-    this.history = new History({ cluster, replicas, groups, sharing })
+    this.history = new History({ cluster, replicas, groups, sharing, queues })
     this.#membership = config.isBroker
-      ? new Membership({ node, cluster, replicas, groups, transactions, sharing, topicCreation })
+      ? new Membership({ node, cluster, replicas, groups, transactions, sharing, queues, topicCreation })
       : undefined
 
     // Shutdown closes the components in the reverse order of these calls.
     startup.onStop(() => this.telemetry?.close())
     startup.onStop(() => this.schemaValidation.close())
     startup.onStop(() => {
+      queues.close()
       sharing.close()
       transactions.close()
       groups.close()
@@ -378,7 +383,8 @@ export class BrokerServer implements BrokerContext {
         interceptor,
         isolation: this.isolation,
         onDisconnected: (connectionId) => {
-          this.sharing.onDisconnected(connectionId)
+          this.sharing.partitions.onDisconnected(connectionId)
+          this.queues.lostWorkers.onDisconnected(connectionId)
           this.refusedBatches.forget(connectionId)
         }
       })

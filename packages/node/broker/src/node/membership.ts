@@ -29,7 +29,7 @@ import type { OpenNode } from './open-node.ts'
 import type { Startup } from './startup.ts'
 
 interface MembershipOptions
-  extends Pick<BrokerContext, 'replicas' | 'groups' | 'transactions' | 'sharing' | 'topicCreation'> {
+  extends Pick<BrokerContext, 'replicas' | 'groups' | 'transactions' | 'sharing' | 'queues' | 'topicCreation'> {
   readonly node: OpenNode
   readonly cluster: ClusterView
 }
@@ -53,7 +53,7 @@ export class Membership {
   #isApplying = false
 
   constructor(options: MembershipOptions) {
-    const { node, cluster, replicas, groups, transactions, sharing } = options
+    const { node, cluster, replicas, groups, transactions, sharing, queues } = options
     const { logs, listeners, peerSecurity: security } = node
     const { world, config, nodeId, clusterId, metadata, supportedFeatures } = node.context
     const brokerEpoch = () => this.brokerEpoch
@@ -68,7 +68,7 @@ export class Membership {
       replicas,
       brokerEpoch,
       remote: () => this.remote,
-      onRole: (partition) => sharing.partitions.onRole(partition),
+      onRole: (partition) => queues.onRole(partition),
       connect: (endpoint) =>
         new PeerConnection({ world, ...endpoint, clientId: nodeClientId(nodeId, 'fetcher'), security })
     })
@@ -216,6 +216,7 @@ export class Membership {
     this.isolation.close()
     this.inheritedSettings?.close()
     this.replication.close()
+    this.#options.queues.deliveries.close()
     this.#failover.close()
     this.#loads.close()
     this.assignments.close()

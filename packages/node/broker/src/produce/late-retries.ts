@@ -5,6 +5,7 @@
 import {
   BatchLayout,
   decompressedBytesMax,
+  ErrorCode,
   iterateBatches,
   openRecords,
   parseJobCommand,
@@ -14,6 +15,9 @@ import {
 import { type ForgottenBatch, findStoredBatch, type PartitionLog } from '@odradek/storage'
 import { readDeliverAt, readHeaders } from '../queue/delivery/deliver-at.ts'
 import { decodeDelivery } from '../queue/delivery/delivery-records.ts'
+import type { Partition } from '../replica/partition.ts'
+import type { ProduceAcks } from './produce-acks.ts'
+import { type PartitionResponse, setAckResult } from './produce-responses.ts'
 
 /** A batch as the log stores it. */
 interface StoredRecords {
@@ -24,7 +28,40 @@ interface StoredRecords {
   readonly commands: readonly RecordBatch[]
 }
 
-export async function findOriginal(
+/**
+ * Replaces a sequence error with the original offset if the batch is a late retry of a committed batch. After that error,
+ * Java's producer would retry until its delivery timeout, librdkafka would stop, and franz-go would write a duplicate.
+ */
+export function acknowledgeIfStored(
+  { acks, searches }: { readonly acks: ProduceAcks; readonly searches: (() => Promise<void>)[] },
+  partition: Partition,
+  batch: RecordBatch,
+  response: PartitionResponse
+): void {
+  const wanted = partition.log.state.producers.locateForgotten(batch)
+  if (wanted === undefined) return
+
+  // The request's memory is reused before the search runs.
+  const retry = new RecordBatch(Buffer.from(batch.bytes()), 0)
+  const search = async (): Promise<void> => {
+    const stored = await findOriginal(partition.log, retry, wanted)
+    if (stored === undefined) {
+      // If the log has failed or was closed during the search, the next leader decides.
+      setAckResult(response, partition.checkLeader() || response.errorCode)
+      return
+    }
+    response.errorCode = ErrorCode.NONE
+    response.baseOffset = stored.baseOffset
+    response.logAppendTimeMs = stored.maxTimestamp
+  }
+  const onResult = (errorCode: number): void => {
+    if (errorCode === ErrorCode.NONE) searches.push(search)
+    else setAckResult(response, errorCode)
+  }
+  acks.add({ partition, offset: wanted.endOffset, isForAll: true, bytes: 0, onResult })
+}
+
+async function findOriginal(
   log: PartitionLog,
   retry: RecordBatch,
   location: ForgottenBatch

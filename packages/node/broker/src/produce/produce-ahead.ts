@@ -11,7 +11,7 @@ import {
 } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { RequestContext } from '../request/handler.ts'
-import type { ProducedBatch } from '../transactions/produce-verification.ts'
+import type { ProducedBatch } from './produce-records.ts'
 import { checkProduceRecords, isCompressed } from './produce-records.ts'
 import type { CheckedBatch, SchemaValidation } from './schema-validation.ts'
 

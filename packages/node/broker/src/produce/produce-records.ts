@@ -1,12 +1,25 @@
 // The checks of every Produce request before its records reach a log: one batch of magic 2 for each partition (KIP-98),
 // and zstd only in versions whose clients support it (KIP-110).
-import { BatchLayout, batchSizeAt, ErrorCode, RecordDecodeError, type RecordError } from '@odradek/protocol'
+import {
+  BatchLayout,
+  batchSizeAt,
+  ErrorCode,
+  type ProduceRequest,
+  RecordDecodeError,
+  type RecordError
+} from '@odradek/protocol'
+import type { Partition } from '../replica/partition.ts'
 
 const ZSTD_ID = 4
 const ZSTD_PRODUCE_VERSION = 7
 const COMPRESSION_MASK = 0x07
 
 const TRANSACTIONAL_BIT = 0x10
+
+export interface ProducedBatch {
+  readonly partition: Partition
+  readonly data: ProduceRequest['topicData'][number]['partitionData'][number]
+}
 
 /** Only looks at the first batch, because a valid request has no other. */
 export function isTransactional(records: Buffer | null): boolean {

@@ -8,15 +8,48 @@ import {
   iterateBatches,
   type RecordBatch,
   RecordDecodeError,
+  type RestoringUser,
   setPartitionLeaderEpoch
 } from '@odradek/protocol'
 import type { RecordsLoan } from '@odradek/storage'
+import type { Authorizing } from '../access/gate.ts'
 import type { Partition } from '../replica/partition.ts'
-import type { RecordsRefusal } from './produce-records.ts'
+import type { RequestContext } from '../request/handler.ts'
+import type { ProduceAcks } from './produce-acks.ts'
+import type { ProducedBatch, RecordsRefusal } from './produce-records.ts'
+import { failed, invalidRecords, type PartitionResponse, setAckResult } from './produce-responses.ts'
 
 export const isBeingRestored = ({ log }: Partition): boolean => isRestoreMark(log.config.retentionMs)
 
 const invalid = (message: string): RecordsRefusal => ({ errorCode: ErrorCode.INVALID_RECORD, message })
+
+/** The response to a request for RESTORE_PROBE_PARTITION, which appends nothing. */
+export function answerRestoreProbe(broker: Authorizing, context: RequestContext): PartitionResponse {
+  return failed(ExtensionValue.RESTORE_PROBE_PARTITION, ErrorCode.NONE, describeUser(broker, context))
+}
+
+/**
+ * Returns the client's principal to `odradek restore`, which needs it to predict the effect of the ACLs that it adds.
+ */
+function describeUser({ authorizer }: Authorizing, { identity }: RequestContext): string | null {
+  if (authorizer === undefined || authorizer.isSuperUser(identity)) return null
+  return JSON.stringify({ principal: identity.name, host: identity.host } satisfies RestoringUser)
+}
+
+export function restoreBatches(
+  partition: Partition,
+  { index, records }: ProducedBatch['data'],
+  { loan, acks }: { readonly loan: RecordsLoan; readonly acks: ProduceAcks },
+  now: number
+): PartitionResponse {
+  const refusal = appendRestored(partition, records, { now, loan })
+  if (refusal !== undefined) return invalidRecords(index, refusal)
+
+  const response = failed(index, ErrorCode.NONE)
+  const onResult = (errorCode: number): void => setAckResult(response, errorCode)
+  acks.add({ partition, offset: partition.log.logEndOffset, isForAll: true, bytes: records?.length ?? 0, onResult })
+  return response
+}
 
 /** Undefined when the log has all the batches. */
 export function appendRestored(

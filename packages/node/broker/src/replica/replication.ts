@@ -4,7 +4,6 @@ import type { BrokerConfig } from '@odradek/config'
 import { LOG_END_PENDING, type LogEnd, type MetadataNode, NO_LEADER } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
 import type { TimerHandle, World } from '@odradek/world'
-import { Deliveries } from '../queue/delivery/deliveries.ts'
 import { FollowerWakeups } from './follower-wakeups.ts'
 import { IsrChanges } from './isr-changes.ts'
 import type { IsrChange, Partition, PartitionHost } from './partition.ts'
@@ -46,7 +45,6 @@ export class Replication implements PartitionHost {
   readonly #isrChanges: IsrChanges
   readonly #fetchers: ReplicaFetchers
   readonly #wakeups: FollowerWakeups
-  readonly #deliveries: Deliveries
   readonly #leaderless = new Set<Partition>()
   #timer: TimerHandle | undefined
 
@@ -86,7 +84,6 @@ export class Replication implements PartitionHost {
       remote: options.remote
     })
     this.#wakeups = new FollowerWakeups(world.timers, options.replicas)
-    this.#deliveries = new Deliveries(world)
 
     this.#scheduleReview()
   }
@@ -119,7 +116,6 @@ export class Replication implements PartitionHost {
     this.#isrChanges.close()
     this.#fetchers.close()
     this.#wakeups.close()
-    this.#deliveries.close()
     this.events.close()
   }
 
@@ -194,7 +190,6 @@ export class Replication implements PartitionHost {
     this.#fetchers.updatePartition(partition)
     this.#wakeups.updatePartition(partition)
     this.#options.remote()?.updatePartition(partition)
-    this.#deliveries.updatePartition(partition)
     this.#options.onRole?.(partition)
   }
 }

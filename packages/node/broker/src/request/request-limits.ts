@@ -7,9 +7,12 @@ import type { BrokerConfig } from '@odradek/config'
 import type { MetadataImage, TopicImage } from '@odradek/metadata'
 import { AclOperation, ApiKey, DecodeLimitError, type DecodeLimits, ResourceType } from '@odradek/protocol'
 import { CLUSTER_NAME, type Identity } from '@odradek/security'
-import type { Authorizer } from '../access/authorizer.ts'
 import type { Handler } from './handler.ts'
 import { heapLimit } from './heap-limit.ts'
+
+interface Authorizer {
+  permits(identity: Identity, need: { operation: number; type: number; name: string }): boolean
+}
 
 interface LimitingNode {
   readonly config: BrokerConfig

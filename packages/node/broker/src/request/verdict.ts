@@ -1,7 +1,13 @@
-// The types for the permissions that a handler declares. access.ts has the combinators that build such declarations.
+// The types for the permissions that a handler declares. access/access.ts has the combinators that build such declarations.
 
-import type { Gate } from '../access/gate.ts'
 import type { RequestContext } from '../request/request-context.ts'
+
+/** The permissions of the request's client. `AuthorizerGate` describes the methods. */
+export interface Gate {
+  codeFor(operation: number, type: number, name: string | null | undefined): number
+  shows(operation: number, type: number, name: string | null | undefined): boolean
+  allowsSome(operation: number, type: number): boolean
+}
 
 export interface AccessContext<B> {
   readonly gate: Gate

@@ -20,12 +20,11 @@ import type { Authorizing } from '../access/gate.ts'
 import { createGate } from '../access/gate.ts'
 import type { ReadSources } from '../fetch/read-partitions.ts'
 import { availableBytes, type PartitionRead, readPartitions } from '../fetch/read-partitions.ts'
-import { findDelivery } from '../queue/delivery/deliveries.ts'
-import { type JobReleases, TURN_WAIT_MS_MAX } from '../queue/delivery/job-releases.ts'
 import type { FetchPartition } from '../replica/cursor.ts'
 import type { DelayedFetch, ReadableEnd } from '../replica/delayed-fetch.ts'
 import type { RequestContext } from '../request/handler.ts'
 import { batchOffsets, countOverlap, findAborted, splitIntoRuns } from './batch-ranges.ts'
+import { type Releases, TURN_WAIT_MS_MAX } from './queue-hooks.ts'
 import type { SharePartition } from './share-partition.ts'
 import type { SharedTopicPartition, ShareSession } from './share-sessions.ts'
 import { shareSettings } from './share-settings.ts'
@@ -102,7 +101,7 @@ export class ShareFetch {
   readonly #counted = new Set<SharePartition>()
   readonly #loading = new Map<SharedTopicPartition, SharePartition>()
   /** Set while the fetch can read the partition that has the ids of its group's queue. */
-  #queue: { readonly releases: JobReleases; readonly progress: SharePartition } | undefined
+  #queue: { readonly releases: Releases; readonly progress: SharePartition } | undefined
 
   constructor(broker: ShareFetchSources, session: ShareSession, options: ShareFetchOptions, context: RequestContext) {
     this.#broker = broker
@@ -273,7 +272,10 @@ export class ShareFetch {
 
   #nextOffset(partition: SharePartition): number | undefined {
     if (!this.#isWorker) return partition.nextOffset
-    return partition.findNextWorkerOffset(this.#session.memberId, findReleases(partition))
+    return partition.findNextWorkerOffset(
+      this.#session.memberId,
+      this.#broker.sharing.partitions.findReleases(partition)
+    )
   }
 
   /** The maximum number of records for this worker, so that the other fetching workers get an equal share. */
@@ -362,7 +364,7 @@ export class ShareFetch {
       if (nextOffset === undefined) waiting.push(opened)
       else readable.set(opened, nextOffset)
 
-      const releases = nextOffset === undefined ? undefined : findReleases(opened)
+      const releases = nextOffset === undefined ? undefined : this.#broker.sharing.partitions.findReleases(opened)
       if (releases !== undefined) this.#queue = { releases, progress: opened }
     }
     return { readable, waiting, errors }
@@ -496,16 +498,15 @@ export class ShareFetch {
 }
 
 /** Begins the turn of the jobs with ids for a worker that reads only their partition. Returns the end of its demand. */
-export function askEarly({ replicas }: ReadSources, session: ShareSession, count: number): (() => void) | undefined {
+export function askEarly(
+  { replicas, sharing }: ShareFetchSources,
+  session: ShareSession,
+  count: number
+): (() => void) | undefined {
   const partition = replicas.get(session.groupId, JOB_ID_PARTITION)
-  const releases = partition && findDelivery(partition)?.releases
+  const releases = partition && sharing.partitions.queues?.findReleases(partition)
   if (partition === undefined || releases === undefined || session.partitions.size > 1) return undefined
   return session.partitions.has(topicIdPartitionKey(partition)) ? releases.askEarly(count) : undefined
-}
-
-/** Defined for the partition that has the ids of the group's queue. */
-function findReleases({ groupId, partition }: SharePartition): JobReleases | undefined {
-  return groupId === partition.topic ? findDelivery(partition)?.releases : undefined
 }
 
 function fetchEntry({ partition }: SharePartition, fetchOffset: number, maxBytes: number): FetchPartition {

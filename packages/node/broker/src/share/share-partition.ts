@@ -4,12 +4,10 @@ import type { ShareStateStore, StateBatch } from '@odradek/coordinator'
 import { ErrorCode, type HoldReason, LockAction, type LockRequest, LockResult } from '@odradek/protocol'
 import type { TimeRecorder } from '@odradek/transport'
 import type { TimerHandle, World } from '@odradek/world'
-import type { JobReleases, WorkerProgress } from '../queue/delivery/job-releases.ts'
-import type { Allowance, Starts } from '../queue/limits/allowance.ts'
-import type { QueueLimiter } from '../queue/limits/queue-limiter.ts'
 import type { DelayedFetch, FetchSource } from '../replica/delayed-fetch.ts'
 import type { Partition } from '../replica/partition.ts'
 import { ActiveWorkers, extendOffer } from './offers.ts'
+import type { Allowance, Limiter, Releases, Starts, WorkerProgress } from './queue-hooks.ts'
 import type { ShareSettings } from './share-settings.ts'
 import {
   type Acknowledgement,
@@ -33,7 +31,7 @@ export interface SharePartitionOptions {
   readonly store: ShareStateStore
   readonly settings: () => ShareSettings
   /** Set for the group that has the name of the topic. */
-  readonly limiter?: QueueLimiter | undefined
+  readonly limiter?: Limiter | undefined
   /** Resolves when the dead letters are written, have failed for good, or are no longer wanted. */
   readonly writeDeadLetters: (letters: readonly DeadLetter[], isWanted: () => boolean) => Promise<void>
   /** The time at which the worker that opens the partition began to run. */
@@ -182,7 +180,7 @@ export class SharePartition implements FetchSource, WorkerProgress {
     return limiter && this.#decide(limiter).heldBy
   }
 
-  #decide(limiter: QueueLimiter): Allowance {
+  #decide(limiter: Limiter): Allowance {
     const allowance = limiter.decide(this.#reservedEnd > 0 ? Infinity : (this.#records?.runningCount ?? 0))
     // Jobs that hang also exhaust the concurrency.
     if (allowance.heldBy !== undefined && allowance.heldBy !== 'concurrency') this.#noteActivity()
@@ -225,7 +223,7 @@ export class SharePartition implements FetchSource, WorkerProgress {
    * Like `nextOffset`, but any number of finished records may follow an unfinished one, and released jobs with ids
    * overtake earlier records. At the limit of gaps, the shortest gap is next, which makes room for the next release.
    */
-  findNextWorkerOffset(memberId: string, releases?: Pick<JobReleases, 'findPreferred'>): number | undefined {
+  findNextWorkerOffset(memberId: string, releases?: Pick<Releases, 'findPreferred'>): number | undefined {
     const limits = this.#workerLimits(memberId)
     const nextOffset = this.#findNextOffset(limits)
     const records = this.#records

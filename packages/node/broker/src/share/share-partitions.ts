@@ -2,20 +2,17 @@
 // session here. Without a session, an administrator may reset or delete the group's offsets, and this broker is not
 // notified.
 import { topicIdPartitionKey } from '@odradek/base'
-
 import type { ShareStateStore } from '@odradek/coordinator'
-import { CONFIG_RESOURCE_TOPIC, type MetadataDelta } from '@odradek/metadata'
-import { ErrorCode, findActivePause, type HoldReason, parseRate, QUEUE_SETTINGS, QueueSetting } from '@odradek/protocol'
+import { ErrorCode } from '@odradek/protocol'
 import type { TimeRecorder } from '@odradek/transport'
 import type { ClusterView } from '../cluster/cluster-view.ts'
-import { findDelivery } from '../queue/delivery/deliveries.ts'
-import { QueueLimiter } from '../queue/limits/queue-limiter.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import { missingPartitionCode } from '../replica/topic-lookup.ts'
 import { heapLimit } from '../request/heap-limit.ts'
 import type { DeadLetters } from './dead-letters.ts'
 import { OpenBatches } from './open-batches.ts'
+import type { QueueHooks, Releases } from './queue-hooks.ts'
 import { SharePartition } from './share-partition.ts'
 import { type SharedTopicPartition, type ShareSession, ShareSessions } from './share-sessions.ts'
 import { followShareSettings } from './share-settings.ts'
@@ -36,14 +33,14 @@ export class SharePartitions {
   evictions = 0
   /** Gets the time for loading the state of each partition. */
   loadTimes: TimeRecorder | undefined
+  /** Without these hooks, a group with the name of its topic is like any other. */
+  queues: QueueHooks | undefined
   readonly #cluster: ClusterView
   readonly #replicas: ReplicaManager
   readonly #store: ShareStateStore
   readonly #deadLetters: Pick<DeadLetters, 'write'>
   /** By group id, then by the name of the partition. */
   readonly #groups = new Map<string, Map<string, SharePartition>>()
-  readonly #limiters = new WeakMap<Partition, QueueLimiter>()
-  #isClosed = false
 
   constructor({ cluster, replicas, store, deadLetters }: SharePartitionsOptions) {
     this.#cluster = cluster
@@ -54,17 +51,13 @@ export class SharePartitions {
       () => cluster.config.get('group.share.max.share.sessions'),
       heapLimit('shareSessions')
     )
-    cluster.imageListeners?.add(this.#onImage)
   }
 
   /** The group's view of the partition, loaded or not; an error code where this broker does not lead it. */
   open(groupId: string, wanted: SharedTopicPartition, workerStartMs?: number): SharePartition | number {
     const shared = this.#open(groupId, wanted, workerStartMs)
-    if (typeof shared === 'number' || groupId !== shared.partition.topic) return shared
-
-    // The leader of a queue drops the retries of records that its workers have finished.
-    const delivery = findDelivery(shared.partition)
-    if (delivery !== undefined) delivery.workers = shared
+    if (typeof shared !== 'number' && groupId === shared.partition.topic)
+      this.queues?.onOpened(shared.partition, shared)
     return shared
   }
 
@@ -80,7 +73,7 @@ export class SharePartitions {
       partition,
       store: this.#store,
       settings: followShareSettings(this.#cluster, groupId),
-      limiter: groupId === partition.topic ? this.#openLimiter(partition) : undefined,
+      limiter: groupId === partition.topic ? this.queues?.openLimiter(partition) : undefined,
       writeDeadLetters: (letters, isWanted) => this.#deadLetters.write(groupId, partition, letters, isWanted),
       workerStartMs,
       loadTimes: this.loadTimes,
@@ -99,73 +92,14 @@ export class SharePartitions {
     return shared?.partition === partition && shared.leaderEpoch === partition.leaderEpoch ? shared : undefined
   }
 
-  /** Also without members. */
-  isPaused(groupId: string, partition: Partition): boolean {
-    const settings = groupId === partition.topic ? this.#openLimiter(partition).settings : undefined
-    return settings !== undefined && findActivePause(settings, this.#cluster.world.clock.now()) !== undefined
+  /** Defined for the partition that has the ids of the group's queue. */
+  findReleases({ groupId, partition }: SharePartition): Releases | undefined {
+    return groupId === partition.topic ? this.queues?.findReleases(partition) : undefined
   }
 
-  /**
-   * Call it before the group's state is read with the leader's epoch. Resolves to false if the coordinator is
-   * unavailable.
-   */
-  async loadRate(groupId: string, partition: Partition): Promise<boolean> {
-    const limiter = groupId === partition.topic ? this.#openLimiter(partition) : undefined
-    return limiter?.needsLoad ? limiter.load() : true
-  }
-
-  /** The first leader of a queue stores that its rate is unused, because no worker may arrive before a restart. */
-  onRole(partition: Partition): void {
-    if (!partition.isLeader || partition.leaderEpoch > 0) return
-
-    const hasRate = this.#cluster.image.configs(CONFIG_RESOURCE_TOPIC, partition.topic).has(QueueSetting.RATE)
-    if (hasRate) void this.loadRate(partition.topic, partition)
-  }
-
-  #openLimiter(partition: Partition): QueueLimiter {
-    const known = this.#limiters.get(partition)
-    if (known?.leaderEpoch === partition.leaderEpoch) return known
-
-    const { leaderEpoch } = partition
-    const limiter = new QueueLimiter({
-      cluster: this.#cluster,
-      partition,
-      store: this.#store,
-      isCurrent: () => !this.#isClosed && partition.checkLeader(leaderEpoch) === ErrorCode.NONE,
-      onStored: () => this.find(partition.topic, partition)?.wake()
-    })
-    this.#limiters.set(partition, limiter)
-    return limiter
-  }
-
-  /** Lets the waiting fetches of a queue see its changed pause or limits. */
-  readonly #onImage = ({ base, changedConfigs }: MetadataDelta): void => {
-    for (const { type, name } of changedConfigs.values()) {
-      const [before, after] = [base, this.#cluster.image].map((image) => image.configs(type, name))
-      if (type !== CONFIG_RESOURCE_TOPIC || QUEUE_SETTINGS.every((key) => before.get(key) === after.get(key))) continue
-
-      const partition = this.#replicas.get(name, 0)
-      const hasLedBefore = partition?.isLeader && partition.leaderEpoch === base.partition(name, 0)?.leaderEpoch
-      if (hasLedBefore && before.get(QueueSetting.RATE) !== after.get(QueueSetting.RATE)) {
-        this.#openLimiter(partition).onRateChanged({
-          isNew: parseRate(before.get(QueueSetting.RATE) ?? '') === undefined
-        })
-      }
-      for (const shared of this.#groups.get(name)?.values() ?? []) shared.wake()
-    }
-  }
-
-  /** The pause or limit that keeps a waiting job from starting, if this broker leads partition 0 and has workers. */
-  findHoldReason(topic: string): HoldReason | undefined {
-    const partition = this.#replicas.get(topic, 0)
-    const shared = partition?.isLeader ? this.find(topic, partition) : undefined
-    if (partition === undefined || shared === undefined) return undefined
-
-    const nowMs = this.#cluster.world.clock.now()
-    const jobs = findDelivery(partition)?.jobs
-    const hasDueJob = (jobs?.findNextJobMs(nowMs) ?? Infinity) <= nowMs
-    if (hasDueJob || shared.countAvailable(partition.log.lastStableOffset) > 0) return shared.heldBy
-    return jobs?.isHeldByGroup(nowMs) ? (shared.heldBy ?? 'group') : undefined
+  /** Lets the waiting fetches of a group check again whether they may acquire records. */
+  wake(groupId: string): void {
+    for (const shared of this.#groups.get(groupId)?.values() ?? []) shared.wake()
   }
 
   #led({ topicId, partition: index }: SharedTopicPartition): Partition | number {
@@ -230,8 +164,6 @@ export class SharePartitions {
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#cluster.imageListeners?.delete(this.#onImage)
     for (const partitions of this.#groups.values()) {
       for (const partition of partitions.values()) partition.close()
     }

@@ -7,8 +7,8 @@
 import { assert } from '@odradek/base'
 import type { StateBatch } from '@odradek/coordinator'
 import { ErrorCode, LockResult } from '@odradek/protocol'
-import type { Starts } from '../queue/limits/allowance.ts'
 import type { Offer } from './offers.ts'
+import type { Starts } from './queue-hooks.ts'
 
 /** Only Apache Kafka stores ARCHIVING (share.version 2), for a record whose dead letter is not written yet. */
 export const RecordState = { AVAILABLE: 0, ACQUIRED: 1, ACKNOWLEDGED: 2, ARCHIVING: 3, ARCHIVED: 4 } as const

@@ -10,11 +10,6 @@ import { SHARE_STATE_TOPIC } from '../cluster/internal-topics.ts'
 import { nodeClientId } from '../cluster/node-client-id.ts'
 import type { TopicCreation } from '../cluster/topic-creation.ts'
 import { ReplicatedLog } from '../groups/replicated-log.ts'
-import { Backlogs } from '../queue/backlog/backlogs.ts'
-import { LogAges } from '../queue/backlog/log-ages.ts'
-import { ShareLags } from '../queue/backlog/share-lags.ts'
-import { UnreadRecords } from '../queue/backlog/unread-records.ts'
-import { LostWorkers } from '../queue/workers/lost-workers.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import { DeadLetters } from './dead-letters.ts'
 import { shareConfigFrom } from './share-config.ts'
@@ -35,11 +30,6 @@ export class Sharing {
   readonly state: ShareStateClient
   readonly partitions: SharePartitions
   readonly deadLetters: DeadLetters
-  readonly backlogs: Backlogs
-  readonly lags: ShareLags
-  readonly ages: LogAges
-  readonly unread: UnreadRecords
-  readonly lostWorkers: LostWorkers
   readonly #cluster: ClusterView
   readonly #replicas: ReplicaManager
   readonly #peers: BrokerPeers
@@ -70,16 +60,6 @@ export class Sharing {
     this.state = new ShareStateClient({ cluster, topicCreation, coordinator: this.coordinator, peers: this.#peers })
     this.deadLetters = new DeadLetters(cluster, this.#peers, topicCreation)
     this.partitions = new SharePartitions({ cluster, replicas, store: this.state, deadLetters: this.deadLetters })
-    this.backlogs = new Backlogs({ cluster, partitions: this.partitions, store: this.state })
-    this.ages = new LogAges(cluster)
-    this.unread = new UnreadRecords(cluster.world)
-    this.lags = new ShareLags({ cluster, replicas, backlogs: this.backlogs })
-    this.lostWorkers = new LostWorkers(world)
-  }
-
-  onDisconnected(connectionId: string): void {
-    this.partitions.onDisconnected(connectionId)
-    this.lostWorkers.onDisconnected(connectionId)
   }
 
   /** The end of the readable records. */
@@ -102,10 +82,8 @@ export class Sharing {
   }
 
   close(): void {
-    this.lostWorkers.close()
     this.partitions.close()
     this.coordinator.close()
-    this.lags.close()
     this.#peers.close()
   }
 }

@@ -3,7 +3,7 @@
 
 import { BatchLayout, ErrorCode, errorByCode, type ProduceRequest } from '@odradek/protocol'
 import type { VerificationState } from '@odradek/storage'
-import { isTransactional } from '../produce/produce-records.ts'
+import { isTransactional, type ProducedBatch } from '../produce/produce-records.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { RequestContext } from '../request/handler.ts'
 import type { Transactions } from './transactions.ts'
@@ -19,11 +19,6 @@ type PartitionData = ProduceRequest['topicData'][number]['partitionData'][number
 const IMPLICIT_ADD_VERSION = 12
 /** The first version whose clients know TRANSACTION_ABORTABLE. */
 const ABORTABLE_VERSION = 11
-
-export interface ProducedBatch {
-  readonly partition: Partition
-  readonly data: PartitionData
-}
 
 interface Unverified extends ProducedBatch {
   readonly guard: Guard

@@ -32,7 +32,7 @@ import {
 } from '../../src/access/access.ts'
 import type { AuditEvent, AuditLog } from '../../src/access/audit-log.ts'
 import { type Authorizer, authorizerFrom } from '../../src/access/authorizer.ts'
-import { authorizedClusterOperations, Gate, isClusterMember } from '../../src/access/gate.ts'
+import { AuthorizerGate, authorizedClusterOperations, isClusterMember } from '../../src/access/gate.ts'
 import { CLOSE_CONNECTION, NO_RESPONSE } from '../../src/request/handler.ts'
 import { contextFor } from '../support/virtual-handlers.ts'
 
@@ -82,7 +82,7 @@ function createNode(...records: MetadataRecord[]) {
   const authorizer = authorizerFrom(config, world.logger, audit) as Authorizer
   const [image] = change(MetadataImage.EMPTY, records)
   authorizer.onImage(image)
-  return { world, events, audit, authorizer, image, gate: new Gate(authorizer, requestBy('ann')) }
+  return { world, events, audit, authorizer, image, gate: new AuthorizerGate(authorizer, requestBy('ann')) }
 }
 
 test('the ACLs are those of the last image, even when its delta is missing or begins at another one', () => {
@@ -112,7 +112,7 @@ test('only the refusals of named resources are audited, the first hundred of a r
 test("a principal's thousand refusals silence only its own lines, for ten seconds, and not the audit log", () => {
   const { authorizer, world, events } = createNode()
   const linesFor = (user: string, now: number) => {
-    new Gate(authorizer, requestBy(user, { now })).codeFor(READ, TOPIC, 'a')
+    new AuthorizerGate(authorizer, requestBy(user, { now })).codeFor(READ, TOPIC, 'a')
     return world.lines.splice(0).length
   }
   for (let count = 0; count <= 1_000; count++) assert.equal(linesFor('ann', 50_000), 1)

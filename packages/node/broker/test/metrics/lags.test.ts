@@ -28,7 +28,10 @@ test('a lag counts committed records, and is unknown when a replica is out of sy
   for (const [offsets, states, total, isLoading] of rows) {
     const groups = partial<GroupCoordinator>({ isLoading, committedOffsets: () => [offsets] })
     const sharing = partial<Sharing>({ coordinator: { states: () => states } })
-    assert.equal(new Lags({ cluster: node, replicas: node.replicas, groups, sharing }).sample().total, total)
+    assert.equal(
+      new Lags({ cluster: node, replicas: node.replicas, groups, sharing, queues: partial({}) }).sample().total,
+      total
+    )
   }
 })
 
@@ -43,7 +46,7 @@ test('a reader does not wait for many offsets, and the next reader gets their la
     }
     const groups = partial<GroupCoordinator>({ isLoading: false, committedOffsets })
     const sharing = partial<Sharing>({ coordinator: { states: () => [] } })
-    const lags = new Lags({ cluster: node, replicas: node.replicas, groups, sharing })
+    const lags = new Lags({ cluster: node, replicas: node.replicas, groups, sharing, queues: partial({}) })
 
     assert.equal(lags.sample().total, NaN)
     const atOnce = visited
@@ -60,5 +63,8 @@ test('a reader gets the lag of few offsets at once, however many coordinator par
   const committedOffsets = () => Array(50).fill([{ groupId: 'g', topic: 'events', partition: 0, offset: 3 }])
   const groups = partial<GroupCoordinator>({ isLoading: false, committedOffsets })
   const sharing = partial<Sharing>({ coordinator: { states: () => [] } })
-  assert.equal(new Lags({ cluster: node, replicas: node.replicas, groups, sharing }).sample().total, 100)
+  assert.equal(
+    new Lags({ cluster: node, replicas: node.replicas, groups, sharing, queues: partial({}) }).sample().total,
+    100
+  )
 })

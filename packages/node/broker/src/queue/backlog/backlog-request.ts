@@ -14,7 +14,7 @@ import { type Authorizing, createGate } from '../../access/gate.ts'
 import type { ReadSources } from '../../fetch/read-partitions.ts'
 import type { Partition } from '../../replica/partition.ts'
 import type { RequestContext } from '../../request/handler.ts'
-import type { Sharing } from '../../share/sharing.ts'
+import type { Queues } from '../queues.ts'
 
 interface BacklogRequest {
   readonly field: Buffer
@@ -27,7 +27,7 @@ interface BacklogRequest {
 const LIST_BYTES_MAX = 16 * 1024 * 1024
 
 export async function reportBacklog(
-  broker: ReadSources & Authorizing & { readonly sharing: Sharing },
+  broker: ReadSources & Authorizing & { readonly queues: Queues },
   partition: Partition,
   { field, context, partitionCount }: BacklogRequest
 ): Promise<{ errorCode: number; unknownTaggedFields?: UnknownTaggedField[] }> {
@@ -47,7 +47,7 @@ export async function reportBacklog(
   }
 
   const bytesMax = LIST_BYTES_MAX / partitionCount
-  const report = await broker.sharing.backlogs.describe(partition, { ...query, bytesMax, pause }).catch((error) => {
+  const report = await broker.queues.backlogs.describe(partition, { ...query, bytesMax, pause }).catch((error) => {
     if (context.isAbandoned !== true) throw error
     return undefined
   })

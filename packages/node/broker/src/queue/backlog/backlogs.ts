@@ -19,6 +19,7 @@ import { SharedRecords, type UnfinishedRange } from '../../share/shared-records.
 import { findStartOffset } from '../../share/start-offset.ts'
 import { findDelivery } from '../delivery/deliveries.ts'
 import type { HeldGroup } from '../delivery/held-group.ts'
+import type { QueueLimiters } from '../limits/queue-limiters.ts'
 import { DelayedRecords, isDecided, listInOrder, listSoonest } from './delayed-records.ts'
 import { FailedJobCounter } from './failed-jobs.ts'
 import { EMPTY_REPORT, isRunning, selectSchedules, sortHeld } from './held-jobs.ts'
@@ -30,6 +31,7 @@ import { type BlockCounts, countUnfinished, hasFinishedLater, listUnfinished } f
 interface BacklogSources {
   readonly cluster: ClusterView
   readonly partitions: SharePartitions
+  readonly limiters: QueueLimiters
   readonly store: ShareStateStore
 }
 
@@ -235,12 +237,12 @@ export class Backlogs {
    * is unavailable.
    */
   async #openProgress(partition: Partition, { groupId, isQueue }: BacklogOptions): Promise<Progress | undefined> {
-    const { cluster, partitions, store } = this.#sources
+    const { cluster, partitions, limiters, store } = this.#sources
     const { log, topicId, leaderEpoch } = partition
     const inMemory = () => partitions.find(groupId, partition)?.listUnfinished()
     if (inMemory() !== undefined) return { hasBegun: true, listUnfinished: inMemory }
 
-    if (!(await partitions.loadRate(groupId, partition))) return undefined
+    if (!(await limiters.loadRate(groupId, partition))) return undefined
     const key = { groupId, topicId, partition: partition.partition }
     const read = cluster.image.topic(SHARE_STATE_TOPIC) === undefined ? undefined : await store.read(key, leaderEpoch)
     const hasNoState = read === undefined || read.errorCode === ErrorCode.INVALID_REQUEST

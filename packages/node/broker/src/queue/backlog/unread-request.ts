@@ -6,17 +6,19 @@ import { type Authorizing, createGate } from '../../access/gate.ts'
 import type { Partition } from '../../replica/partition.ts'
 import type { RequestContext } from '../../request/handler.ts'
 import type { Sharing } from '../../share/sharing.ts'
+import type { Queues } from '../queues.ts'
 
 /** A reader that is this far behind, with records this young, is not worth a read of the log. */
 const FAR_OFFSETS = 100
 const YOUNG_MS = 60_000
 
 export async function reportUnread(
-  broker: Authorizing & { readonly sharing: Sharing },
+  broker: Authorizing & { readonly sharing: Sharing; readonly queues: Queues },
   partition: Partition,
   { query, context, deadlineMs }: { query: UnreadQuery; context: RequestContext; deadlineMs: number }
 ): Promise<UnreadReport> {
-  const { ages, unread, partitions } = broker.sharing
+  const { ages, unread, limiters } = broker.queues
+  const { partitions } = broker.sharing
 
   const measureWait = async (offset: number): Promise<number> => {
     const longestMs = ages.readableMs(partition, offset)
@@ -28,7 +30,7 @@ export async function reportUnread(
   const measureIdle = (groupId: string): number | undefined => {
     const refusal = createGate(broker, context)?.codeFor(DESCRIBE, GROUP, groupId) ?? ErrorCode.NONE
     if (refusal !== ErrorCode.NONE) return undefined
-    return partitions.isPaused(groupId, partition) ? -1 : partitions.find(groupId, partition)?.idleMs
+    return limiters.isPaused(groupId, partition) ? -1 : partitions.find(groupId, partition)?.idleMs
   }
 
   const readers: Unread[] = []

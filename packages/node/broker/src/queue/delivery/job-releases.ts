@@ -3,31 +3,14 @@
 // limit. During a backlog, the jobs with ids get a turn: a fetch waits for their release, and takes them first.
 
 import { iterateBatches, RecordBatchBuilder, toReleasedHeaders, withJobPriority } from '@odradek/protocol'
+import { type Releases, TURN_WAIT_MS_MAX, type WorkerProgress } from '../../share/queue-hooks.ts'
 import { deliveryOptions } from './deliver-at.ts'
 import { OVERTAKES_MAX } from './due-entries.ts'
 import { APPEND_BYTES, APPEND_GROUPS, type HeldRecords } from './held-records.ts'
 import type { JobEntry } from './job-table.ts'
 import { ScheduleRunner } from './schedule-runner.ts'
 
-/** The progress of the queue's share group in the partition. */
-export interface WorkerProgress {
-  /** No record from this offset on has been delivered. */
-  readonly deliveredEnd: number
-  /** True once the record's acknowledgement is stored, so that no later leader delivers it again. */
-  isFinished(offset: number): boolean
-  /** True if the record waits for a worker. */
-  isAvailable(offset: number): boolean
-  /** True while the group's state has no room for another job that overtakes the backlog. */
-  readonly isFragmented?: boolean
-  /** The number of jobs that the queue's pause and limits allow to start now. */
-  readonly allowance?: number
-  readonly concurrencyPerGroup?: number | undefined
-}
-
-/** A release normally takes one round of replication. After this long, fetches take the backlog instead. */
-export const TURN_WAIT_MS_MAX = 500
-
-export class JobReleases {
+export class JobReleases implements Releases {
   readonly schedules: ScheduleRunner
   readonly #held: HeldRecords
   readonly #wake: () => void

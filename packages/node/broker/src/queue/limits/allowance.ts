@@ -1,15 +1,7 @@
 // Decides how many jobs of a queue may start now (docs/internals/queue.md). It uses no clock, log or promises.
 // Pauses are in wall-clock time, and the rate window is in monotonic time.
-import { findActivePause, type HoldReason, type QueueRate, type QueueSettings } from '@odradek/protocol'
-
-export interface Allowance {
-  /** Infinity if nothing limits the queue. */
-  readonly count: number
-  /** Set if `count` is 0. */
-  readonly heldBy?: HoldReason
-  /** Set if time alone can raise a count of 0: when to ask again. */
-  readonly retryInMs?: number
-}
+import { findActivePause, type QueueRate, type QueueSettings } from '@odradek/protocol'
+import type { Allowance, Starts } from '../../share/queue-hooks.ts'
 
 export interface Usage {
   readonly wallClockMs: number
@@ -19,11 +11,6 @@ export interface Usage {
   readonly starts: Pick<RecentStarts, 'countAfter' | 'findLatest'>
   /** Until this time, an earlier leader may have started jobs that `starts` lacks. Otherwise -Infinity. */
   readonly unknownUntilMs: number
-}
-
-export interface Starts {
-  readonly timeMs: number
-  readonly count: number
 }
 
 /** A new leader waits for the end of a window up to this length, which costs less than storing it. */

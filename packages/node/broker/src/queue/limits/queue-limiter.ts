@@ -16,7 +16,8 @@ import {
 import { endsWithin, type TimerHandle } from '@odradek/world'
 import type { ClusterView } from '../../cluster/cluster-view.ts'
 import type { Partition } from '../../replica/partition.ts'
-import { type Allowance, decideAllowance, isStoredRate, RecentStarts, type Starts } from './allowance.ts'
+import type { Allowance, Limiter, Starts } from '../../share/queue-hooks.ts'
+import { decideAllowance, isStoredRate, RecentStarts } from './allowance.ts'
 import { RateStore } from './rate-store.ts'
 
 interface QueueLimiterOptions {
@@ -39,7 +40,7 @@ const RETRY_MS = 1000
 /** How long a lock request waits for a write. It may also carry renewals. */
 const LOCK_WAIT_MS_MAX = 1000
 
-export class QueueLimiter {
+export class QueueLimiter implements Limiter {
   readonly leaderEpoch: number
   readonly #options: QueueLimiterOptions
   readonly #store: RateStore

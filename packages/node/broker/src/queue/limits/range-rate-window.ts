@@ -2,7 +2,7 @@
 // not exist (docs/internals/queue.md).
 import type { SharePartitionKey, ShareStateStore, StateBatch } from '@odradek/coordinator'
 import { ErrorCode, type RateWindow } from '@odradek/protocol'
-import type { Starts } from './allowance.ts'
+import type { Starts } from '../../share/queue-hooks.ts'
 
 /**
  * Precedes the name of the queue's group. Its Java hash code is 0, so the window and that group's state have the same

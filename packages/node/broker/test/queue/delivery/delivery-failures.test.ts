@@ -16,7 +16,7 @@ const ALONE = { replicas: [1] }
 async function openDelivering(placement: Placement = ALONE) {
   const node = await VirtualNode.open()
   const { world } = node
-  const deliveries = new Deliveries(world, () => true)
+  const deliveries = new Deliveries(world)
   Object.assign(node.host, { onRole: (one: Partition) => deliveries.updatePartition(one) })
   node.publish(configRecord('odradek.deliver.at.enable', 'true'))
   const partition = await node.addReplica(placement)

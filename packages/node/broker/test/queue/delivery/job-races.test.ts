@@ -13,9 +13,9 @@ import {
 } from '@odradek/protocol'
 import { decodeDelivery, encodeOpen } from '../../../src/queue/delivery/delivery-records.ts'
 import type { HeldGroup } from '../../../src/queue/delivery/held-group.ts'
-import type { WorkerProgress } from '../../../src/queue/delivery/job-releases.ts'
 import { readOpenGroups } from '../../../src/queue/delivery/open-groups.ts'
 import { PartitionDelivery } from '../../../src/queue/delivery/partition-delivery.ts'
+import type { WorkerProgress } from '../../../src/share/queue-hooks.ts'
 import { VirtualNode } from '../../support/virtual-node.ts'
 
 const { NONE, NOT_ENOUGH_REPLICAS, INVALID_RECORD } = ErrorCode

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { QueueSettings } from '@odradek/protocol'
-import { type Allowance, decideAllowance, RecentStarts } from '../../../src/queue/limits/allowance.ts'
+import { decideAllowance, RecentStarts } from '../../../src/queue/limits/allowance.ts'
+import type { Allowance } from '../../../src/share/queue-hooks.ts'
 
 interface Situation extends Partial<QueueSettings> {
   readonly running?: number
