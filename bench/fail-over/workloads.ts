@@ -141,7 +141,7 @@ export function prepareClients(): Record<'java' | 'librdkafka' | 'franz', string
   }
 }
 
-/** The recommended settings are those of docs/reference/client.md. */
+/** The recommended settings are those of docs/client/connect.md. */
 export function listWorkloads({ java, librdkafka, franz }: ReturnType<typeof prepareClients>): Workload[] {
   const stores = 'exactly once'
   const javaSettings = ['request.timeout.ms=5000', 'socket.connection.setup.timeout.ms=3000']

@@ -17,7 +17,7 @@ function codesBySeverity(rules: Readonly<Record<string, Rule<never>>>): string {
 
 export const backupFindingsPage = (isForSite: boolean): string => `# Backup and restore findings
 
-Everything that [backup and restore](../guides/backup.md) report has a code, and one of four severities.
+Everything that [backup and restore](../operate/backup/backup.md) report has a code, and one of four severities.
 The message explains the cause, and a refused restore prints the options that resolve it. The site describes each code.
 
 | severity | effect |

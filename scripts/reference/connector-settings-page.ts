@@ -48,7 +48,7 @@ export function connectorSettingsPage(isForSite: boolean): string {
     : '\nThat request and the site also describe the other settings below each table, which mean the same as in the Java connectors.'
   return page(
     'Settings of connectors',
-    'The guides to the [sinks](../guides/connectors.md) and to [PostgreSQL](../guides/connect-postgres.md) have examples. Under the class name of a Java connector some settings and defaults differ: `GET /connector-plugins/CLASS/config` lists them.' +
+    'The guides to the [sinks](../connect/sinks.md) and to [PostgreSQL](../connect/postgres.md) have examples. Under the class name of a Java connector some settings and defaults differ: `GET /connector-plugins/CLASS/config` lists them.' +
       scope,
     Object.fromEntries(sections)
   )

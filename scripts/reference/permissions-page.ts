@@ -3,7 +3,7 @@ import { formatPlaceholder, ROLE_NAMES, ROLES, type Role, type RolePermission } 
 
 const INTRODUCTION = `# Permissions by role
 
-A role is the list of ACLs that one kind of program needs. [Grant it](../guides/security.md#grant-a-role) with \`odradek acl grant\`, \`odradek apply\` or the console.
+A role is the list of ACLs that one kind of program needs. [Grant it](../operate/secure/security.md#grant-a-role) with \`odradek acl grant\`, \`odradek apply\` or the console.
 The cluster stores only the ACLs, so roles also work with Apache Kafka.
 
 - Uppercase words stand for the role's names. Each name can be a list, and \`…\` marks a prefixed ACL.
@@ -33,7 +33,7 @@ const NOTES: Readonly<Record<string, string>> = {
   'schema-registry': "A built-in registry uses the node's user, which also needs Describe on the cluster.",
   'http-service': 'Omit Write if pages only read.',
   backup:
-    'These permissions also let it record the backup for the doctor, in the `odradek.backup.*` settings other than `odradek.backup.max.age.ms`. [A restore](../guides/backup.md#a-secured-cluster) needs other permissions.'
+    'These permissions also let it record the backup for the doctor, in the `odradek.backup.*` settings other than `odradek.backup.max.age.ms`. [A restore](../operate/backup/backup.md#a-secured-cluster) needs other permissions.'
 }
 
 const formatOperation = (name: string): string =>

@@ -9,7 +9,9 @@ import { LONG, shell } from './shell.ts'
 
 test('the commands of the guide print what it shows', LONG, async () => {
   await using kafka = await startKafka()
-  const steps = [...readFileSync(join(root, 'docs/guides/backup.md'), 'utf8').matchAll(/^\$ (.*)\n((?:[^$`].*\n)*)/gm)]
+  const steps = [
+    ...readFileSync(join(root, 'docs/operate/backup/backup.md'), 'utf8').matchAll(/^\$ (.*)\n((?:[^$`].*\n)*)/gm)
+  ]
   assert.ok(steps.length >= 9)
   const comparable = (text: string) => text.replace(/\S+Z |\S+ KB|^\d records sent\n/g, '')
   const printed: string[] = []

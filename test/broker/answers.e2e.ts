@@ -1,6 +1,6 @@
 // Every response as Apache Kafka gives it: the same requests, byte for byte, to both, and the responses compared field
 // by field. Fields that cannot agree (ids, clocks, sizes of the metadata log) are left out by name; intended
-// differences are in docs/reference/differences.md and not among the cases.
+// differences are in docs/concepts/differences.md and not among the cases.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import {

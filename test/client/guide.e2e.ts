@@ -6,22 +6,16 @@ import { join, relative } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { type FakeRegistry, startFakeRegistry } from '../../packages/libraries/schema-registry/test/fake-registry.ts'
+import { listSnippetPages, readPages } from '../house/pages.ts'
 import { parseSnippets, runSnippet, saveSnippet } from '../house/snippets.ts'
 import { type BrokerProcess, defaultKind, startBroker } from '../support/brokers.ts'
 import { kafkaClassPath, repositoryRoot, toolchain } from '../support/toolchains.ts'
 
 const run = promisify(execFile)
-const pages = [
-  'guides/client',
-  'reference/client',
-  'reference/queues',
-  'guides/from-kafkajs',
-  'guides/testing',
-  'guides/streams'
-].map((name) => `docs/${name}.md`)
+const folders = ['client', 'testing', 'streams']
 
-describe(`the snippets of ${pages.join(' and ')}`, { timeout: 480_000 }, () => {
-  const snippets = pages.flatMap((page) => parseSnippets(readFileSync(join(repositoryRoot, page), 'utf8')))
+describe(`the snippets of ${folders.join(', ')}`, { timeout: 480_000 }, () => {
+  const snippets = parseSnippets(readPages(...listSnippetPages(...folders)))
   // The guide to Streams links this program.
   const example = readFileSync(join(repositoryRoot, 'examples/sqlite-store.ts'), 'utf8')
   snippets.push(...parseSnippets(`# A store of your own\n\`\`\`ts\n${example}\`\`\``))

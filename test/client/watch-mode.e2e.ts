@@ -32,7 +32,7 @@ const BROKER = `
 
 /** The guide's program, with a new group at each startup. */
 function readGuideConsumer(): string {
-  const guide = readFileSync(join(repositoryRoot, 'docs/guides/client.md'), 'utf8')
+  const guide = readFileSync(join(repositoryRoot, 'docs/client/README.md'), 'utf8')
   const code = guide.split(/```\w*/).find((block) => block.includes("groupId: 'billing'")) ?? ''
   const group = "const groupId = 'group-' + process.pid\nconsole.log(groupId)\n"
   return group + code.replace(/^.*for this page.*$/m, '').replace("groupId: 'billing'", 'groupId')

@@ -9,6 +9,7 @@ import { after, describe, test } from 'node:test'
 import { Kafka } from '@odradek/queue'
 import { startKafka } from 'odradek'
 import { eventually } from '../../packages/services/connect/test/support/test-worker.ts'
+import { readPages } from '../house/pages.ts'
 import { read } from '../mirror/clusters.ts'
 import { freePort } from '../support/brokers.ts'
 import { repositoryRoot } from '../support/toolchains.ts'
@@ -19,9 +20,9 @@ const kafka = new Kafka({ brokers: broker.bootstrapServers })
 after(() => kafka.close().then(() => broker.stop()))
 
 /** The code blocks of a guide, with other addresses. test/house/guides.e2e.ts runs its transcripts. */
-function snippetsOf(name: string, places: Record<string, unknown>): string[] {
+function snippetsOf(pages: string[], places: Record<string, unknown>): string[] {
   const all = { ...places, 'localhost:9092': broker.bootstrapServers }
-  const guide = readFileSync(join(repositoryRoot, 'docs/guides', name), 'utf8')
+  const guide = readPages(...pages.map((page) => `connect/${page}`))
   const local = guide.replace(new RegExp(Object.keys(all).join('|'), 'g'), (text) =>
     String(all[text as keyof typeof all])
   )
@@ -61,10 +62,12 @@ describe('commands', { concurrency: 2 }, () => {
       'localhost:8083': `127.0.0.1:${port}`,
       'localhost:8443': `127.0.0.1:${securePort}`
     }
-    const snippets = snippetsOf('connect.md', places)
+    const snippets = snippetsOf(['README', 'files', 'formats', 'workers', 'write-a-connector'], places)
     const [standalone, source, , , https, secureRequest, distributed, clock, upper, harness, ...others] = snippets
     assert.deepEqual(others, [])
-    const sinks = snippetsOf('connectors.md', places).filter((text) => /^connector\.class=/m.test(text))
+    const sinks = snippetsOf(['http-sink', 's3-sink', 'elasticsearch-sink'], places).filter((text) =>
+      /^connector\.class=/m.test(text)
+    )
     assert.ok(sinks.length >= 2)
     const file = (name: string): string => join(shell.folder, name)
     writeFileSync(file('clock.mjs'), clock)

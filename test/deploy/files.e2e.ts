@@ -110,7 +110,7 @@ test('the systemd unit is valid', { skip: !isThere('systemd-analyze', '--version
 
 test('the guide, for readers without a checkout, has the settings of the systemd unit', () => {
   const listSettings = (unit: string) => unit.match(/^(?!Description|Documentation)(\w+=.*|\[\w+])$/gm)
-  const guide = readFileSync(join(deploy, '../docs/guides/deploy.md'), 'utf8')
+  const guide = readFileSync(join(deploy, '../docs/operate/deploy/containers.md'), 'utf8')
 
   assert.deepEqual(
     listSettings(/<<END\n(.*?)\nEND/s.exec(guide)?.[1] ?? ''),

@@ -1,4 +1,4 @@
-// docs/reference/client.md lists exactly the client settings that the sources do not read, and those that are refused.
+// docs/client/connect.md lists exactly the client settings that the sources do not read, and those that are refused.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { globSync, readFileSync } from 'node:fs'
@@ -29,8 +29,8 @@ const names = [...new Set(definitions.flatMap((each) => [...each.keys()]))].filt
   (name) => !name.startsWith('internal.')
 )
 
-const guide = readFileSync(join(root, 'docs/reference/client.md'), 'utf8')
-const [section] = guide.split('### Settings without effect')[1].split('###')
+const guide = readFileSync(join(root, 'docs/client/connect.md'), 'utf8')
+const [section] = guide.split('## Settings without effect')[1].split('\n#')
 const [withoutEffect, refused] = section.split('These are refused')
 
 function namedIn(text: string): (name: string) => boolean {

@@ -11,10 +11,10 @@ const names = Object.keys(bin).filter((name) => !name.endsWith('.sh'))
 
 test('every command exists with and without .sh, and in the reference', () => {
   assert.ok(names.length > 30)
-  const guide = readFileSync(join(root, 'docs/reference/commands.md'), 'utf8')
+  const guide = readFileSync(join(root, 'docs/operate/manage/command-rules.md'), 'utf8')
   for (const name of names) {
     assert.equal(bin[`${name}.sh`], bin[name], name)
     assert.ok(existsSync(join(root, 'packages/programs/cli', bin[name])), name)
-    assert.ok(guide.includes(`\`${name}\``), `${name} is not in docs/reference/commands.md`)
+    assert.ok(guide.includes(`\`${name}\``), `${name} is not in docs/operate/manage/command-rules.md`)
   }
 })

@@ -4,6 +4,7 @@ import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join, normalize } from 'node:path'
 import { test } from 'node:test'
 import { parse } from 'yaml'
+import { listPages } from './pages.ts'
 
 const root = join(import.meta.dirname, '../..')
 const read = (file: string): string => readFileSync(join(root, file), 'utf8')
@@ -40,7 +41,7 @@ test('every link leads to a file, and to a heading if it names one', () => {
 })
 
 const { files } = JSON.parse(read('package.json')) as { files: string[] }
-const shipped = find(...files.flatMap((path) => [path, `${path}/*`]))
+const shipped = find(...files.flatMap((path) => [path, `${path}/**`]))
 
 test('the installed package has the pages for users, and all that they link to', () => {
   assert.ok(shipped.includes('docs/README.md') && !shipped.includes('docs/internals/broker.md'))
@@ -60,10 +61,11 @@ test('every alert links to a section of the installed manual', () => {
   }
 })
 
-test('the index has every page for users', () => {
-  const listed = ['docs/README.md', ...links('docs/README.md').map(({ file }) => file)]
+test('every page for users is two clicks from the index, in the list of its folder', () => {
+  const folders = links('docs/README.md').flatMap(({ file }) => /^docs\/(\w+)\/README\.md$/.exec(file)?.[1] ?? [])
+  const listed = ['README', ...folders.flatMap(listPages)].map((page) => `docs/${page}.md`)
   assert.deepEqual(
-    find('docs/*.md', 'docs/{guides,reference}/*.md').filter((page) => !listed.includes(page)),
+    find('docs/*.md', 'docs/!(internals)/**/*.md').filter((page) => !listed.includes(page)),
     []
   )
 })
@@ -75,6 +77,6 @@ test('the runbook has an entry for each check of odradek doctor, and no other', 
   ).map(read)
   const checks = Array.from(sources.join().matchAll(/'([a-z-]+)',\s+(?:severity: |\w+ \? )?'(?:error|warning)'/g))
   checks.push(...sources.join().matchAll(/\bcheck: '([a-z-]+)'/g))
-  const entries = Array.from(read('docs/runbook.md').matchAll(/^### ([a-z-]+)$/gm), ([, name]) => name)
+  const entries = Array.from(read('docs/operate/runbook.md').matchAll(/^### ([a-z-]+)$/gm), ([, name]) => name)
   assert.deepEqual(entries.sort(), [...new Set(checks.map(([, name]) => name))].sort())
 })

@@ -28,7 +28,7 @@ test('the commands of Learn print what it shows, and its cluster has the listed 
   timeout: 240_000
 }, async () => {
   await using kafka = await startKafka({ brokers: 3, config: { 'odradek.metrics.listener': '127.0.0.1:0' } })
-  const steps = [...read('learn.md').matchAll(/^\$ (.*)\n((?:[^$`].*\n)*)/gm)]
+  const steps = [...read('start/learn.md').matchAll(/^\$ (.*)\n((?:[^$`].*\n)*)/gm)]
   assert.ok(steps.length >= 15)
   // The ids of the brokers in a row of replicas are the controller's choice.
   const comparable = (text: string) => text.replace(/\d +\d,\d,\d +\d,\d,\d/g, 'brokers')
@@ -58,8 +58,8 @@ test('the commands of Learn print what it shows, and its cluster has the listed 
 })
 
 test('the secured cluster of the manual starts, and takes a record from its admin', { timeout: 240_000 }, async (t) => {
-  const page = read('reference/security.md')
-  let [, script] = /## A secured three-node cluster[\s\S]*?```sh\n([\s\S]*?)```/.exec(page) ?? []
+  const page = read('operate/secure/three-nodes.md')
+  let [, script] = /```sh\n([\s\S]*?)```/.exec(page) ?? []
   let variables = ''
   for (const prefix of ['909', '919']) {
     for (const n of [1, 2, 3]) variables += `port${prefix}${n}=${await freePort()}\n`

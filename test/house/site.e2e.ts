@@ -12,26 +12,27 @@ const root = join(import.meta.dirname, '../..')
 
 /** One of a query's pages must be among its first three results. */
 const QUERIES: Record<string, string[]> = {
-  retry: ['guides/queues', 'guides/client'],
-  'schema evolution': ['guides/schema-registry', 'guides/iceberg'],
-  'consumer lag': ['guides/groups-and-transactions', 'runbook'],
-  tls: ['guides/security'],
+  retry: ['queues/retries', 'client/retries'],
+  'schema evolution': ['schemas/README', 'connect/iceberg-evolution'],
+  'consumer lag': ['operate/manage/groups', 'operate/runbook'],
+  tls: ['operate/secure/security'],
   upgrade: ['upgrading'],
-  docker: ['guides/deploy'],
-  'helm chart': ['guides/kubernetes'],
-  'restore deleted topic': ['guides/backup'],
-  'reset offsets': ['guides/groups-and-transactions'],
-  'delayed jobs': ['guides/queues'],
-  prometheus: ['guides/metrics'],
-  'change data capture': ['guides/connect-postgres'],
-  'add a broker': ['guides/nodes', 'guides/cluster'],
-  'disk full': ['runbook'],
-  'unit test': ['guides/testing'],
-  'migrate from kafkajs': ['guides/from-kafkajs'],
-  acl: ['guides/security'],
-  'dead letter queue': ['guides/client', 'reference/client'],
-  'windowed join': ['guides/streams'],
-  'message too large': ['runbook']
+  docker: ['operate/deploy/containers'],
+  'helm chart': ['operate/deploy/kubernetes'],
+  'restore deleted topic': ['operate/backup/backup'],
+  'reset offsets': ['operate/manage/groups'],
+  'delayed jobs': ['queues/schedules'],
+  prometheus: ['operate/monitor/metrics'],
+  'change data capture': ['connect/postgres'],
+  'add a broker': ['operate/deploy/nodes'],
+  'disk full': ['operate/runbook'],
+  'unit test': ['testing/README'],
+  'migrate from kafkajs': ['client/from-kafkajs'],
+  acl: ['operate/secure/security'],
+  'dead letter queue': ['client/retries'],
+  'windowed join': ['streams/joins', 'streams/windows'],
+  'message too large': ['operate/runbook'],
+  'worker dies': ['queues/retries', 'concepts/guarantees']
 }
 
 async function search(browser: Browser, query: string): Promise<string[]> {
@@ -81,7 +82,7 @@ test('the site', { skip: program === undefined && 'no Chromium is installed', ti
   await t.test('scrolls code on a phone, without widening the page', async () => {
     const phone = { width: 390, height: 800, deviceScaleFactor: 1, mobile: true }
     await browser.call('Emulation.setDeviceMetricsOverride', phone)
-    await browser.goTo(`${site}docs/guides/queues.html`)
+    await browser.goTo(`${site}docs/queues/README.html`)
     assert.equal(await browser.evaluate('document.documentElement.scrollWidth'), phone.width)
     assert.ok(Number(await browser.evaluate("document.querySelector('.language-text pre').scrollWidth")) > phone.width)
   })

@@ -1,4 +1,4 @@
-// The deployment of docs/guides/http.md, built from the guide's own code blocks: a secured node, a second instance of
+// The deployment of docs/http/deploy.md, built from the guide's own code blocks: a secured node, a second instance of
 // the service, nginx and the application. Only host names, paths and placeholders are replaced.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -22,7 +22,7 @@ const sitePem = certificates.issue('site', ['app.example.com'])
 const keys = await generateTokenKeys()
 
 function readBlock(page: string, language: string, replacements: Record<string, string>): string {
-  const guide = readFileSync(join(root, `docs/guides/${page}.md`), 'utf8')
+  const guide = readFileSync(join(root, `docs/http/${page}.md`), 'utf8')
   let [block] = guide.split(`\`\`\`${language}\n`)[1].split('```')
   for (const [from, to] of Object.entries(replacements)) {
     assert.ok(block.includes(from), from)
@@ -31,7 +31,7 @@ function readBlock(page: string, language: string, replacements: Record<string, 
   return block
 }
 
-const settings = readBlock('http', 'properties', {
+const settings = readBlock('deploy', 'properties', {
   '0.0.0.0': '127.0.0.1',
   PUBLIC_KEY: keys.publicKey,
   'site.pem': sitePem
@@ -77,7 +77,7 @@ export function startSecondInstance(): ReturnType<typeof startRest> {
 }
 
 export function startNginx(): HostProcess {
-  const config = readBlock('http', 'nginx', {
+  const config = readBlock('deploy', 'nginx', {
     'kafka-1': '127.0.0.1',
     'kafka-2': '127.0.0.2',
     '/var/log/nginx': folder,
@@ -108,7 +108,7 @@ export async function startApplication(): Promise<void> {
   const files: Record<string, string> = {
     '/live': live.split('`')[1],
     '/client.js': client.code,
-    '/page.js': readBlock('http', 'js', { 'odradek/http': './client.js', 'http://localhost:8082': '/kafka' }),
+    '/page.js': readBlock('browsers', 'js', { 'odradek/http': './client.js', 'http://localhost:8082': '/kafka' }),
     '/view.js': `window.seen = []
       export const loadState = () => seen.push('load')
       export const showLogin = () => seen.push('login')

@@ -12,9 +12,10 @@ import { eventually } from '@odradek/testkit'
 import { json, Kafka, string, topic } from 'odradek'
 import { KafkaStreams, StreamsBuilder } from 'odradek/streams'
 import { Shell } from '../connect/shell.ts'
+import { readPages } from '../house/pages.ts'
 import { saveFiles } from '../house/transcript.ts'
 import { type BrokerOptions, freePort, startBroker } from '../support/brokers.ts'
-import { kafkaClassPath, repositoryRoot, toolchain } from '../support/toolchains.ts'
+import { kafkaClassPath, toolchain } from '../support/toolchains.ts'
 import { read } from './clusters.ts'
 
 const WAIT_MS = 60_000
@@ -100,8 +101,7 @@ async function orderAndCount(site: Site, value: string): Promise<void> {
 
 /** Saves the guide's properties file with MirrorMaker's login, and returns the commands of the procedure. */
 function prepareGuide(shell: Shell, { west, east }: { west: Site; east: Site }): string[] {
-  const page = (path: string) => readFileSync(join(repositoryRoot, 'docs', path), 'utf8')
-  const text = page('guides/mirror.md').split('## Fail over to a standby')[1] + page('reference/mirror.md')
+  const text = readPages('mirror/failover')
   const localize = (address: 'brokers' | 'secure') =>
     text.replace(/localhost:(1?)9092/g, (_, isEast) => (isEast ? east : west)[address])
   saveFiles(localize('secure'), shell.folder)

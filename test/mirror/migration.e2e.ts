@@ -20,7 +20,7 @@ import { read } from './clusters.ts'
 const WAIT_MS = 120_000
 const ITEMS = ['tea', 'cake', 'milk']
 const SCHEMA = JSON.stringify({ type: 'record', name: 'Order', fields: [{ name: 'item', type: 'string' }] })
-const guide = readFileSync(join(repositoryRoot, 'docs/guides/mirror.md'), 'utf8')
+const guide = readFileSync(join(repositoryRoot, 'docs/mirror/migrate.md'), 'utf8')
 const totals = topic('totals', { key: string(), value: json<number>() })
 
 /** Each round commits one order for each item, and aborts another order. */

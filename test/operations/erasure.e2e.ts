@@ -1,4 +1,4 @@
-// Follows docs/guides/erasure.md on a broker, advances its clock, and searches the bytes of every file.
+// Follows docs/operate/manage/erasure.md on a broker, advances its clock, and searches the bytes of every file.
 // test/cluster/copies/erasure.sim.ts covers followers.
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
@@ -17,7 +17,7 @@ const MINUTES_MS = 10 * 60_000
 const VALUE = 'ann@example.com'
 const KEY = 'customer-17'
 const customers = topic('customers', { key: string(), value: string() })
-const steps = parseSteps(readFileSync(join(import.meta.dirname, '../../docs/guides/erasure.md'), 'utf8'))
+const steps = parseSteps(readFileSync(join(import.meta.dirname, '../../docs/operate/manage/erasure.md'), 'utf8'))
 
 function contains(path: string, text: string): boolean {
   try {

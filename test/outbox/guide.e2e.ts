@@ -1,4 +1,4 @@
-// Runs the program of docs/guides/postgres.md as printed.
+// Runs the program of docs/queues/outbox.md as printed.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -35,7 +35,7 @@ postgresTest("drizzle-kit push keeps the tables in the guide's schema", async (d
 postgresTest(
   "the guide's saga confirms one order, cancels the other, and refunds a late payment",
   async (db, t) => {
-    const guide = readFileSync(join(repositoryRoot, 'docs/guides/postgres.md'), 'utf8')
+    const guide = readFileSync(join(repositoryRoot, 'docs/queues/outbox.md'), 'utf8')
     const [{ line, shown }] = parseSteps(guide)
     const { stack, broker, kafka } = await startService(db, t)
     await db.sql('DROP TABLE odradek_outbox, odradek_inbox, odradek_relay; DROP SEQUENCE odradek_batches')

@@ -328,7 +328,7 @@ postgresTest('a pool, a client outside a transaction and bad options are rejecte
 postgresTest("the guide's fan-in adds one summary, although parts fail and are repeated", async (database) => {
   await using service = await startService(database)
   const { store, kafka, pool } = service
-  const guide = await readFile(new URL('../../docs/guides/postgres.md', import.meta.url), 'utf8')
+  const guide = await readFile(new URL('../../docs/queues/sagas.md', import.meta.url), 'utf8')
   const [, table, adding, working] =
     /```js\n\/\/ (CREATE TABLE batches.*?)\n(.*?)\n\n(.*?)```/s.exec(guide) ?? assert.fail()
   await database.sql(table)

@@ -10,7 +10,7 @@ import { postgresTest } from '../support/postgres/server.ts'
 import { cached, hashOf, repositoryRoot, run, toolchain } from '../support/toolchains.ts'
 import { connectionOptions, startService } from './inbox-service.ts'
 
-/** docs/reference/postgres.md names the versions of these two lists. */
+/** docs/queues/postgres-store.md names the versions of these two lists. */
 const HIGHEST = [
   'pg@8.23.1',
   '@types/pg@8.23.1',

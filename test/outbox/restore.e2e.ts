@@ -1,4 +1,4 @@
-// Follows "After a restore or a failover" of docs/reference/postgres.md.
+// Follows "After a restore or a failover" of docs/queues/outbox-failures.md.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { rmSync } from 'node:fs'

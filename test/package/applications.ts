@@ -67,7 +67,7 @@ const esbuild = (project: Project, ...args: string[]) => run(project, 'esbuild',
 const applications: Record<string, (project: Project) => Promise<unknown>> = {
   async 'the guide for Next.js passes its Jest test, builds and sends'(outer) {
     const project = { ...outer, folder: join(outer.folder, 'shop') }
-    const guide = readFileSync(join(repositoryRoot, 'docs/guides/nextjs.md'), 'utf8')
+    const guide = readFileSync(join(repositoryRoot, 'docs/start/nextjs.md'), 'utf8')
     for (const [, name, code] of guide.matchAll(/^```js\n\/\/ (\S+)\n([\s\S]*?)^```$/gm)) {
       mkdirSync(dirname(join(project.folder, name)), { recursive: true })
       writeFileSync(join(project.folder, name), code)
@@ -98,7 +98,7 @@ const applications: Record<string, (project: Project) => Promise<unknown>> = {
   },
 
   async 'TypeScript 5 compiles CommonJS for node16, NestJS responds to a request, and its guide runs'(project) {
-    saveFiles(readFileSync(join(repositoryRoot, 'docs/guides/nestjs.md'), 'utf8'), project.folder)
+    saveFiles(readFileSync(join(repositoryRoot, 'docs/start/nestjs.md'), 'utf8'), project.folder)
     const settings = '--module node16 --strict --skipLibCheck --types node --experimentalDecorators'.split(' ')
     await run(project, 'tsc', ...settings, '--outDir', 'out/node16', 'main.ts', 'nest.mts', 'orders.mts')
     await sends(project, 'out/node16/main.js', 'node16')

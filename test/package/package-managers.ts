@@ -6,9 +6,9 @@ import { runProcess } from '../support/java-tools.ts'
 import { installationTools, repositoryRoot } from '../support/toolchains.ts'
 import { project } from './projects.ts'
 
-/** The code in each further cell of the row of docs/reference/install.md that starts with `title`. */
+/** The code in each further cell of the row of docs/start/platforms.md that starts with `title`. */
 export function referenceRow(title: string): string[] {
-  const lines = readFileSync(join(repositoryRoot, 'docs/reference/install.md'), 'utf8').split('\n')
+  const lines = readFileSync(join(repositoryRoot, 'docs/start/platforms.md'), 'utf8').split('\n')
   const row = lines.find((line) => line.startsWith(`| ${title} |`)) ?? assert.fail(`The reference has no row ${title}`)
   return row
     .split('|')

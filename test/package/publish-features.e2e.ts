@@ -66,6 +66,7 @@ if (names.filter((name) => name === 'T').length === 3) console.log(names.filter(
 const connector = `
 import { once } from 'node:events'
 import { RetriableError } from 'odradek/connect'
+import { listSnippetPages } from '../house/pages.ts'
 export default {
   type: 'source',
   name: 'pids',
@@ -95,12 +96,7 @@ describe('the package odradek', () => {
   })
 
   test('compiles with the programs of the guides under `tsc --init`', async () => {
-    const pages = [
-      'README.md',
-      'docs/reference/client.md',
-      'docs/reference/queues.md',
-      ...['client', 'from-kafkajs', 'testing'].map((name) => `docs/guides/${name}.md`)
-    ]
+    const pages = ['README.md', ...listSnippetPages('client', 'testing').map((name) => `docs/${name}.md`)]
     const programs = pages
       .flatMap((page) => [...readFileSync(join(repositoryRoot, page), 'utf8').matchAll(/^```ts\n([\s\S]*?)^```$/gm)])
       .map(([, code]) => code)

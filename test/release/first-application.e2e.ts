@@ -1,4 +1,4 @@
-// Follows docs/guides/first-application.md with the installed package, on a host where the printed ports are free.
+// Follows docs/start/first-application.md with the installed package, on a host where the printed ports are free.
 import assert from 'node:assert/strict'
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -9,7 +9,7 @@ import { parseSteps, saveFiles } from '../house/transcript.ts'
 import { screen, type } from '../house/typing.ts'
 import { file, installTarball } from '../package/tarball.ts'
 
-const guide = readFileSync(join(import.meta.dirname, '../../docs/guides/first-application.md'), 'utf8')
+const guide = readFileSync(join(import.meta.dirname, '../../docs/start/first-application.md'), 'utf8')
 const options = { skip: missingForHosts(), timeout: 900_000 }
 const CTRL_C = '\x03'
 const WAIT_MS = 60_000

@@ -13,7 +13,7 @@ import { repositoryRoot } from '../support/toolchains.ts'
 /** Resolves to all that the commands and the broker have printed. */
 export async function followGuide(page: string, cwd: string, variables: NodeJS.ProcessEnv = {}): Promise<string> {
   const port = await freePort()
-  const guide = readFileSync(join(repositoryRoot, `docs/guides/${page}.md`), 'utf8')
+  const guide = readFileSync(join(repositoryRoot, `docs/operate/secure/${page}.md`), 'utf8')
     .replaceAll('localhost:9092', `localhost:${port}`)
     .replaceAll('localhost:9093', `localhost:${await freePort()}`)
     .replace('$ odradek start', `$& --port ${port}`)

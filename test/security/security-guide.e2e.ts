@@ -1,4 +1,4 @@
-// The lines of docs/guides/security.md, in their order, in an empty folder: from nothing to a secured broker and its
+// The lines of docs/operate/secure/security.md, in their order, in an empty folder: from nothing to a secured broker and its
 // clients.
 import assert from 'node:assert/strict'
 import { mkdtempDisposableSync } from 'node:fs'

@@ -1,4 +1,4 @@
-# docs/guides/kubernetes.md explains upgrades, scaling and credential rotation.
+# docs/operate/deploy/kubernetes.md explains upgrades, scaling and credential rotation.
 image:
   repository: odradek
   # Default: the appVersion of the chart. The chart needs an image of 0.12 or later.

@@ -11,13 +11,13 @@ const processTerm = (term) =>
     .replace(/(?<=\w\w[^s])s$/, '')
     .replace(/(?<=\w{3})(ing|ed|e)$/, '')
 
-/** Guides come first, then the reference, then the pages for contributors and the changes of releases. */
+/** The products' pages come first, then the reference, then the pages for contributors and the changes of releases. */
 const boostDocument = (id) => {
-  if (/^\/docs\/(guides\/|[a-z-]+\.html)/.test(id)) return 2
+  if (/^\/docs\/(?!reference\/|internals\/|README)/.test(id)) return 2
   return /reference\/|README|COMPATIBILITY|performance\.html/.test(id) ? 1 : 0.3
 }
 
-/** The first section of a page is also found by the page's line in the manual's index. */
+/** The first section of a page is also found by the page's line in its folder's list. */
 function extractField(section, field) {
   if (field !== 'summary') return section[field]
   return section.titles.length === 0 ? summaries.get(section.id.replace(/\.html.*/, '.md')) : undefined

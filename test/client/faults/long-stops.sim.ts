@@ -1,4 +1,4 @@
-// The table "Long stops" of docs/production.md, row by row. Only the intervals of cleanup tasks differ from the defaults.
+// The table "Long stops" of docs/operate/checklist.md, row by row. Only the intervals of cleanup tasks differ from the defaults.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { string, topic } from '@odradek/client'

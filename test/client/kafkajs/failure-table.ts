@@ -6,7 +6,7 @@ import { values } from './kafkajs-support.ts'
 
 interface Row {
   readonly run: (scene: Scene) => Promise<Record<string, unknown>>
-  /** The fields in which odradek/kafkajs deliberately differs, as docs/reference/from-kafkajs.md explains. */
+  /** The fields in which odradek/kafkajs deliberately differs, as docs/client/kafkajs-differences.md explains. */
   readonly ours?: Record<string, unknown>
 }
 

@@ -61,7 +61,7 @@ test('a cluster comes back from the loss of a zone, of its quorum and of everyth
   await using network = await TestNetwork.create()
   const reader = new Reader(network)
 
-  await reader.follow(readBlocks('nodes', 'A cluster in three zones').flat())
+  await reader.follow(readBlocks('deploy/nodes', 'A cluster in three zones').flat())
   const laptop = reader.host('laptop')
   const odradek = (line: string) => shell(laptop, `odradek ${line} ${ADMIN}`).result()
   await odradek(`topic create orders -p 3 ${SOON_TIERED} -b kafka-3:9092`)
@@ -72,14 +72,14 @@ test('a cluster comes back from the loss of a zone, of its quorum and of everyth
 
   await reader.lose('kafka-1')
   await load.progress()
-  await reader.follow(readBlocks('disasters', 'Replace a lost machine or zone').flat())
+  await reader.follow(readBlocks('recover/disasters', 'Replace a lost machine or zone').flat())
   await load.progress()
 
   const firstSegment = (data: string) => join(reader.host('kafka-3').folder, data, `orders-0/${'0'.repeat(20)}.log`)
   const isLocal = () => ['data', 'data-core-2'].map(firstSegment).some(existsSync)
   await eventually(() => assert.ok(!isLocal(), 'the first records are only in the store'), 120_000)
 
-  const [diagnosis, ...recovery] = readBlocks('disasters', 'Recover the quorum')
+  const [diagnosis, ...recovery] = readBlocks('recover/disasters', 'Recover the quorum')
   await reader.lose('kafka-2', 'kafka-4')
   await reader.follow(diagnosis)
   await assert.rejects(odradek('node ls -b kafka-3:9092'), /lost its majority/)
@@ -89,7 +89,7 @@ test('a cluster comes back from the loss of a zone, of its quorum and of everyth
   await load.progress()
   assert.equal((await odradek('node ls -b kafka-3:9092')).match(/broker, voter","state":"running/g)?.length, 3)
 
-  const [backup, restore] = readBlocks('disasters', 'Restore the whole cluster')
+  const [backup, restore] = readBlocks('recover/disasters', 'Restore the whole cluster')
   const acknowledged = await load.progress()
   await reader.follow(backup)
   await reader.lose('kafka-3', 'kafka-5', 'kafka-6')

@@ -32,7 +32,7 @@ export async function stop(node: HostProcess): Promise<void> {
 
 /** The lines of each `console` block between that heading and the next. */
 export function readBlocks(guide: string, heading: string): GuideLine[][] {
-  const text = readFileSync(join(repositoryRoot, `docs/guides/${guide}.md`), 'utf8')
+  const text = readFileSync(join(repositoryRoot, `docs/operate/${guide}.md`), 'utf8')
   const section = text.split(/^#+ /m).find((one) => one.startsWith(`${heading}\n`))
   assert.ok(section, `${guide}.md has the section "${heading}"`)
 

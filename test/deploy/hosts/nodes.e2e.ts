@@ -114,7 +114,7 @@ describe('on separate hosts', { skip: missingForHosts(), concurrency: 2 }, () =>
   test('the example of the guide to nodes prints what it shows', { timeout }, async () => {
     await using network = await TestNetwork.create()
     const reader = new Reader(network)
-    const [starts, topics, ...replacement] = readBlocks('nodes', 'Add, replace and remove nodes')
+    const [starts, topics, ...replacement] = readBlocks('deploy/nodes', 'Add, replace and remove nodes')
 
     await reader.follow([...starts, ...topics])
     await reader.lose('kafka-1')

@@ -1,4 +1,4 @@
-// Follows docs/guides/rented-machine.md on two hosts of a network that leads nowhere else.
+// Follows docs/operate/deploy/rented-machine.md on two hosts of a network that leads nowhere else.
 import assert from 'node:assert/strict'
 import { cpSync, readFileSync, symlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -20,8 +20,8 @@ test('a client at home reaches a secured broker, of which only one port is open'
   await using network = await TestNetwork.create()
   const server = await network.addHost('server', ['kafka.example.com'])
   const home = await network.addHost('home')
-  const [start, ...setUp] = readBlocks('rented-machine', 'Start the broker').flat()
-  const [copy, program] = readBlocks('rented-machine', 'Connect from home').flat()
+  const [start, ...setUp] = readBlocks('deploy/rented-machine', 'Start the broker').flat()
+  const [copy, program] = readBlocks('deploy/rented-machine', 'Connect from home').flat()
 
   assert.match((await serve(server, start.line)).output, start.shown)
   for (const { line, shown } of setUp) assert.match(await type(server, line), shown)
@@ -34,7 +34,7 @@ test('a client at home reaches a secured broker, of which only one port is open'
   const [, authority] = /^scp kafka\.example\.com:(\S+) \.$/.exec(copy.line) ?? assert.fail(copy.line)
   cpSync(join(server.folder, authority), join(home.folder, 'ca.pem'))
   symlinkSync(join(repositoryRoot, 'node_modules'), join(home.folder, 'node_modules'))
-  saveFiles(readFileSync(join(repositoryRoot, 'docs/guides/rented-machine.md'), 'utf8'), home.folder)
+  saveFiles(readFileSync(join(repositoryRoot, 'docs/operate/deploy/rented-machine.md'), 'utf8'), home.folder)
   assert.match(await type(home, program.line), program.shown)
   await assert.rejects(type(home, program.line.replace('CHANGE-ME', 'wrong')), /SASL_AUTHENTICATION_FAILED/)
 })

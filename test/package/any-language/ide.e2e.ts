@@ -14,7 +14,7 @@ import {
   toolchain
 } from '../../support/toolchains.ts'
 
-const guide = readFileSync(join(repositoryRoot, 'docs/guides/testing-any-language.md'), 'utf8')
+const guide = readFileSync(join(repositoryRoot, 'docs/testing/any-language.md'), 'utf8')
 const folder = temporaryDir('ide')
 for (const [, name, text] of guide.matchAll(/ave this as `(.+?)`:\n\n```\w+\n(.*?)^```/gms)) {
   writeFileSync(join(folder, name), text)

@@ -9,7 +9,7 @@ import { temporaryDir } from '../../support/brokers.ts'
 import { kafkaClassPath, pythonWithClients, repositoryRoot, run, toolchain } from '../../support/toolchains.ts'
 import { builtWheel, installPlugin } from './wheel.ts'
 
-const guide = readFileSync(join(repositoryRoot, 'docs/guides/testing-any-language.md'), 'utf8')
+const guide = readFileSync(join(repositoryRoot, 'docs/testing/any-language.md'), 'utf8')
 const folder = temporaryDir('any-language')
 for (const [, name, text] of guide.matchAll(/ave this as `(.+?)`:\n\n```\w+\n(.*?)^```/gms)) {
   writeFileSync(join(folder, name), text)

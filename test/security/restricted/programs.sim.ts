@@ -54,7 +54,7 @@ test('ifNotExists accepts a topic that exists, but not a missing or hidden one t
 })
 
 test("the guide's team can use everything under its prefix, and nothing else", async () => {
-  const guide = readFileSync(new URL('../../../docs/guides/security.md', import.meta.url), 'utf8')
+  const guide = readFileSync(new URL('../../../docs/operate/secure/security.md', import.meta.url), 'utf8')
   const [, user] = /## A team that owns a prefix.*?```yaml\n(.*?)```/s.exec(guide) ?? assert.fail()
 
   const program: AnyProgram = {

@@ -1,4 +1,4 @@
-// Copies the topic "input" to "output" with Flink's exactly-once sink, set up as docs/guides/other-tools.md recommends.
+// Copies the topic "input" to "output" with Flink's exactly-once sink, set up as docs/connect/other-tools.md recommends.
 // Arguments: BOOTSTRAP CHECKPOINT_FOLDER [CHECKPOINT_TO_RESTORE]
 import java.util.HashMap;
 import org.apache.flink.api.common.eventtime.WatermarkStrategy;

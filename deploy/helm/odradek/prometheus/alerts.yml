@@ -16,8 +16,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Partitions of {{ $labels.kafka_cluster }} have no leader."
-          runbook: docs/runbook.md#partitions-without-leader
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#partitions-without-leader
+          runbook: docs/operate/runbook.md#partitions-without-leader
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#partitions-without-leader
 
       - alert: KafkaPartitionsUnderMinIsr
         expr: sum by (namespace, kafka_cluster) (kafka_server_replicamanager_underminisrpartitioncount{kafka_cluster!=""}) > 0
@@ -25,8 +25,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Partitions of {{ $labels.kafka_cluster }} reject writes with acks=all, because too few replicas are in sync."
-          runbook: docs/runbook.md#partitions-under-min-isr
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#partitions-under-min-isr
+          runbook: docs/operate/runbook.md#partitions-under-min-isr
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#partitions-under-min-isr
 
       # The second operand covers a cluster in which only brokers are left.
       - alert: KafkaNoSingleActiveController
@@ -39,8 +39,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.kafka_cluster }} has {{ $value }} active controllers instead of one."
-          runbook: docs/runbook.md#voters-without-majority
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#voters-without-majority
+          runbook: docs/operate/runbook.md#voters-without-majority
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#voters-without-majority
 
       - alert: KafkaLogDirectoryOffline
         expr: kafka_log_logmanager_offlinelogdirectorycount{kafka_cluster!=""} > 0
@@ -48,8 +48,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "A log directory of {{ $labels.instance }} is offline."
-          runbook: docs/runbook.md#log-directories-offline
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#log-directories-offline
+          runbook: docs/operate/runbook.md#log-directories-offline
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#log-directories-offline
 
       # The brokers of a node with several cores share its disks, so these alerts are aggregated by node.
       - alert: KafkaDiskFull
@@ -58,8 +58,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "A disk of {{ $labels.instance }} is full, and accepts no records."
-          runbook: docs/runbook.md#disks-full
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#disks-full
+          runbook: docs/operate/runbook.md#disks-full
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#disks-full
 
       - alert: KafkaDiskHanging
         expr: |-
@@ -70,8 +70,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "A disk of {{ $labels.instance }} does not respond."
-          runbook: docs/runbook.md#log-directories-hanging
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#log-directories-hanging
+          runbook: docs/operate/runbook.md#log-directories-hanging
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#log-directories-hanging
 
       - alert: KafkaDiskNearlyFull
         expr: |-
@@ -83,8 +83,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B of free space."
-          runbook: docs/runbook.md#disks-nearly-full
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#disks-nearly-full
+          runbook: docs/operate/runbook.md#disks-nearly-full
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#disks-nearly-full
 
       # If the leader reports the records, its followers' reports are left out. Only a leader has a replica count.
       - alert: KafkaRecordsWithoutCopy
@@ -98,8 +98,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} offsets on {{ $labels.instance }} are corrupt or missing, and have no intact copy."
-          runbook: docs/runbook.md#records-without-copy
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#records-without-copy
+          runbook: docs/operate/runbook.md#records-without-copy
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#records-without-copy
 
       # Every node reports the election. The alert ends ten minutes after Prometheus has first seen it.
       - alert: KafkaUncleanLeaderElection
@@ -110,8 +110,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "An unclean leader election in {{ $labels.kafka_cluster }} may have lost records."
-          runbook: docs/runbook.md#an-unclean-election-may-have-lost-records
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#an-unclean-election-may-have-lost-records
+          runbook: docs/operate/runbook.md#an-unclean-election-may-have-lost-records
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#an-unclean-election-may-have-lost-records
 
       - alert: KafkaControllerVoteMissing
         expr: odradek_controller_vote_missing{kafka_cluster!=""} == 1
@@ -119,8 +119,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The controller {{ $labels.instance }} cannot vote, so the quorum tolerates one failure fewer."
-          runbook: docs/runbook.md#voters-replaced
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#voters-replaced
+          runbook: docs/operate/runbook.md#voters-replaced
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#voters-replaced
 
       # Compared with the active controller, because the log of an idle cluster may be old on all nodes.
       - alert: KafkaControllerBehind
@@ -134,8 +134,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The controller {{ $labels.instance }} does not keep up with the metadata log."
-          runbook: docs/runbook.md#voters-behind
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#voters-behind
+          runbook: docs/operate/runbook.md#voters-behind
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#voters-behind
 
       # A broker that is cut off does not learn that it is fenced, so the active controller's view counts too.
       - alert: KafkaBrokerFenced
@@ -153,8 +153,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A broker of {{ $labels.instance }} is running, but is fenced."
-          runbook: docs/runbook.md#brokers-fenced
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#brokers-fenced
+          runbook: docs/operate/runbook.md#brokers-fenced
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#brokers-fenced
 
       - alert: KafkaBrokerLinkBroken
         expr: |-
@@ -164,8 +164,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot connect to broker {{ $labels.peer }}, which blocks replication and transactions between them."
-          runbook: docs/runbook.md#a-link-between-brokers-is-broken
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#a-link-between-brokers-is-broken
+          runbook: docs/operate/runbook.md#a-link-between-brokers-is-broken
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#a-link-between-brokers-is-broken
 
       - alert: KafkaTieredStorageHeldUp
         expr: sum without (broker_id) (odradek_remote_held_up_partitions{kafka_cluster!=""}) > 0
@@ -173,8 +173,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot upload to the remote store or delete from it, so its disks fill up."
-          runbook: docs/runbook.md#tiered-storage-held-up
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#tiered-storage-held-up
+          runbook: docs/operate/runbook.md#tiered-storage-held-up
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#tiered-storage-held-up
 
       # The node decides, because the warning period depends on the lifetime of the certificate.
       - alert: KafkaCertificateExpiring
@@ -183,8 +183,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A certificate of {{ $labels.instance }} has expired or expires soon."
-          runbook: docs/runbook.md#certificate-expiry
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#certificate-expiry
+          runbook: docs/operate/runbook.md#certificate-expiry
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#certificate-expiry
 
       # Evaluated for each leader, so that the restarts of a rolling upgrade do not add up.
       - alert: KafkaPartitionsUnderReplicated
@@ -193,8 +193,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Partitions that {{ $labels.instance }} leads have replicas that are out of sync."
-          runbook: docs/runbook.md#partitions-under-replicated
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#partitions-under-replicated
+          runbook: docs/operate/runbook.md#partitions-under-replicated
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#partitions-under-replicated
 
       - alert: KafkaTransactionsHanging
         expr: kafka_server_replicamanager_partitionswithlatetransactionscount{kafka_cluster!=""} > 0
@@ -202,8 +202,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A hanging transaction blocks read_committed consumers on {{ $labels.instance }}."
-          runbook: docs/runbook.md#transactions-hanging
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#transactions-hanging
+          runbook: docs/operate/runbook.md#transactions-hanging
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#transactions-hanging
 
       # The lowest recent lag must exceed the highest earlier lag, so a lag that only fluctuates raises no alert.
       - alert: KafkaConsumerLagGrowing
@@ -214,8 +214,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The lag of the group {{ $labels.consumergroup }} keeps growing."
-          runbook: docs/runbook.md#groups-stuck
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#groups-stuck
+          runbook: docs/operate/runbook.md#groups-stuck
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#groups-stuck
 
       # The last operand covers a cluster that has lost the record of its backups, for example with its cluster-wide defaults.
       - alert: KafkaBackupOverdue
@@ -231,8 +231,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The last complete backup of {{ $labels.kafka_cluster }} is too old."
-          runbook: docs/runbook.md#backup-overdue
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#backup-overdue
+          runbook: docs/operate/runbook.md#backup-overdue
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#backup-overdue
 
   - name: odradek-processes
     rules:
@@ -242,8 +242,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }}, or one of its brokers, does not respond."
-          runbook: docs/runbook.md#brokers-away
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#brokers-away
+          runbook: docs/operate/runbook.md#brokers-away
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#brokers-away
 
       # Without --max-old-space-size, the limit includes the young generation, so a heap can be full at 91%.
       - alert: KafkaHeapNearlyFull
@@ -252,8 +252,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} uses over 85% of its heap. Raise --max-old-space-size."
-          runbook: docs/production.md#sizing
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/production.md#sizing
+          runbook: docs/operate/checklist.md#sizing
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/checklist.md#sizing
 
       - alert: KafkaFileDescriptorsNearlyExhausted
         expr: process_open_fds{kafka_cluster!=""} / process_max_fds{kafka_cluster!=""} > 0.8
@@ -261,8 +261,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} uses over 80% of its file descriptors. Raise the limit."
-          runbook: docs/production.md#checklist
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/production.md#checklist
+          runbook: docs/operate/checklist.md#checklist
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/checklist.md#checklist
 
   - name: odradek-connect
     rules:
@@ -272,8 +272,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The connector {{ $labels.connector }} has failed."
-          runbook: docs/guides/connect.md#manage-connectors
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/guides/connect.md#manage-connectors
+          runbook: docs/connect/README.md#manage-connectors
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/connect/README.md#manage-connectors
 
       - alert: KafkaConnectorTaskFailed
         expr: kafka_connect_worker_connector_failed_task_count{kafka_cluster!=""} > 0
@@ -281,8 +281,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "A task of the connector {{ $labels.connector }} has failed."
-          runbook: docs/guides/connect.md#manage-connectors
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/guides/connect.md#manage-connectors
+          runbook: docs/connect/README.md#manage-connectors
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/connect/README.md#manage-connectors
 
       - alert: KafkaPostgresTablePaused
         expr: odradek_postgres_stalled_seconds{kafka_cluster!=""} > 0
@@ -290,8 +290,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The connector {{ $labels.connector }} may not read the table {{ $labels.table }}, so its topic is incomplete."
-          runbook: docs/guides/connect-postgres.md#use-a-managed-database
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/guides/connect-postgres.md#use-a-managed-database
+          runbook: docs/connect/postgres.md#use-a-managed-database
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/connect/postgres.md#use-a-managed-database
 
       # The workers' leader reports the series. It is 0 for paused and stopped connectors, and during a rebalance delay.
       - alert: KafkaConnectorTasksUnassigned
@@ -302,8 +302,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "No worker runs some tasks of the connector {{ $labels.connector }}."
-          runbook: docs/runbook.md#connect-tasks-stay-unassigned
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#connect-tasks-stay-unassigned
+          runbook: docs/operate/runbook.md#connect-tasks-stay-unassigned
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#connect-tasks-stay-unassigned
 
       # An outage of the cluster itself has already paged. Disks and missing replicas explain only failed writes.
       - alert: KafkaConnectWorkerCutOff
@@ -320,8 +320,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The Connect worker {{ $labels.instance }} cannot reach its cluster, or cannot write to it."
-          runbook: docs/runbook.md#a-connect-worker-is-cut-off
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#a-connect-worker-is-cut-off
+          runbook: docs/operate/runbook.md#a-connect-worker-is-cut-off
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#a-connect-worker-is-cut-off
 
       # Mirror connectors that run in a Connect worker have no flow label, and can be paused.
       - alert: KafkaMirrorStalled
@@ -338,8 +338,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "MirrorMaker on {{ $labels.instance }} has stopped copying records or committed offsets{{ with $labels.flow }} in the flow {{ . }}{{ end }}."
-          runbook: docs/runbook.md#mirrormaker-has-stalled
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/runbook.md#mirrormaker-has-stalled
+          runbook: docs/operate/runbook.md#mirrormaker-has-stalled
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#mirrormaker-has-stalled
 
       # A record that the target rejects stops its partition, but does not fail the task.
       - alert: KafkaMirrorLagGrowing
@@ -350,5 +350,5 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The flow {{ $labels.flow }} keeps falling behind in {{ $labels.topic }}."
-          runbook: docs/guides/mirror.md#monitor-a-flow
-          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/guides/mirror.md#monitor-a-flow
+          runbook: docs/mirror/README.md#monitor-a-flow
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/mirror/README.md#monitor-a-flow

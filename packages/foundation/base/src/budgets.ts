@@ -1,5 +1,5 @@
 // A node's budgets for event loop time, memory and file descriptors. test/budgets.test.ts checks how they depend on
-// each other. docs/reference/limits.md describes their effect on clients.
+// each other. docs/operate/monitor/limits.md describes their effect on clients.
 
 const KIB = 1024
 const MIB = 1024 * KIB

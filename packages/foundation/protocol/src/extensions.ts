@@ -63,7 +63,7 @@ export const ExtensionTag = {
    */
   PROBE_LINKS: 20_306,
   /**
-   * ShareGroupHeartbeat and ShareFetch requests: the member is a [worker](queues.md); empty, or the time at which it
+   * ShareGroupHeartbeat and ShareFetch requests: the member is a [worker](../queues/workers.md); empty, or the time at which it
    * began (int64, ms). A ShareFetch response repeats it.
    * Writer: a share consumer. Reader: the coordinator and the leader.
    * Without it: the member is treated as in Apache Kafka.

@@ -78,7 +78,7 @@ export class History {
     const sequence = this.#database.tables.qualify('odradek_batches').replaceAll("'", "''")
     this.#waiter.report(
       undefined,
-      `The database has gone back in time, as after a restore or a failover: Kafka has messages of transactions that may be lost, and does not redeliver those that were handled. Follow "After a restore or a failover" in the reference of odradek/postgres, and then run SELECT setval('${sequence}', ${sent})`
+      `The database has gone back in time, as after a restore or a failover: Kafka has messages of transactions that may be lost, and does not redeliver those that were handled. Follow "After a restore or a failover" in docs/queues/outbox-failures.md, and then run SELECT setval('${sequence}', ${sent})`
     )
   }
 }

@@ -1,4 +1,4 @@
-// Limits that Apache ZooKeeper does not have, set far above what Kafka and Curator need. docs/reference/limits.md lists
+// Limits that Apache ZooKeeper does not have, set far above what Kafka and Curator need. docs/operate/monitor/limits.md lists
 // what happens when each is exceeded.
 import { DecodeError } from '@odradek/base'
 

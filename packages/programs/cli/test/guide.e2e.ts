@@ -1,4 +1,4 @@
-// Runs the command lines of docs/guides/commands.md unchanged.
+// Runs the command lines of docs/operate/manage/commands.md unchanged.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { startNode } from './support/node.ts'
 
-const page = fileURLToPath(new URL('../../../../docs/guides/commands.md', import.meta.url))
+const page = fileURLToPath(new URL('../../../../docs/operate/manage/commands.md', import.meta.url))
 const bin = fileURLToPath(new URL('../bin', import.meta.url))
 
 /**

@@ -54,7 +54,7 @@ test('options with which a scenario would not run, or run without its faults, ar
 })
 
 test("the seed reproduces a failure of the guide's month, if its handler is not idempotent", async () => {
-  const guide = readFileSync(join(import.meta.dirname, '../../../../docs/guides/testing.md'), 'utf8')
+  const guide = readFileSync(join(import.meta.dirname, '../../../../docs/testing/simulation.md'), 'utf8')
   const [, example] = /as `month.test.mts`:\n\n```ts\n(.*?)```/s.exec(guide) ?? assert.fail('the example is missing')
   const source = example
     .replace("import { test } from 'node:test'", 'export let run\nconst test = (_, body) => { run = body }')

@@ -1,4 +1,4 @@
-// Typical applications, written as docs/guides/streams.md describes, with their expected results.
+// Typical applications, written as docs/streams/README.md describes, with their expected results.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { json, number, string, topic } from 'odradek'

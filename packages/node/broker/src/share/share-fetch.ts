@@ -1,7 +1,7 @@
 // One ShareFetch. It reads the partitions of the session in turn, acquires records for this member, and waits when none
 // are available. The next fetch begins with another partition.
 //
-// A worker (docs/reference/queues.md) gets its part of a backlog, and only records that it can run.
+// A worker (docs/queues/workers.md) gets its part of a backlog, and only records that it can run.
 
 import { assert, topicIdPartitionKey } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'

@@ -186,7 +186,7 @@ async function ask(
 }
 
 test('the lines in the guide match those that a broker writes', async () => {
-  const guide = readFileSync(join(import.meta.dirname, '../../../../../docs/guides/security.md'), 'utf8')
+  const guide = readFileSync(join(import.meta.dirname, '../../../../../docs/operate/secure/audit-log.md'), 'utf8')
   assert.match(guide, /^odradek\.audit\.log=/m)
   const expected = (/```json\n([\s\S]*?)\n```/.exec(guide)?.[1] ?? '')
     .split('\n')

@@ -24,7 +24,7 @@ export interface Template {
 
 type Path = readonly FieldPlan[]
 
-/** Sizes near the limits of docs/reference/limits.md, and far beyond them. */
+/** Sizes near the limits of docs/operate/monitor/limits.md, and far beyond them. */
 const MANY = 24_000
 const SOME = 1_900
 const TOO_MANY = 300_000

@@ -1,4 +1,4 @@
-// Members that identify themselves as workers (docs/reference/queues.md) read all partitions of their topics. With the
+// Members that identify themselves as workers (docs/queues/workers.md) read all partitions of their topics. With the
 // assignor's split, the jobs in a busy or dead worker's partitions would wait while other workers are idle.
 //
 // Only the member's current assignment differs from Apache Kafka's. The target assignment is still the assignor's.

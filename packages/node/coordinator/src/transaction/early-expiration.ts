@@ -1,4 +1,4 @@
-// Chooses the idle transactional ids that expire when memory is short (docs/reference/limits.md).
+// Chooses the idle transactional ids that expire when memory is short (docs/operate/monitor/limits.md).
 //
 // Two kinds of id are still needed: a reused id, whose producer would fail, and the last commits of a series. A series
 // is the ids PREFIX-SUBTASK-CHECKPOINT of one subtask of Flink, which repeats its last commits when it restores a job.

@@ -26,7 +26,7 @@ async function readGuide(database: TestDatabase, broker: { bootstrapServers: str
     '/shop': `/${database.name}`,
     secret: PASSWORD
   }
-  const guide = readFileSync(join(repositoryRoot, 'docs/guides/connect-postgres.md'), 'utf8')
+  const guide = readFileSync(join(repositoryRoot, 'docs/connect/postgres.md'), 'utf8')
   return guide.replace(new RegExp(Object.keys(places).join('|'), 'g'), (found) => places[found])
 }
 

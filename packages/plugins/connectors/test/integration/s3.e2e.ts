@@ -250,8 +250,8 @@ test('each record is stored once through a rebalance and kill -9 of a worker', {
 
 test('the settings of the guide write the file that it describes', { skip }, async () => {
   const bucket = await createBucket(server!, 'archive')
-  const guide = await readFile(join(import.meta.dirname, '../../../../../docs/guides/connectors.md'), 'utf8')
-  const [, properties, key] = /## S3\n.*?```properties\n(.*?)\n```.*?`(.*?)`/s.exec(guide) ?? []
+  const guide = await readFile(join(import.meta.dirname, '../../../../../docs/connect/s3-sink.md'), 'utf8')
+  const [, properties, key] = /```properties\n(.*?)\n```.*?`(.*?)`/s.exec(guide) ?? []
   const settings = {
     ...Object.fromEntries(properties.split('\n').map((line) => line.split('='))),
     'store.url': server!.url

@@ -17,8 +17,8 @@ import { repositoryRoot, toolchain } from '../../../../../test/support/toolchain
 import { serverOrSkip } from '../../../connectors/test/integration/local-servers.ts'
 import { installJudges, startCatalog, startWorker } from './judges/judges.ts'
 
-const read = (page: string) => readFileSync(join(repositoryRoot, `docs/guides/${page}.md`), 'utf8')
-const [guide, postgresGuide] = [read('iceberg'), read('connect-postgres')]
+const read = (page: string) => readFileSync(join(repositoryRoot, `docs/connect/${page}.md`), 'utf8')
+const [guide, postgresGuide] = [read('iceberg'), read('postgres')]
 const WORKER = [process.execPath, join(repositoryRoot, 'packages/programs/cli/bin/connect-standalone.mjs')]
 const run = promisify(execFile)
 

@@ -45,7 +45,7 @@ const isBuilt = (tool: string): boolean => existsSync(new URL(`../../src/command
 /** Tools that need no node have tests of their own. */
 export const isRunHere = (tool: string): boolean => isBuilt(tool) && tool !== 'kafka-metadata-shell'
 
-/** Runs with a compared exit code and a text that differs on purpose (docs/reference/commands.md). */
+/** Runs with a compared exit code and a text that differs on purpose (docs/operate/manage/command-rules.md). */
 const ownText: ReadonlySet<number> = new Set([53, 243, 287, 312])
 
 /**

@@ -1,4 +1,4 @@
-// Follows docs/guides/rotation.md on three processes of `odradek start --secure`.
+// Follows docs/operate/secure/rotation.md on three processes of `odradek start --secure`.
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,4 +1,4 @@
-// The manifests and chunks of all backups in one location (docs/reference/backup.md).
+// The manifests and chunks of all backups in one location (docs/operate/backup/format.md).
 //
 // Manifests and chunks are immutable, and their names contain their checksums. A torn write is therefore harmless: a
 // manifest is valid only once its empty `.done` object exists, and a reader can use any intact chunk that contains the

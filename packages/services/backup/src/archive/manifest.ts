@@ -1,4 +1,4 @@
-// The stored description of one backup (docs/reference/backup.md). Every later release must be able to read it.
+// The stored description of one backup (docs/operate/backup/format.md). Every later release must be able to read it.
 // Optional fields are absent in version 1, unless their comment says otherwise.
 import { GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC, type Uuid } from '@odradek/base'
 import type { AclBinding, ClientQuota, ConfigResource } from '@odradek/client'

@@ -33,7 +33,7 @@ export async function findPlainUsers(admin: Admin, users: readonly string[]): Pr
 
 export const describePlainUser = (user: string): string =>
   `${user} has a PLAIN password in the brokers' sasl.jaas.config, which would stay valid. Change or remove it there. ` +
-  'For the admin of --secure, run odradek certs rotate with --only password, as the guide "Rotating credentials" shows'
+  'For the admin of --secure, run odradek certs rotate with --only password, as docs/operate/secure/rotation.md shows'
 
 async function refusePlainUser(admin: Admin, user: string): Promise<void> {
   if ((await findPlainUsers(admin, [user])).has(user)) throw new Refusal('CONFLICT', describePlainUser(user))

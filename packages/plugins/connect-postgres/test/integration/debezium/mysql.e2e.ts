@@ -1,4 +1,4 @@
-// The recipe of docs/guides/other-tools.md: MySQL, Debezium in Apache's worker, our broker, and our PostgreSQL sink.
+// The recipe of docs/connect/other-tools.md: MySQL, Debezium in Apache's worker, our broker, and our PostgreSQL sink.
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -73,7 +73,7 @@ postgresTest('the guide copies a MySQL table, and its remedies work', async (dat
     'psql shop': `${database.server.programs}/psql -X -h 127.0.0.1 -p ${port} -U postgres ${database.name}`,
     secret: PASSWORD
   }
-  const printed = readFileSync(join(repositoryRoot, 'docs/guides/other-tools.md'), 'utf8')
+  const printed = readFileSync(join(repositoryRoot, 'docs/connect/other-tools.md'), 'utf8')
   const guide = printed.replace(new RegExp(Object.keys(places).join('|'), 'g'), (found) => places[found])
   saveFiles(guide, shell.folder)
   writeApacheScript(shell.folder, java.classPath)

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-const text = readFileSync(join(import.meta.dirname, '../../../../../../docs/guides/connect-postgres.md'), 'utf8')
+const text = readFileSync(join(import.meta.dirname, '../../../../../../docs/connect/postgres.md'), 'utf8')
 
 /** The settings of the block in the PostgreSQL guide that has this line. */
 export function guideSettings(line: string): Record<string, string> {

@@ -5,7 +5,7 @@ import type { CommandIo } from '../support/io.ts'
 export const spec: CommandSpec = {
   usage: 'test-host',
   about:
-    'Runs brokers for the tests of a parent process in any language. It reads one JSON request per line, such as {"id":1,"method":"startKafka"}, and prints one reply per line. It exits when its input ends or its parent exits. See docs/reference/test-host.md.',
+    'Runs brokers for the tests of a parent process in any language. It reads one JSON request per line, such as {"id":1,"method":"startKafka"}, and prints one reply per line. It exits when its input ends or its parent exits. See docs/testing/test-host.md.',
   options: {},
   isStandalone: true
 }
