@@ -9,6 +9,7 @@ import { before, describe, test } from 'node:test'
 import { VERSION } from '@odradek/base'
 import { Kafka } from '@odradek/queue'
 import { eventually } from '@odradek/testkit'
+import { listSnippetPages } from '../house/pages.ts'
 import { testShop } from '../queue/shop.ts'
 import { type BrokerProcess, freePort, startBroker } from '../support/brokers.ts'
 import { ProcessCluster } from '../support/cluster.ts'
@@ -66,7 +67,6 @@ if (names.filter((name) => name === 'T').length === 3) console.log(names.filter(
 const connector = `
 import { once } from 'node:events'
 import { RetriableError } from 'odradek/connect'
-import { listSnippetPages } from '../house/pages.ts'
 export default {
   type: 'source',
   name: 'pids',
