@@ -1,14 +1,16 @@
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { type BrokerProcess, freePort, startBroker } from '../support/brokers.ts'
+import { readPages } from './pages.ts'
+import { parseSnippets, runSnippet, saveSnippet } from './snippets.ts'
 
 const root = join(import.meta.dirname, '../..')
-const readme = readFileSync(join(root, 'README.md'), 'utf8')
+const readme = readPages('../README', 'start/clients-and-tools')
 const blocks = [...readme.matchAll(/```(\w+)\n([\s\S]*?)```/g)].map(([, language, text]) => ({
   language,
   lines: text.trim().split('\n'),
@@ -41,7 +43,8 @@ async function stop(child: ChildProcess): Promise<void> {
 }
 
 test('setting up is exactly two commands', () => {
-  assert.deepEqual(blocks[0].lines, ['npm start', 'npm test'])
+  const commands = blocks[0].lines.map((line) => line.replace(/ *#.*/, ''))
+  assert.deepEqual(commands, ['npm start', 'npm test'])
 })
 
 test('npm start serves the kafkajs example, and exits when npm is stopped', { timeout: 180_000 }, async () => {
@@ -70,10 +73,9 @@ let broker: BrokerProcess | undefined
 after(() => broker?.[Symbol.asyncDispose]())
 for (const [what, isMeant, printed] of [
   ['the odradek command does', /^odradek /, /^o-1 \{"total":3\}$/m],
-  ['the tools of Kafka do', /^kafka-topics/, /^\{"total":3\}$/m],
-  ['a program of the client does', /^import .* from 'odradek'/, /^o-1 3$/m]
+  ['the tools of Kafka do', /^kafka-topics/, /^\{"total":3\}$/m]
 ] as const) {
-  test(`${what} what the README shows`, { timeout: 180_000 }, async () => {
+  test(`${what} what the manual shows`, { timeout: 180_000 }, async () => {
     broker ??= await startBroker()
     const text =
       blocks.find((block) => isMeant.test(block.text))?.text.replaceAll('localhost:9092', broker.bootstrapServers) ?? ''
@@ -84,17 +86,34 @@ for (const [what, isMeant, printed] of [
       ))
         for (const suffix of ['', '.sh'])
           symlinkSync(join(root, 'packages/programs', room, 'bin', file), join(bin, file.replace('.mjs', suffix)))
-    // Below the checkout, from where a program finds the client.
-    const program = join(root, '.cache', `readme-${process.pid}.ts`)
-    mkdirSync(join(root, '.cache'), { recursive: true })
-    writeFileSync(program, text)
-    const [command, args] = text.startsWith('import') ? [process.execPath, [program]] : ['sh', ['-e', '-c', text]]
     const env = { ...process.env, PATH: `${bin}:${process.env.PATH}`, ODRADEK_BROKERS: broker.bootstrapServers }
-    const child = spawn(command, args, { cwd: folder, env, stdio: ['ignore', 'pipe', 'pipe'] })
-    await written(child, printed).finally(() => rmSync(program))
+    const child = spawn('sh', ['-e', '-c', text], { cwd: folder, env, stdio: ['ignore', 'pipe', 'pipe'] })
+    await written(child, printed)
     await stop(child)
   })
 }
+
+test('the programs of the README print what their comments show', { timeout: 180_000 }, async () => {
+  await using fresh = await startBroker()
+  // Below the checkout, from where a program finds the client.
+  const program = join(root, '.cache', `readme-${process.pid}.ts`)
+  mkdirSync(join(root, '.cache'), { recursive: true })
+  after(() => rmSync(program))
+  const snippets = parseSnippets(readme)
+  assert.deepEqual(
+    snippets.map(({ prints }) => prints.length),
+    [1, 1, 1]
+  )
+  for (const snippet of snippets) {
+    saveSnippet(snippet, program, { brokers: fresh.bootstrapServers, registryUrl: '' })
+    await runSnippet(snippet, program, 60_000)
+  }
+})
+
+test("the README's share of Apache's tests is that of the compatibility page", () => {
+  const counts = /Of the (\d+) applicable .*?\*\*(\d+) pass/.exec(readPages('../COMPATIBILITY')) ?? assert.fail()
+  assert.ok(readme.includes(`[${Math.round((100 * Number(counts[2])) / Number(counts[1]))}% of the applicable`))
+})
 
 test('a server.properties starts as with Apache Kafka', { timeout: 180_000 }, async () => {
   const [port, controllerPort] = [await freePort(), await freePort()]
