@@ -32,7 +32,10 @@ const rows: Record<string, () => Promise<unknown>> = {
   'four-runs': () => Promise.all([...'abcd'].map((suffix) => consumer(suffix).run(topic, handle))),
   runBatch: () => consumer().runBatch(topic, (records) => records.forEach(handle)),
   async stream() {
-    for await (const record of consumer().stream(topic)) handle(record)
+    for await (const record of consumer().stream(topic)) {
+      handle(record)
+      record.ack()
+    }
   },
   async poll() {
     const reader = consumer()

@@ -25,9 +25,10 @@ async function readCommitted(kafka: Kafka, name = 'orders'): Promise<string[]> {
   await kafka.producer().send(name, { value: 'end' })
   const consumer = kafka.consumer({ groupId: 'reader', autoOffsetReset: 'earliest', isolationLevel: 'read_committed' })
   const values: string[] = []
-  for await (const { value } of consumer.stream(name)) {
-    if (String(value) === 'end') break
-    values.push(String(value))
+  for await (const record of consumer.stream(name)) {
+    if (String(record.value) === 'end') break
+    values.push(String(record.value))
+    record.ack()
   }
   return values
 }
@@ -113,7 +114,7 @@ for (const kind of ['consumer', 'share consumer']) {
 program('close({ timeoutMs }) still waits for a record that is not acknowledged', async ({ kafka, sleep }) => {
   await kafka.producer().sendBatch('orders', [{ value: 'quick' }, { value: 'slow' }])
   const consumer = kafka.consumer({ groupId: 'reader', autoOffsetReset: 'earliest' })
-  const stream = consumer.stream('orders')
+  const stream = consumer.stream('orders', { ack: 'auto' })
   const quick = await stream.next()
   await stream.next()
   quick.value?.ack()

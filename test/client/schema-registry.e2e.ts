@@ -57,8 +57,10 @@ describe('topics with schemas', { timeout: 120_000 }, () => {
     })
     const consumer = own.kafka.consumer({ groupId: 'mixed', autoOffsetReset: 'earliest' })
     const read: unknown[] = []
-    for await (const record of withSchemas(consumer.stream(mixed), mixed))
+    for await (const record of withSchemas(consumer.stream(mixed), mixed)) {
       if (read.push([record.key, record.value]) === 2) break
+      record.ack()
+    }
     await consumer.close()
     assert.deepEqual(read, [
       [{ id: 'a' }, { total: 3 }],
@@ -81,6 +83,7 @@ describe('topics with schemas', { timeout: 120_000 }, () => {
       totals.push(record.value?.total)
       if (totals.length === 1) await writeLater(orders.name)
       else break
+      record.ack()
     }
     await consumer.close()
     const stop = new AbortController()
@@ -114,6 +117,7 @@ describe('topics with schemas', { timeout: 120_000 }, () => {
         read.push((error as { code?: string }).code)
       }
       if (read.length === 2) break
+      record.ack()
     }
     await consumer.close()
     assert.equal(value.subject, 'astray-value')

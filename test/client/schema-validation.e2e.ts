@@ -31,8 +31,10 @@ test('each broker checks its partitions, and consumers read a GUID in a header',
   )
   const typed = topic('t', { value: await avro<string>({ registry, readOnly: true }) })
   const values: unknown[] = []
-  for await (const record of kafka.consumer({ groupId: 'g', autoOffsetReset: 'earliest' }).stream(typed))
+  for await (const record of kafka.consumer({ groupId: 'g', autoOffsetReset: 'earliest' }).stream(typed)) {
     if (values.push(record.value) === 3) break
+    record.ack()
+  }
   assert.deepEqual(values, ['a', 'a', 'a'])
 })
 

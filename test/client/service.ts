@@ -22,6 +22,10 @@ async function handle({ offset }: { readonly offset: number }): Promise<void> {
 }
 
 if (how === 'run') await consumer.run(topic, handle)
-else for await (const record of consumer.stream(topic)) await handle(record)
+else
+  for await (const record of consumer.stream(topic)) {
+    await handle(record)
+    record.ack()
+  }
 console.log('over')
 await kafka.close()

@@ -119,7 +119,9 @@ for (const [name, shift] of [
     const pass = async (value: string) => {
       for (const partition of [0, 1, 2]) {
         await producer.send('orders', { partition, value })
-        assert.equal(String((await records.next()).value?.value), value)
+        const { value: record } = await records.next()
+        assert.equal(String(record?.value), value)
+        record?.ack()
       }
       await consumer.commitSync()
     }

@@ -45,6 +45,7 @@ const keys = new Set()
 for await (const record of consumer.stream(name)) {
   if (record.value.length !== 1000) throw new Error('a value of ' + record.value.length + ' bytes')
   keys.add(record.key.toString())
+  record.ack()
   if (keys.size === 500) break
 }
 await consumer.close()

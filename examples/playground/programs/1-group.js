@@ -10,5 +10,6 @@ for (const value of ['tea', 'thread', 'spool']) await producer.send('orders', { 
 const consumer = kafka.consumer({ groupId: 'billing' })
 for await (const record of consumer.stream('orders')) {
   console.log(record.offset, String(record.value))
+  record.ack()
   if (record.offset === 2) break
 }

@@ -16,5 +16,6 @@ for (const value of ['aborted', 'committed']) {
 const consumer = kafka.consumer({ groupId: 'audit' })
 for await (const record of consumer.stream('payments')) {
   console.log(record.offset, String(record.value))
+  record.ack()
   break
 }

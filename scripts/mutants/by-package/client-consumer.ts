@@ -40,14 +40,25 @@ export const clientConsumerMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/libraries/client/test/consumer/defaults.sim.ts', title: 'aborts a transaction' }
   },
   {
-    name: 'defaults: a pipeline reads ahead without manual acks',
+    name: 'defaults: the request for the next record finishes the previous one',
     breaks: 'a commit skips no unhandled record',
+    file: 'packages/libraries/client/src/consumer/run/ack-mode.ts',
+    edits: [["commitsAutomatically ? 'required' : 'auto'", "'auto'"]],
+    killedBy: { file: 'test/client/consumer/finishing.sim.ts', title: 'throws, and loses nothing' }
+  },
+  {
+    name: 'defaults: a stopped stream ignores a missing ack',
+    breaks: 'a loop without ack() fails instead of repeating its record silently',
     file: 'packages/libraries/client/src/consumer/run/stream.ts',
-    edits: [["if (ack === 'manual') return", 'return']],
-    killedBy: {
-      file: 'packages/libraries/client/test/consumer/pipelines.sim.ts',
-      title: 'a pipeline refuses the stream'
-    }
+    edits: [['this.#isCurrentAcknowledged || !isTracked(pulled)', 'this.#isCurrentAcknowledged || this.#isOver']],
+    killedBy: { file: 'test/client/consumer/finishing.sim.ts', title: 'repeats only the record without ack' }
+  },
+  {
+    name: 'defaults: the stream of a share consumer accepts a record without its ack',
+    breaks: 'a commit skips no unhandled record',
+    file: 'packages/libraries/client/src/share/worker/stream-runner.ts',
+    edits: [["this.#ackMode === 'auto' ? 'accept' : 'keep'", "this.#ackMode === 'manual' ? 'keep' : 'accept'"]],
+    killedBy: { file: 'test/client/consumer/finishing.sim.ts', title: 'repeats only the record without ack' }
   },
   {
     name: 'defaults: a run skips the records of a matched topic as foreign replays',

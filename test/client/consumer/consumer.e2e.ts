@@ -222,7 +222,10 @@ describe(`the consumer against ${defaultKind}`, { skip: withoutKafka(), timeout:
   test('a stream ended by break commits the finished records and leaves the group', async () => {
     await filled('streamed', 1, 100)
     await using consumer = own.kafka.consumer({ groupId: 'g-streamed', autoOffsetReset: 'earliest' })
-    for await (const record of consumer.stream(text('streamed'))) if (record.offset === 30) break
+    for await (const record of consumer.stream(text('streamed'))) {
+      if (record.offset === 30) break
+      record.ack()
+    }
     assert.deepEqual(consumer.assignment(), [])
     assert.equal((await consumer.committed(all('streamed', 1))).get('streamed-0')?.offset, 30)
   })

@@ -261,7 +261,10 @@ for (const kind of ['apache', 'odradek'] as const)
     test('a stream accepts the records it passed and releases the rest; run renews locks and releases failed records', async () => {
       await prepared('work', 1, numbers(10), RENEWED_LOCK_MS)
       await using streaming = own.kafka.shareConsumer({ groupId: 'g-work' })
-      for await (const { value } of streaming.stream(text('work'))) if (value === '4') break
+      for await (const record of streaming.stream(text('work'))) {
+        if (record.value === '4') break
+        record.ack()
+      }
       assert.deepEqual(streaming.subscription(), [])
       await using running = own.kafka.shareConsumer({ groupId: 'g-work' })
       const stop = new AbortController()

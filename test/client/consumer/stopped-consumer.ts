@@ -153,7 +153,11 @@ async function consume(consumer: Consumer, { topic, mode, seconds }: StoppedOpti
   while (consumer.assignment().length < PARTITIONS) await consumer.poll(100)
   tell({ idle: megabytes() })
   if (mode === 'run') await consumer.run(undefined, read, { signal })
-  else if (mode === 'stream') for await (const _ of consumer.stream(undefined, { signal })) await read()
+  else if (mode === 'stream')
+    for await (const record of consumer.stream(undefined, { signal })) {
+      await read()
+      record.ack()
+    }
   else while (!signal.aborted) for (const _ of await consumer.poll(1_000)) await read()
 }
 

@@ -47,9 +47,10 @@ async function startService({ Kafka, KafkaError, string, topic }: typeof current
 
   const charged: string[] = []
   async function charge(): Promise<void> {
-    for await (const { value } of kafka.consumer({ ...committed, groupId: name }).stream(orders)) {
+    for await (const record of kafka.consumer({ ...committed, groupId: name }).stream(orders)) {
       await sleep(700)
-      charged.push(String(value))
+      charged.push(String(record.value))
+      record.ack()
     }
   }
   const loop = charge().catch((error) => warn('the loop failed:', error))
@@ -84,9 +85,10 @@ async function report({ name, outcomes, charged, warnings }: Service, brokers: s
   const orders = current.topic(name, { value: current.string() })
   await kafka.producer().send(orders, { value: 'end' })
   const stored: string[] = []
-  for await (const { value } of kafka.consumer({ ...committed, groupId: `${name}-audit` }).stream(orders)) {
-    if (value === 'end') break
-    stored.push(String(value))
+  for await (const record of kafka.consumer({ ...committed, groupId: `${name}-audit` }).stream(orders)) {
+    if (record.value === 'end') break
+    stored.push(String(record.value))
+    record.ack()
   }
   const counts: Record<string, number> = {}
   for (const [id, outcome] of outcomes) {

@@ -20,7 +20,29 @@ export interface Break {
   readonly step: readonly Edit[]
 }
 
-export const BREAKS: readonly Break[] = []
+const STREAM_NEEDS_ACK = 'A `stream()` that commits by itself throws if you request the next record before `ack()`.'
+
+export const BREAKS: readonly Break[] = [
+  {
+    entry: STREAM_NEEDS_ACK,
+    page: 'docs/guides/testing.md',
+    check: 'snippets',
+    step: [
+      { from: 'for await (const { value } of client.consumer(', to: 'for await (const record of client.consumer(' },
+      { from: "values.push(value ?? '')", to: "values.push(record.value ?? '')\n    record.ack()" },
+      { from: "if (receipt.key !== 'o-1') continue", to: "receipt.ack()\n    if (receipt.key !== 'o-1') continue" }
+    ]
+  },
+  {
+    entry: STREAM_NEEDS_ACK,
+    page: 'docs/guides/schema-registry.md',
+    check: 'commands',
+    step: [
+      { from: 'for await (const { value } of kafka.consumer(', to: 'for await (const record of kafka.consumer(' },
+      { from: '  console.log(value)\n', to: '  const { value } = record\n  console.log(value)\n  record.ack()\n' }
+    ]
+  }
+]
 
 /** By the bold sentence of their entry, as "owner: name" with the owners of names.json. */
 export const REMOVED_NAMES: Readonly<Record<string, readonly string[]>> = {}

@@ -71,6 +71,9 @@ async function verifyDirectory(fixture: string): Promise<void> {
     isolationLevel: 'read_committed'
   })
   const values: unknown[] = []
-  for await (const { value } of consumer.stream('prices')) if (values.push(value?.toString()) === 4) break
+  for await (const record of consumer.stream('prices')) {
+    if (values.push(record.value?.toString()) === 4) break
+    record.ack()
+  }
   assert.deepEqual(values, ['1', '', undefined, '2'])
 }

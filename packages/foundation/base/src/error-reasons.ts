@@ -35,6 +35,8 @@ export interface ErrorReasons {
     readonly resourceType: string
     readonly resourceName: string | undefined
   }
+  /** A stream was asked for its next record before `ack()` of this one, which a restart repeats. */
+  RECORD_NOT_ACKNOWLEDGED: { readonly topic: string; readonly partition: number; readonly offset: number }
   /**
    * A restore stopped before writing, because of `findings`. `addedArguments` are options that resolve some of them,
    * or all of them if `isResolved` is true.

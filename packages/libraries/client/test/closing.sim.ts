@@ -45,7 +45,10 @@ for (const [name, scenario] of Object.entries(scenarios)) {
         await producer.send('bills', { value: '3' })
       }
       const loop = async (): Promise<void> => {
-        for await (const _ of consumer.stream('orders')) await work()
+        for await (const record of consumer.stream('orders')) {
+          await work()
+          record.ack()
+        }
       }
       const ended = scenario.isLoop ? loop() : consumer.run('orders', work, { endTimeoutMs, signal: stop.signal })
       await begun.promise

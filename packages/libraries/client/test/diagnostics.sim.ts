@@ -23,8 +23,9 @@ test('the debug log explains retries, transactions and rebalances, without a lin
     await assert.rejects(producer.transaction((tx) => tx.send('t', records[0])))
 
     const consumer = kafka.consumer({ groupId: 'g', autoOffsetReset: 'earliest' })
-    for await (const { offset } of consumer.stream('t')) {
-      if (offset < 499) continue
+    for await (const record of consumer.stream('t')) {
+      record.ack()
+      if (record.offset < 499) continue
       await consumer.commitSync([{ topic: 't', partition: 0, offset: 500, metadata: 'secret' }])
       break
     }

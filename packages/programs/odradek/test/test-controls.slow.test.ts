@@ -38,7 +38,10 @@ async function started(options: Parameters<typeof startKafka>[0] = {}) {
 async function valuesOf(client: Kafka, count: number): Promise<(string | null)[]> {
   await using consumer = client.consumer({ groupId: 'reader', autoOffsetReset: 'earliest', enableAutoCommit: false })
   const values: (string | null)[] = []
-  for await (const record of consumer.stream(orders)) if (values.push(record.value) === count) break
+  for await (const record of consumer.stream(orders)) {
+    if (values.push(record.value) === count) break
+    record.ack()
+  }
   return values
 }
 

@@ -31,8 +31,9 @@ async function evolve(name: string, schema: object, client = registry) {
 async function read(name: string, count: number): Promise<unknown[]> {
   const values: unknown[] = []
   await using consumer = kafka.consumer({ groupId: name, autoOffsetReset: 'earliest' })
-  for await (const { value } of consumer.stream(topic(name, { value: await avro({ registry }) }))) {
-    if (values.push(value) === count) break
+  for await (const record of consumer.stream(topic(name, { value: await avro({ registry }) }))) {
+    record.ack()
+    if (values.push(record.value) === count) break
   }
   return values
 }

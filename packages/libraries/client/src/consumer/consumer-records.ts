@@ -39,7 +39,7 @@ export function listWhileIterated<T>(records: object, item: T): () => T[] {
   return () => (loop.isRunning ? [item] : [])
 }
 
-/** The property of a poll's records that is true if the last loop over them has not reached their end. */
+/** The property of a poll's records that is true if the last loop over them has not received all of them. */
 export const HAS_UNFINISHED_LOOP = Symbol('hasUnfinishedLoop')
 
 export class ConsumerRecords<K = Buffer, V = Buffer> implements Iterable<ConsumerRecord<K, V>> {
@@ -87,6 +87,7 @@ export class ConsumerRecords<K = Buffer, V = Buffer> implements Iterable<Consume
   }
 
   toArray(): ConsumerRecord<K, V>[] {
+    this.#hasUnfinishedLoop = false
     return [...this.#records]
   }
 
@@ -95,12 +96,13 @@ export class ConsumerRecords<K = Buffer, V = Buffer> implements Iterable<Consume
     let at = 0
     const loop = loops.get(this)
     if (loop !== undefined) loop.isRunning = true
-    this.#hasUnfinishedLoop = true
     try {
-      for (; at < records.length; at++) yield records[at]
+      for (; at < records.length; at++) {
+        this.#hasUnfinishedLoop = at + 1 < records.length
+        yield records[at]
+      }
     } finally {
       if (loop !== undefined) loop.isRunning = false
-      this.#hasUnfinishedLoop = at < records.length
       this.#finish(at)
     }
   }

@@ -301,9 +301,9 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   /**
-   * Returns an async iterator of records. Requesting the next record marks the previous one as finished, so a reader
-   * that reads ahead, such as `pipeline`, needs `ack: 'manual'`. Exiting the loop commits the finished records, and
-   * leaves the group if this call made the subscription.
+   * Returns an async iterator of records. With auto-commit, call `record.ack()` before you request the next record, or
+   * the loop throws. A reader that reads ahead, such as `pipeline`, needs `ack: 'manual'`. Exiting the loop commits the
+   * finished records, and leaves the group if this call made the subscription.
    */
   stream<SK = K, SV = V>(
     to?: Topic<SK, SV, never, never> | SubscribeTo,
@@ -695,6 +695,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       world: this.#world,
       maxPollRecords: this.#settings['max.poll.records'],
       groupId: this.#settings['group.id'] ?? '',
+      commitsAutomatically: this.commitsAutomatically,
       slot: this.#slot,
       take: async (options) => {
         this.#beginPoll()

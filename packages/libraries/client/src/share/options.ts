@@ -37,8 +37,9 @@ export interface ShareStreamOptions {
   /** Aborting this signal stops the loop without an error. */
   readonly signal?: AbortSignal
   /**
-   * With `auto`, a record is accepted when the next one is requested, unless you have already acknowledged it. With
-   * `manual`, only `acknowledge` or `record.ack()` accepts it.
+   * By default, the stream throws if you request the next record before `record.ack()` or `acknowledge`. With `manual`,
+   * you can read ahead and acknowledge later. With `auto`, the request itself accepts the previous record, unless you
+   * have acknowledged it, so code that reads ahead can lose records.
    */
   readonly ack?: 'auto' | 'manual'
 }

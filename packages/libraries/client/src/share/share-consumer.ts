@@ -18,9 +18,9 @@ import { Subscriber, type SubscribeTo } from '../consumer/group/subscriber.ts'
 import { PollWait } from '../consumer/poll-wait.ts'
 import { busyError, ReaderSlot } from '../consumer/reader-slot.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
+import { resolveAckMode } from '../consumer/run/ack-mode.ts'
 import { withFormerRetryTopics } from '../consumer/run/former-retry-topics.ts'
 import { isRetryTopics, type RetryTopicsRun, withRetryTopics } from '../consumer/run/retry-topics.ts'
-import { refusePipelines } from '../consumer/run/stream.ts'
 import type { PollOptions } from '../consumer/types.ts'
 import { nameReadPermission } from '../denials.ts'
 import { closedError, illegalState, type KafkaError, timedOut, toKafkaError } from '../errors.ts'
@@ -136,7 +136,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       isRecordLimit: settings['share.acquire.mode'].toLowerCase() === 'record_limit',
       checksCrc: settings['check.crcs'],
       decompressedBytesMax,
-      onAck: (partition, offset) => this.#acknowledge(partition, offset, 'accept'),
+      onAck: (partition, offset) => this.#onAck(partition, offset),
       wake: () => this.#wait.wake(),
       refresh: (topic) => this.#subscriber.refresh(topic),
       onAcknowledged: (partition, offsets, error) => this.#onAcknowledged(partition, offsets, error),
@@ -270,9 +270,9 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   /**
-   * Returns an async iterator of records, and renews their locks. Requesting the next record accepts the previous one,
-   * so a reader that reads ahead, such as `pipeline`, needs `ack: 'manual'`. Exiting the loop releases the records that
-   * were not accepted, and leaves the group if this call made the subscription.
+   * Returns an async iterator of records, and renews their locks. Call `record.ack()` or `acknowledge` before you
+   * request the next record, or the loop throws. A reader that reads ahead, such as `pipeline`, needs `ack: 'manual'`.
+   * Exiting the loop releases the records that were not accepted, and leaves the group if this call made the subscription.
    */
   stream<SK = K, SV = V>(
     to?: Typed<SK, SV>,
@@ -285,7 +285,6 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       this.subscribe(to as ShareSubscribeTo)
     }
     const records = interruptible((exited) => this.#iterate(options, to !== undefined, exited))
-    refusePipelines(records, options)
     return records as unknown as AsyncGenerator<ConsumerRecord<SK, SV>, void, undefined>
   }
 
@@ -397,8 +396,11 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     this.#requireNoWork()
     this.#slot.requireFree()
 
-    const isManual = options.ack === 'manual'
-    const runner = new StreamRunner({ isManual, unacknowledgedMax: this.#settings['max.poll.records'] })
+    const runner = new StreamRunner({
+      world: this.#cluster.world,
+      ackMode: resolveAckMode(options.ack, { commitsAutomatically: true }),
+      unacknowledgedMax: this.#settings['max.poll.records']
+    })
     const work = this.#beginWork(runner, this.#createStore({}, undefined), options)
     const { worker } = work
     void worker.drain.stopped.then(() => runner.stop())
@@ -652,6 +654,12 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
         )
       }
     }
+  }
+
+  /** A sink may still write a record after its stream has ended and released it. That `ack()` has no effect. */
+  #onAck(partition: SharePartition, offset: number): void {
+    const hasWorkEnded = !this.#isStreaming && this.#fetcher.workerSinceMs !== undefined
+    if (!hasWorkEnded) this.#acknowledge(partition, offset, 'accept')
   }
 
   #acknowledge(partition: SharePartition, offset: number, type: Acknowledgement): void {

@@ -164,14 +164,20 @@ for (const method of ['unsubscribe', 'close'] as const) {
 test('a loop over a stream has ended when it throws: the consumer has left its group and may subscribe again', () =>
   withReader({ ...MEMBER, count: 3 }, async ({ cluster, consumer }) => {
     const loop = async (): Promise<void> => {
-      for await (const { offset } of consumer.stream('a')) if (offset === 1) consumer.wakeup()
+      for await (const record of consumer.stream('a')) {
+        if (record.offset === 1) consumer.wakeup()
+        record.ack()
+      }
     }
     await assert.rejects(loop, { code: 'WAKEUP' })
     assert.deepEqual(consumer.subscription(), [])
     assert.deepEqual(consumer.assignment(), [])
 
     await cluster.kafka.producer().send('a', { value: 'later' })
-    for await (const { value } of consumer.stream('a')) if (String(value) === 'later') break
+    for await (const record of consumer.stream('a')) {
+      if (String(record.value) === 'later') break
+      record.ack()
+    }
   }))
 
 test('close ends within its timeout although a listener hangs', () =>

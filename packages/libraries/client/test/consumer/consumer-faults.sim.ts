@@ -214,6 +214,7 @@ const stream: Worker = async (stage, consumer, node, signal) => {
     for await (const record of consumer.stream(orders, { signal })) {
       if (stage.random.chance(0.04)) break
       await stage.handle(record, node)
+      record.ack()
     }
   }
 }

@@ -15,7 +15,12 @@ async function pollForever(consumer: Consumer, handle: Handle): Promise<void> {
 const READERS: Record<string, (consumer: Consumer, handle: Handle, app: Application) => Promise<unknown>> = {
   run: (consumer, handle) => consumer.run('a', handle),
   runBatch: (consumer, handle) => consumer.runBatch('a', (records) => records.forEach(handle)),
-  stream: (consumer, handle) => Array.fromAsync(consumer.stream('a'), handle),
+  async stream(consumer, handle) {
+    for await (const record of consumer.stream('a')) {
+      handle(record)
+      record.ack()
+    }
+  },
   poll(consumer, handle) {
     consumer.subscribe('a')
     return pollForever(consumer, handle)
@@ -154,8 +159,9 @@ const EARLY_EXITS: Record<string, (records: Iterable<ConsumerRecord>) => unknown
   break(records) {
     for (const { offset } of records) if (offset === 1) break
   },
-  'a break at the last record'(records) {
-    for (const { offset } of records) if (offset === 2) break
+  'a break in a second loop'(records) {
+    for (const { offset } of records) assert.ok(offset >= 0)
+    for (const { offset } of records) if (offset === 1) break
   },
   'an iterator that is dropped': (records) => records[Symbol.iterator]().next()
 }

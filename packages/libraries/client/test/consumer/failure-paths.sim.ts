@@ -347,7 +347,10 @@ scenario('a stream that was left does not go back to its record in a topic that 
   const consumer = scene.consumer()
   consumer.assign([FIRST])
   await assert.rejects(async () => {
-    for await (const { offset } of consumer.stream()) if (offset === 3) fail()
+    for await (const record of consumer.stream()) {
+      if (record.offset === 3) fail()
+      record.ack()
+    }
   }, /a bug/)
   await recreateTopic(scene, 8)
 

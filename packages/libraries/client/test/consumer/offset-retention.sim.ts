@@ -258,7 +258,12 @@ type Handle = (record: TopicPartitionOffset) => Promise<void>
 const READERS: Record<string, (consumer: Consumer, handle: Handle) => Promise<unknown>> = {
   run: (consumer, handle) => consumer.run(undefined, handle),
   runBatch: (consumer, handle) => consumer.runBatch(undefined, (records) => handle(records[records.length - 1])),
-  stream: (consumer, handle) => Array.fromAsync(consumer.stream(), handle),
+  async stream(consumer, handle) {
+    for await (const record of consumer.stream()) {
+      await handle(record)
+      record.ack()
+    }
+  },
   async poll(consumer, handle) {
     for (;;) for (const record of await consumer.poll()) await handle(record)
   }

@@ -32,7 +32,10 @@ const READERS: Record<string, (consumer: Consumer, handle: Handle, signal: Abort
     }
   },
   async stream(consumer, handle, signal) {
-    for await (const record of consumer.stream('t', { signal })) await handle(record)
+    for await (const record of consumer.stream('t', { signal })) {
+      await handle(record)
+      record.ack()
+    }
   },
   async 'stream with ack'(consumer, handle, signal) {
     for await (const record of consumer.stream('t', { signal, ack: 'manual' })) {

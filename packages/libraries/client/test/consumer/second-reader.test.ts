@@ -15,7 +15,10 @@ const ignore = (): void => {}
 const WAYS_TO_READ = {
   run: (consumer: AnyConsumer, handle: Handler) => consumer.run<Buffer, Buffer>('a', handle),
   async loop(consumer: AnyConsumer, handle: Handler) {
-    for await (const record of consumer.stream<Buffer, Buffer>('a')) await handle(record)
+    for await (const record of consumer.stream<Buffer, Buffer>('a')) {
+      await handle(record)
+      record.ack()
+    }
   }
 }
 
@@ -111,12 +114,13 @@ test('a loop that another loop has replaced fails, and commits none of the recor
     await cluster.admin.createTopics([{ name: 'b', numPartitions: 1 }])
     await cluster.kafka.producer().send('b', { value: 'other' })
     const first = consumer.stream('a')[Symbol.asyncIterator]()
-    await first.next()
+    const handled = await first.next()
+    handled.value?.ack()
     await first.next()
 
     for await (const { topic } of consumer.stream('b')) {
       assert.equal(topic, 'b')
-      await assert.rejects(first.next(), { code: 'ILLEGAL_STATE' })
+      await assert.rejects(first.next(), { code: 'ILLEGAL_STATE', message: /Another poll/ })
       await first.return()
       assert.deepEqual(consumer.subscription(), ['b'])
       break
@@ -126,9 +130,10 @@ test('a loop that another loop has replaced fails, and commits none of the recor
 
 test('a poll is refused if it would commit the records that a loop has buffered', () =>
   withReader({}, async ({ consumer, committed }) => {
-    for await (const { offset } of consumer.stream()) {
+    for await (const record of consumer.stream()) {
       await assert.rejects(consumer.poll(0), { code: 'ILLEGAL_STATE' })
-      if (offset === 1) break
+      if (record.offset === 1) break
+      record.ack()
     }
     assert.equal(await committed(), 1)
   }))
@@ -158,11 +163,15 @@ for (const kind of ['run', 'loop']) {
   test(`a ${kind} continues at the first unfinished record of a dropped stream`, () =>
     withReader({}, async ({ cluster, consumer }) => {
       const dropped = consumer.stream()
-      await dropped.next()
+      const handled = await dropped.next()
+      handled.value?.ack()
       await dropped.next()
 
       const offsets: number[] = []
-      const handle = ({ offset }: ConsumerRecord): void => void offsets.push(offset)
+      const handle = (record: ConsumerRecord): void => {
+        offsets.push(record.offset)
+        record.ack()
+      }
       const reading = kind === 'run' ? consumer.run(undefined, handle) : Array.fromAsync(consumer.stream(), handle)
       await cluster.until(() => offsets.includes(4))
       await Promise.all([consumer.close(), reading])
@@ -196,12 +205,13 @@ for (const maxPollRecords of [1, 500])
     withReader({ ...MEMBER, consumer: { ...GROUP, maxPollRecords, maxPollIntervalMs: 1500 } }, async (reader) => {
       const { consumer, committed } = reader
       const offsets: number[] = []
-      for await (const { offset } of consumer.stream('a')) {
+      for await (const record of consumer.stream('a')) {
         consumer.pause(consumer.assignment())
         await pollNothing(consumer)
-        assert.equal(await committed(), offset)
+        assert.equal(await committed(), record.offset)
         consumer.resume(consumer.assignment())
-        if (offsets.push(offset) === 5) break
+        if (offsets.push(record.offset) === 5) break
+        record.ack()
       }
       assert.deepEqual([offsets, reader.machine.warnings], [[0, 1, 2, 3, 4], []])
     }))
@@ -227,12 +237,16 @@ test('a poll in a loop body does not overtake the buffered records of an unpause
     await application.cluster.sleep(500)
     for await (const record of stream) {
       if (values.push(String(record.value)) === 8) break
-      if (values.length > 1) continue
+      if (values.length > 1) {
+        record.ack()
+        continue
+      }
       for (const partition of [FIRST, SECOND]) await application.fill(partition, 1, 'z')
       consumer.pause([record])
       await pollNothing(consumer)
       consumer.resume([record])
       await pollNothing(consumer)
+      record.ack()
     }
     assert.deepEqual(values, ['x0', 'x1', 'x2', 'y0', 'y1', 'y2', 'z0', 'z0'])
   }))
@@ -240,13 +254,14 @@ test('a poll in a loop body does not overtake the buffered records of an unpause
 test('a seek between the polls of a loop body drops the buffered records', () =>
   withReader({}, async ({ consumer }) => {
     const offsets: number[] = []
-    for await (const { offset } of consumer.stream()) {
+    for await (const record of consumer.stream()) {
       consumer.pause([FIRST])
       await pollNothing(consumer, 1)
-      if (offset === 0) consumer.seek(FIRST, 3)
+      if (record.offset === 0) consumer.seek(FIRST, 3)
       await pollNothing(consumer, 1)
       consumer.resume([FIRST])
-      if (offsets.push(offset) === 3) break
+      if (offsets.push(record.offset) === 3) break
+      record.ack()
     }
     assert.deepEqual(offsets, [0, 3, 4])
   }))
@@ -260,7 +275,7 @@ for (const groupProtocol of ['consumer', 'classic'] as const)
       let running: Promise<void> | undefined
       let isWorking = false
       const listener = { onAssigned: () => void (isWorking && slow.pause(slow.assignment())) }
-      const looping = Array.fromAsync(slow.stream('a', { listener }), async ({ value }) => {
+      const looping = Array.fromAsync(slow.stream('a', { listener }), async (record) => {
         isWorking = true
         slow.pause(slow.assignment())
         running ??= other.run('a', (record) => void values.add(String(record.value)))
@@ -268,7 +283,8 @@ for (const groupProtocol of ['consumer', 'classic'] as const)
         assert.deepEqual([slow.assignment().length, other.assignment().length], [1, 1])
         isWorking = false
         slow.resume(slow.assignment())
-        values.add(String(value))
+        values.add(String(record.value))
+        record.ack()
       })
       await Promise.race([looping, cluster.until(() => values.size === 6 && !isWorking)])
       await Promise.all([slow.close(), other.close(), looping, running])
@@ -293,8 +309,8 @@ test('a listener that commits during the poll of a loop body omits the record th
 
 test('a poll in one loop body does not make a later body commit its own record', () =>
   withReader({}, async ({ consumer, committed }) => {
-    for await (const { offset } of consumer.stream()) {
-      if (offset === 1) {
+    for await (const record of consumer.stream()) {
+      if (record.offset === 1) {
         await consumer.commitSync()
         assert.equal(await committed(), 1)
         break
@@ -302,5 +318,6 @@ test('a poll in one loop body does not make a later body commit its own record',
       consumer.pause([FIRST])
       await pollNothing(consumer, 1)
       consumer.resume([FIRST])
+      record.ack()
     }
   }))

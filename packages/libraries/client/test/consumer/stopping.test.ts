@@ -19,7 +19,10 @@ type Handler = (record: ConsumerRecord) => Promise<void>
 const WAYS_TO_READ = {
   run: ({ consumer }: Reader, handle: Handler) => consumer.run('a', handle),
   async loop({ consumer }: Reader, handle: Handler) {
-    for await (const record of consumer.stream('a')) await handle(record)
+    for await (const record of consumer.stream('a')) {
+      await handle(record)
+      record.ack()
+    }
   }
 }
 

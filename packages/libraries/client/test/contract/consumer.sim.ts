@@ -25,7 +25,10 @@ async function read(scene: Scene, consumer: Consumer, way: keyof typeof KINDS, {
   }
   if (way === 'run') return consumer.run('t', handle, options)
   if (way === 'stream') {
-    for await (const record of consumer.stream('t', options)) await handle(record)
+    for await (const record of consumer.stream('t', options)) {
+      await handle(record)
+      record.ack()
+    }
     return
   }
   consumer.subscribe('t', options.listener)
@@ -151,7 +154,7 @@ for (const groupProtocol of ['consumer', 'classic'] as const) {
       const consumer = scene.consumer()
       if (to === undefined) consumer.subscribe('t')
       const stream = consumer.stream(to)
-      for (const _ of ALL) await stream.next()
+      for (const _ of ALL) (await stream.next()).value?.ack()
       const pending = stream.next()
       await stream.return()
       await scene.application.fill(FIRST, 1)
@@ -314,7 +317,7 @@ scenario('a forgotten ack() is reported until it is made', async (scene) => {
 })
 
 scenario('overlapping next() calls get the buffered records in order', async (scene) => {
-  await using stream = scene.consumer().stream('t')
+  await using stream = scene.consumer().stream('t', { ack: 'manual' })
   await stream.next()
   await scene.cluster.sleep(1000)
   const results = await Promise.all([stream.next(), stream.next(), stream.next()])

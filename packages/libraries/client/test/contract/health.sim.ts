@@ -109,7 +109,10 @@ for (const groupProtocol of ['classic', 'consumer'] as const) {
 scenario('an application whose topic has become quiet has no unfinished work', async (scene) => {
   const { kafka, cluster, seen } = scene
   const loop = async (): Promise<void> => {
-    for await (const { offset } of scene.consumer({ groupId: 'loop' }).stream('t')) seen.push(offset)
+    for await (const record of scene.consumer({ groupId: 'loop' }).stream('t')) {
+      seen.push(record.offset)
+      record.ack()
+    }
   }
   const transact = async (): Promise<void> => {
     const consumer = scene.consumer({ enableAutoCommit: false, isolationLevel: 'read_committed' })

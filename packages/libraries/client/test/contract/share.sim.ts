@@ -31,7 +31,10 @@ const callbacks: Record<string, (consumer: ShareConsumer, act: () => Promise<voi
   handler: (consumer, act) => consumer.run('a', act),
   'onError callback': (consumer, act) => consumer.run('a', fail, { onError: () => act().then(() => 'accept') }),
   async 'loop body'(consumer, act) {
-    for await (const _ of consumer.stream('a')) await act()
+    for await (const record of consumer.stream('a')) {
+      await act()
+      record.ack()
+    }
   },
   async 'unacknowledged record'(consumer, act) {
     for await (const record of consumer.stream('a', { ack: 'manual' })) {
@@ -103,7 +106,8 @@ scenario('a slow loop gets through a backlog that outlasts its locks, without a 
 scenario('closing a stream settles its pending read, and takes no later record', async (application) => {
   const consumer = await join(application, 1)
   const stream = consumer.stream()
-  await stream.next()
+  const first = await stream.next()
+  first.value?.ack()
   const pending = stream.next()
   await application.cluster.sleep(1000)
   assert.ok(await Promise.race([stream.return(), application.cluster.sleep(10_000)]))

@@ -402,7 +402,10 @@ describe('handler failures that commit anyway', () => {
       await send(10, 0)
       const reader = consumer({ autoCommitIntervalMs: 10 })
       const loop = async (): Promise<void> => {
-        for await (const record of reader.stream(orders)) failAt5(record)
+        for await (const record of reader.stream(orders)) {
+          failAt5(record)
+          record.ack()
+        }
       }
       await assert.rejects(done(loop()), /this handler fails/)
       await done(reader.close())
@@ -458,7 +461,7 @@ describe('pause and resume', () => {
     play(async ({ consumer, send, done, sim }) => {
       await send(20, 0)
       const reader = consumer()
-      const stream = reader.stream(orders)
+      const stream = reader.stream(orders, { ack: 'auto' })
       const offsetOf = async (): Promise<number | undefined> => (await done(stream.next())).value?.offset
       assert.deepEqual([await offsetOf(), await offsetOf()], [0, 1])
       reader.pause(partitions.slice(0, 1))
@@ -590,11 +593,10 @@ describe('a clean close', () => {
       ] as const) {
         const reader = consumer()
         let seen = 0
-        for await (const record of streamed(reader.stream(orders), done))
-          if (++seen === 4) {
-            if (acks) record.ack()
-            break
-          }
+        for await (const record of streamed(reader.stream(orders), done)) {
+          if (++seen < 4 || acks) record.ack()
+          if (seen === 4) break
+        }
         assert.equal((await committed())[0], expected)
         await done(reader.close())
       }

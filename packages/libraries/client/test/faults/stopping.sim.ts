@@ -29,7 +29,7 @@ const readers: Readonly<Record<string, Service>> = {
     ),
   async 'a loop that has never joined'(kafka, outage) {
     await outage()
-    for await (const _ of kafka.consumer(member).stream('t'));
+    for await (const record of kafka.consumer(member).stream('t')) record.ack()
   }
 }
 

@@ -119,14 +119,14 @@ export const PROGRAMS: Record<Style, (process: Process, concurrency?: number) =>
   async stream(process) {
     const { kafka, random, signal, model, node } = process
     const { world } = node
-    const ack = random.pick(['auto', 'manual'] as const)
+    const ack = random.pick(['auto', 'manual', undefined] as const)
 
     try {
       for await (const record of kafka.shareConsumer({ groupId: GROUP }).stream(JOBS, { signal, ack })) {
         // A loop has no retries, so it waits for its database.
         const waitMs = Math.max(0, model.databaseBackAtMs - world.clock.now())
         await handle(process, record.value, signal, false, waitMs)
-        if (ack === 'manual') record.ack()
+        if (ack !== 'auto') record.ack()
       }
     } catch (error) {
       if (error !== signal.reason) throw error

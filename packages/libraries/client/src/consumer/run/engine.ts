@@ -30,6 +30,7 @@ export interface ConsumerEngine<K, V> {
   readonly world: World
   readonly maxPollRecords: number
   readonly groupId: string
+  readonly commitsAutomatically: boolean
   readonly slot: ReaderSlot
   take(options: TakeOptions): Promise<{ records: ConsumerRecord<K, V>[]; taken: RecordRange[] }>
   /** Called before partitions are revoked. */

@@ -1,6 +1,6 @@
 // Implements `stream`. Records are delivered one at a time on demand, so a slow reader applies backpressure to
-// fetching. A record is finished by `ack()`, or, unless `ack` is 'manual', when the next record is requested. Exiting
-// the loop with `break` or an error leaves the last record unfinished unless it was acknowledged, and then commits the
+// fetching. A record is finished by `ack()` or a commit, and ack-mode.ts decides what a request for the next record means
+// for an unfinished one. Exiting the loop with `break` or an error leaves an unfinished record as it is, and commits the
 // finished records. A slow reader also polls between buffered records, so that it commits and stays in its group.
 import { Readable } from 'node:stream'
 import { ReadableStream } from 'node:stream/web'
@@ -12,6 +12,7 @@ import type { PartitionState } from '../fetch/partition-state.ts'
 import { busyError, type Reader } from '../reader-slot.ts'
 import type { ConsumerRecord } from '../record.ts'
 import type { RebalanceListener } from '../types.ts'
+import { type AckMode, reportMissingAck, resolveAckMode } from './ack-mode.ts'
 import type { ConsumerEngine } from './engine.ts'
 import { PollPace } from './poll-pace.ts'
 
@@ -19,8 +20,9 @@ export interface StreamOptions {
   /** Aborting this signal stops the loop without an error. */
   readonly signal?: AbortSignal
   /**
-   * With `manual`, only `record.ack()` marks a record as finished. Node and web streams require it, because they read
-   * ahead.
+   * By default, a stream with auto-commit throws if you request the next record before `record.ack()`. With `manual`,
+   * you can read ahead and acknowledge later, as Node and web streams require. With `auto`, the request itself finishes
+   * the previous record, so code that reads ahead can lose records.
    */
   readonly ack?: 'auto' | 'manual'
   /** Rebalance callbacks, as for `run`. */
@@ -34,7 +36,6 @@ interface Pulled<K, V> {
 }
 
 const POLL_MS = 60_000
-const STREAM_WRAPPER = /node:internal\/(streams\/from|webstreams\/)/
 
 export function requireTopicsFirst(to: object | string | undefined): void {
   const isOptions =
@@ -43,39 +44,12 @@ export function requireTopicsFirst(to: object | string | undefined): void {
     throw invalidConfig('stream() takes its topics first. To pass only options, call stream(undefined, options)')
 }
 
-/**
- * Node's `pipeline`, `compose` and `Duplex.from` read the property `pipe` of their source, to tell streams from
- * iterables. `Readable.from` and `ReadableStream.from` use it just as a loop does, so only the call stack shows them.
- */
-export function refusePipelines(source: AsyncIterable<unknown>, { ack }: Pick<StreamOptions, 'ack'>): void {
-  if (ack === 'manual') return
-
-  const iterate = source[Symbol.asyncIterator]
-  const iterateUnlessWrapped = (): AsyncIterator<unknown> => {
-    const trace = { stack: '' }
-    Error.captureStackTrace(trace, iterateUnlessWrapped)
-    // Foreign text: the names of Node's modules.
-    if (STREAM_WRAPPER.test(String(trace.stack).split('\n')[1] ?? '')) rejectReadAhead()
-    return iterate.call(source)
-  }
-  Object.defineProperties(source, {
-    pipe: { get: rejectReadAhead },
-    [Symbol.asyncIterator]: { value: iterateUnlessWrapped, writable: true, configurable: true }
-  })
-}
-
-function rejectReadAhead(): never {
-  throw invalidConfig(
-    "Pipelines read ahead: create the stream with { ack: 'manual' } and call record.ack() when a record is finished"
-  )
-}
-
 export class RecordStream<K = Buffer, V = Buffer>
   implements AsyncIterableIterator<ConsumerRecord<K, V>>, AsyncDisposable
 {
   readonly #engine: ConsumerEngine<K, V>
   readonly #signal: AbortSignal | undefined
-  readonly #isManual: boolean
+  readonly #ackMode: AckMode
   readonly #ownsSubscription: boolean
   /** Records from the fetcher that are not delivered yet. */
   #pulled: Pulled<K, V>[] = []
@@ -107,18 +81,16 @@ export class RecordStream<K = Buffer, V = Buffer>
     admitPoll: (hasPaused) => this.#admitPoll(hasPaused),
     finishPolledRecord: () => {
       // A rebalance listener commits during the poll, while the body is still working.
-      if (this.#isBodyPolling && !this.#engine.slot.isBusy) this.#finishRecord(this.#current)
+      if (this.#isBodyPolling && !this.#engine.slot.isBusy && this.#ackMode !== 'manual') this.#finishCurrent()
     }
   }
 
   constructor(engine: ConsumerEngine<K, V>, options: StreamOptions, ownsSubscription: boolean) {
     this.#engine = engine
     this.#signal = options.signal
-    this.#isManual = options.ack === 'manual'
+    this.#ackMode = resolveAckMode(options.ack, engine)
     this.#ownsSubscription = ownsSubscription
     this.#pace = new PollPace(engine.world)
-    // Without a group, nothing is committed, so reading ahead loses nothing.
-    if (engine.groupId !== '') refusePipelines(this, options)
     this.#setDrain()
   }
 
@@ -129,7 +101,13 @@ export class RecordStream<K = Buffer, V = Buffer>
   next(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
     // Overlapping calls receive the buffered records in order.
     if (this.#sharedPull !== undefined) return this.#sharedPull.then(() => this.next())
-    this.#finishCurrent()
+
+    // This precedes the check for a stop, which would otherwise end the loop silently and repeat its last record.
+    if (this.#ackMode === 'required' && this.#current !== undefined && this.#lacksAck(this.#current))
+      return this.#fail(reportMissingAck(this.#engine.world, this.#current.record))
+    if (this.#ackMode === 'auto') this.#finishCurrent()
+    this.#current = undefined
+    this.#isBodyPolling = false
     this.#onReaderReturned?.()
     if (this.#isOver) return this.return()
 
@@ -180,7 +158,10 @@ export class RecordStream<K = Buffer, V = Buffer>
   }
 
   #requireManual(): void {
-    if (!this.#isManual) rejectReadAhead()
+    if (this.#ackMode === 'manual') return
+    throw invalidConfig(
+      "Pipelines read ahead: create the stream with { ack: 'manual' } and call record.ack() when a record is finished"
+    )
   }
 
   get #isOver(): boolean {
@@ -236,9 +217,9 @@ export class RecordStream<K = Buffer, V = Buffer>
       const pulled = this.#shift()
       if (pulled !== undefined) return this.#deliver(pulled)
 
-      // Several readers need `ack: 'manual'`. Otherwise one reader's `next` would finish the record of another.
+      // With `auto`, a second reader is refused, because its `next` would finish the record of the first.
       const pull = this.#pull(this.#engine.maxPollRecords)
-      await (this.#isManual ? this.#share(pull) : pull)
+      await (this.#ackMode === 'auto' ? pull : this.#share(pull))
     }
     return this.return()
   }
@@ -264,10 +245,14 @@ export class RecordStream<K = Buffer, V = Buffer>
       this.#pace.onPoll()
     } catch (error) {
       if (this.#signal?.aborted || this.#stop.signal.aborted) return
-      // Closes the stream, because a loop does not close an iterator that throws.
-      await this.#end().catch(() => {})
-      throw error
+      await this.#fail(error)
     }
+  }
+
+  /** Closes the stream first, because a loop does not close an iterator that throws. */
+  async #fail(error: unknown): Promise<never> {
+    await this.#end().catch(() => {})
+    throw error
   }
 
   async #read(max: number): Promise<void> {
@@ -306,7 +291,7 @@ export class RecordStream<K = Buffer, V = Buffer>
       yield { kind: 'loop body', topic, partition, offset, attempt: current.version }
     }
     // Without a group, nothing is committed, so a reader has no reason to acknowledge records.
-    if (!this.#isManual || this.#engine.groupId === '') return
+    if (this.#ackMode !== 'manual' || this.#engine.groupId === '') return
 
     const waiting = Map.groupBy([...this.#undelivered, ...(current ? [current] : [])], ({ state }) => state)
     for (const state of this.#seen) {
@@ -343,22 +328,21 @@ export class RecordStream<K = Buffer, V = Buffer>
     this.#engine.closing.onLoopRecord('acknowledged')
   }
 
-  #finishCurrent(): void {
-    this.#finishRecord(this.#current)
-    this.#current = undefined
-    this.#isBodyPolling = false
+  /** A record needs no `ack()` after a commit of its offset, a seek, or the loss of its partition. */
+  #lacksAck(pulled: Pulled<K, V>): boolean {
+    if (this.#isCurrentAcknowledged || !isTracked(pulled)) return false
+    return (pulled.state.unfinished.first ?? Infinity) <= pulled.record.offset
   }
 
-  #finishRecord(pulled: Pulled<K, V> | undefined): void {
-    if (pulled === undefined || this.#isManual) return
-    const { state, version, record } = pulled
-    if (!state.isGone && state.version === version) state.unfinished.finish(record.offset)
+  #finishCurrent(): void {
+    const current = this.#current
+    if (current !== undefined && isTracked(current)) current.state.unfinished.finish(current.record.offset)
   }
 
   /**
-   * Drops undelivered records, so that other members read them. During a rebalance, the reader is inside `next`, so its
-   * last record is finished, or inside a poll of the loop body, which cannot end before the rebalance. During `close`,
-   * the reader may still be handling a record, which is finished when the reader returns.
+   * Drops undelivered records, so that other members read them. During a rebalance, the reader is inside `next`, and has
+   * no current record, or inside a poll of the loop body, which cannot end before the rebalance. During `close`, the
+   * reader may still be handling a record, so the commit waits for the reader to return.
    */
   async #drain(states: readonly PartitionState[], limitMs: number): Promise<void> {
     const gone = new Set(states)
@@ -417,8 +401,13 @@ export class RecordStream<K = Buffer, V = Buffer>
   }
 }
 
-function isCurrent({ state, version }: Pulled<unknown, unknown>): boolean {
-  return !state.isGone && !state.isLeaving && state.version === version
+/** True while finishing the record can still change what is committed. */
+function isTracked({ state, version }: Pulled<unknown, unknown>): boolean {
+  return !state.isGone && state.version === version
+}
+
+function isCurrent(pulled: Pulled<unknown, unknown>): boolean {
+  return isTracked(pulled) && !pulled.state.isLeaving
 }
 
 /** Keeps the topic id, which later shows whether the topic has been recreated. */

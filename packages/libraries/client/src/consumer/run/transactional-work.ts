@@ -15,7 +15,7 @@ import { RenewalTimer } from '../group/renewal-timer.ts'
 import type { PollOptions, TopicPartitionOffset } from '../types.ts'
 
 export interface ConsumeTransaction<K, V> extends Pick<Transaction, 'send' | 'sendBatch'> {
-  /** The transaction commits all of these records. Leaving a loop over them early aborts it. */
+  /** The transaction commits all of these records. Leaving a loop before its last record aborts it. */
   readonly records: ConsumerRecords<K, V>
 }
 

@@ -1,14 +1,23 @@
 // The runner of `stream`: the body of the program's loop is the worker's one handler.
+import type { World } from '@odradek/world'
 import { copyRecord } from '../../consumer/record.ts'
+import { type AckMode, reportMissingAck } from '../../consumer/run/ack-mode.ts'
 import { illegalState } from '../../errors.ts'
 import type { Work } from '../../health/work-tracker.ts'
 import type { AnyRecord } from '../share-partition.ts'
 import type { Delivery } from './delivery.ts'
+import { hasHandler } from './job.ts'
 import { type JobRunner, type Outcome, toWork } from './runner.ts'
 
 interface Handoff {
   readonly delivery: Delivery
   readonly settle: (outcome: Outcome) => void
+}
+
+interface StreamRunnerOptions {
+  readonly world: World
+  readonly ackMode: AckMode
+  readonly unacknowledgedMax: number
 }
 
 function isUnacknowledged({ job }: Delivery): boolean {
@@ -18,7 +27,8 @@ function isUnacknowledged({ job }: Delivery): boolean {
 export class StreamRunner implements JobRunner {
   readonly concurrency = 1
   readonly canDrain = false
-  readonly #isManual: boolean
+  readonly #world: World
+  readonly #ackMode: AckMode
   readonly #unacknowledgedMax: number
   /** Jobs that a manual loop has passed. Some may be acknowledged by now. */
   #passed: Delivery[] = []
@@ -29,8 +39,9 @@ export class StreamRunner implements JobRunner {
   #onChange: (() => void) | undefined
   #isStopped = false
 
-  constructor({ isManual, unacknowledgedMax }: { isManual: boolean; unacknowledgedMax: number }) {
-    this.#isManual = isManual
+  constructor({ world, ackMode, unacknowledgedMax }: StreamRunnerOptions) {
+    this.#world = world
+    this.#ackMode = ackMode
     this.#unacknowledgedMax = unacknowledgedMax
   }
 
@@ -45,9 +56,14 @@ export class StreamRunner implements JobRunner {
 
   /** Ends the current job, and waits for the next. Undefined after the stop. */
   async next(): Promise<AnyRecord | undefined> {
-    if (this.#isManual && !this.#isStopped) this.#requireAcknowledgements()
-    this.#current?.settle(this.#isManual ? 'keep' : 'accept')
+    if (this.#ackMode === 'manual' && !this.#isStopped) this.#requireAcknowledgements()
+    const previous = this.#current
+    previous?.settle(this.#ackMode === 'auto' ? 'accept' : 'keep')
     this.#current = undefined
+
+    // The job is kept instead of abandoned: a missing `ack()` is not its fault, and must not use up its deliveries.
+    if (this.#ackMode === 'required' && previous !== undefined && hasHandler(previous.delivery.job))
+      throw reportMissingAck(this.#world, previous.delivery.record)
 
     if (this.#offered === undefined && !this.#isStopped) {
       await new Promise<void>((resolve) => {

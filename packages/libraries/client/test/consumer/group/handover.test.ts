@@ -253,7 +253,7 @@ for (const isRefused of [false, true])
     const { brokers, consumer, deliver, commits } = await assigned(t)
     if (isRefused) brokers.handlers.OffsetCommit = () => FORBIDDEN
     await deliver(batch(0, 'kkk'))
-    const stream = consumer.stream()
+    const stream = consumer.stream(undefined, { ack: 'auto' })
     await stream.next()
     await stream.next()
     const ended = watch(stream.return())
@@ -267,7 +267,7 @@ for (const isRefused of [false, true])
 test('a stream keeps the records of a paused partition, and drops them after a seek', async (t) => {
   const { brokers, consumer, deliver } = await assigned(t, {}, [A0, A1])
   await deliver(batch(0, 'kkk'), batch(5, 'kk'))
-  const stream = consumer.stream()
+  const stream = consumer.stream(undefined, { ack: 'auto' })
   await stream.next()
   consumer.pause([A0])
   assert.equal((await stream.next()).value?.offset, 5)
@@ -287,7 +287,7 @@ test('a stream that fails commits before it throws its first error', async (t) =
   const { brokers, consumer, deliver, commits } = await assigned(t)
   delete brokers.handlers.OffsetCommit
   await deliver(batch(0))
-  const stream = consumer.stream()
+  const stream = consumer.stream(undefined, { ack: 'auto' })
   for (const method of ['toReadable', 'toReadableStream'] as const)
     assert.throws(() => stream[method](), { code: 'INVALID_CONFIG' })
   await stream.next()
@@ -307,7 +307,7 @@ for (const [call, commit] of [
   test(`close waits for a loop that then calls ${call ?? 'nothing'}, and commits ${commit}`, async (t) => {
     const { brokers, consumer, deliver, commits } = await assigned(t)
     await deliver(batch(0, 'kk'))
-    const stream = consumer.stream()
+    const stream = consumer.stream(undefined, { ack: 'auto' })
     await stream.next()
     await brokers.advance(0)
     const closed = watch(consumer.close())
@@ -478,7 +478,7 @@ test('after a run, a commit covers the records of a poll again', async (t) => {
 test('a stream commits only finished records, and delivers none of a partition that was removed', async (t) => {
   const { consumer, deliver } = await assigned(t, {}, [A0, A1])
   await deliver(batch(0, 'kk'), batch(5, 'kk'))
-  const stream = consumer.stream()
+  const stream = consumer.stream(undefined, { ack: 'auto' })
   await stream.next()
   consumer.assign([A1])
   assert.equal((await stream.next()).value?.offset, 5)
@@ -488,7 +488,7 @@ test('a stream commits only finished records, and delivers none of a partition t
 test('a stream continues with one of two paused partitions, and at its end goes back in the other', async (t) => {
   const { brokers, consumer, deliver } = await assigned(t, {}, [A0, A1])
   await deliver(batch(0, 'kk'), batch(5, 'kk'))
-  const stream = consumer.stream()
+  const stream = consumer.stream(undefined, { ack: 'auto' })
   await stream.next()
   consumer.pause([A0, A1])
   const next = watch(stream.next())

@@ -30,7 +30,10 @@ const readers: Record<string, (consumer: Consumer, handle: Handle) => Promise<vo
   run: (consumer, handle) => consumer.run('a', handle),
   runBatch: (consumer, handle) => consumer.runBatch('a', ([record]) => handle(record)),
   async stream(consumer, handle) {
-    for await (const record of consumer.stream('a')) await handle(record)
+    for await (const record of consumer.stream('a')) {
+      await handle(record)
+      record.ack()
+    }
   },
   async poll(consumer, handle) {
     consumer.subscribe('a')

@@ -77,7 +77,10 @@ const readers: Record<string, { read(consumer: Consumer, handle: Handle): Promis
   },
   stream: {
     async read(consumer, handle) {
-      for await (const record of consumer.stream('a')) handle(record)
+      for await (const record of consumer.stream('a')) {
+        handle(record)
+        record.ack()
+      }
     },
     turnMax: 6
   },
@@ -236,10 +239,11 @@ scenario('a close during the yield of a stream waits for the rebalance listener'
   }
 
   const closed = Promise.withResolvers<void>()
-  for await (const { offset } of consumer.stream('a', { listener: { onRevoked } })) {
+  for await (const record of consumer.stream('a', { listener: { onRevoked } })) {
     // The fifth record spends the budget, and the callback runs once the loop has yielded.
-    if (offset === 4) void Promise.resolve().then(() => closed.resolve(consumer.close()))
+    if (record.offset === 4) void Promise.resolve().then(() => closed.resolve(consumer.close()))
     host.compute()
+    record.ack()
   }
   await closed.promise
   assert.ok(isSaved)

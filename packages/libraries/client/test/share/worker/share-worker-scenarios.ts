@@ -478,9 +478,10 @@ export const scenarios: Readonly<Record<string, (place: Workplace) => Promise<vo
 
     for (let life = 0; life < 7; life++) {
       let left = 4
-      for await (const { value } of consumer.stream(place.jobs)) {
+      for await (const record of consumer.stream(place.jobs)) {
         if (left-- === 0) break
-        place.done.push(String(value))
+        place.done.push(String(record.value))
+        record.ack()
       }
     }
 
