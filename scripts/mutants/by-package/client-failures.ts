@@ -23,6 +23,21 @@ export const clientFailuresMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'ranges: a stalled read counts as complete',
+    breaks: 'a read that cannot finish is never reported as empty',
+    file: 'packages/libraries/client/src/consumer/read-ranges.ts',
+    edits: [
+      [
+        'if (start < end) unread.push',
+        'if (start < end && consumer.currentLag({ topic, partition }) !== 0) unread.push'
+      ]
+    ],
+    killedBy: {
+      file: 'packages/libraries/client/test/consumer/read-ranges.sim.ts',
+      title: 'a read waits for an open transaction'
+    }
+  },
+  {
     name: 'replay: an unreadable replay topic counts as empty',
     breaks: 'a replay reports its repeats',
     file: 'packages/libraries/client/src/failures/earlier-copies.ts',

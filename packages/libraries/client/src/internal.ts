@@ -32,6 +32,7 @@ export { WATCH_RESET } from './consumer/fetch/reset-warnings.ts'
 export { RENEW_OFFSETS } from './consumer/group/commits.ts'
 export { HAS_LOST_PARTITIONS } from './consumer/group/membership.ts'
 export { RenewalTimer } from './consumer/group/renewal-timer.ts'
+export { ReadDeadline, type ReadRange, readRanges } from './consumer/read-ranges.ts'
 export { copyRecord, decodeValue } from './consumer/record.ts'
 export {
   type Coverage,

@@ -261,7 +261,7 @@ export class Kafka implements AsyncDisposable {
     await using admin = this.admin()
     const sender = this.#deadLetters()
     const warn = (message: string) => this.#world.logger.log('WARN', 'odradek.client.Consumer', message)
-    const clients = { admin, send: sender.send, openConsumer: this.consumer.bind(this), world: this.#world, warn }
+    const clients = { admin, send: sender.send, openConsumer: this.consumer.bind(this), warn }
     return await replayDeadLetters(clients, toTopicName(topic), options).finally(() => sender.close(0))
   }
 

@@ -4,7 +4,7 @@
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, KafkaError } from '@odradek/client'
-import { RetriableError } from '@odradek/connect'
+import { readRanges } from '@odradek/client/internal'
 import { AvroInput } from '@odradek/schema-registry/avro-model'
 import { type Range, type Source, TableOffsets } from './offsets.ts'
 import { loadTable, type SinkEnvironment } from './sink-environment.ts'
@@ -70,7 +70,7 @@ export async function adoptAnnouncedFiles(environment: SinkEnvironment): Promise
 
 /** Reads from the end of the coordinator's last commit. */
 async function* readControlTopic(environment: SinkEnvironment): AsyncGenerator<ConsumerRecord> {
-  const { world, settings, context } = environment
+  const { settings, context } = environment
   const { signal } = context
   const { 'iceberg.control.topic': topic } = settings
   const client = { 'group.id': `${groupId(environment)}-coord` }
@@ -84,15 +84,9 @@ async function* readControlTopic(environment: SinkEnvironment): AsyncGenerator<C
   const ends = await uncommitted.endOffsets(partitions, { signal })
   await using consumer = context.createConsumer?.({ ...client, 'isolation.level': 'read_committed' }) ?? uncommitted
   for (const partition of partitions) {
-    consumer.assign([partition])
-    let readMs = world.clock.monotonicMs()
-    while ((await consumer.position(partition, { signal })) < (ends.get(topicPartitionKey(partition)) ?? 0)) {
-      const records = (await consumer.poll({ timeoutMs: 200, signal })).toArray()
-      if (records.length > 0) readMs = world.clock.monotonicMs()
-      if (world.clock.monotonicMs() - readMs > STALL_MS_MAX)
-        throw new RetriableError(`${topic} cannot be read to its end yet`)
-      yield* records
-    }
+    const range = { ...partition, end: ends.get(topicPartitionKey(partition)) ?? 0 }
+    const options = { signal, timeoutMs: STALL_MS_MAX, includesLater: true }
+    for await (const records of readRanges(consumer, [range], options)) yield* records
   }
 }
 

@@ -178,7 +178,7 @@ export class Groups {
     this.#world = world
     this.#pair = pair
     this.#log = log
-    this.#syncCheck = new SyncCheck(world, pair)
+    this.#syncCheck = new SyncCheck(pair)
     this.#isCopied = pair.topicFilter()
     this.#source = pair.admin(pair.sourceKafka)
     this.#target = pair.admin(pair.targetKafka)
@@ -344,7 +344,7 @@ export class Groups {
     const sourceStarts = await readOffsets(this.#source, copied, 'earliest')
     const sourceEnds = await readOffsets(this.#source, copied, 'latest')
     const copyStarts = await readOffsets(this.#target, copied.map(toCopy), 'earliest')
-    this.#reader ??= new LogReader(this.#world, this.#pair, this.#pair.sourceKafka)
+    this.#reader ??= new LogReader(this.#pair, this.#pair.sourceKafka)
 
     const checkpoints: Checkpoint[] = []
     for (const position of copied) {

@@ -3,12 +3,11 @@
 // reported as empty. A reader supports one read at a time.
 
 import { topicPartitionKey } from '@odradek/base'
-import { type Consumer, type ConsumerRecord, type Kafka, KafkaError, type TopicPartition } from '@odradek/client'
-import type { World } from '@odradek/world'
+import type { Consumer, ConsumerRecord, Kafka, TopicPartition } from '@odradek/client'
+import { readRanges } from '@odradek/client/internal'
 import { type ClusterPair, findPartitions } from './pair.ts'
 
-/** Short, because a poll that skips only transaction markers waits for its full timeout. */
-const POLL_MS = 10
+const FETCH_WAIT_MS = 10
 const STALL_MS = 15_000
 
 export interface LogRange extends TopicPartition {
@@ -26,20 +25,17 @@ export const isSameRecord = (a: ConsumerRecord, b: ConsumerRecord): boolean =>
   isSameBytes(a.rawKey, b.rawKey) && isSameBytes(a.rawValue, b.rawValue)
 
 export class LogReader {
-  readonly #clock: World['clock']
   readonly #consumer: Consumer
 
   /** The isolation level defaults to the flow's. Closing the pair closes the reader. */
   constructor(
-    { clock }: World,
     pair: Pick<ClusterPair, 'consumer'>,
     kafka: Kafka,
     isolationLevel?: 'read_committed' | 'read_uncommitted'
   ) {
-    this.#clock = clock
     this.#consumer = pair.consumer(kafka, {
       'auto.offset.reset': 'earliest',
-      'fetch.max.wait.ms': POLL_MS,
+      'fetch.max.wait.ms': FETCH_WAIT_MS,
       ...(isolationLevel !== undefined && { 'isolation.level': isolationLevel })
     })
   }
@@ -59,26 +55,9 @@ export class LogReader {
     return (await this.#consumer.endOffsets([partition], { timeoutMs: STALL_MS })).get(topicPartitionKey(partition))!
   }
 
-  async *read({ topic, partition, start, end }: LogRange): AsyncGenerator<ConsumerRecord> {
-    if (start >= end) return
-    this.#consumer.assign([{ topic, partition }])
-    this.#consumer.seek({ topic, partition }, start)
-
+  async *read(range: LogRange): AsyncGenerator<ConsumerRecord> {
     try {
-      let progressMs = this.#clock.monotonicMs()
-      for (let position = start; position < end; ) {
-        for (const record of await this.#consumer.poll({ timeoutMs: POLL_MS })) {
-          if (record.offset < end) yield record
-        }
-
-        const next = await this.#consumer.position({ topic, partition })
-        if (next > position) progressMs = this.#clock.monotonicMs()
-        position = next
-        if (this.#clock.monotonicMs() - progressMs > STALL_MS) {
-          const message = `Timed out reading ${topic}-${partition} at offset ${position}`
-          throw new KafkaError(-1, { code: 'REQUEST_TIMED_OUT', message, retriable: true })
-        }
-      }
+      for await (const records of readRanges(this.#consumer, [range], { timeoutMs: STALL_MS })) yield* records
     } finally {
       this.#consumer.assign([])
     }

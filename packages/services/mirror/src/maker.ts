@@ -457,9 +457,9 @@ async function rejectIfReversed(world: World, source: string, settings: Settings
     const keepsNames = pair.copyName('topic') === 'topic'
     if (!keepsNames) return
 
-    const reader = new LogReader(world, pair, pair.targetKafka, 'read_committed')
+    const reader = new LogReader(pair, pair.targetKafka, 'read_committed')
     const { offsets } = await readWorkerState(pair, workerSettings(source, settings), reader)
-    const reversed = await findNewlyReversedTopics(world, pair, offsets)
+    const reversed = await findNewlyReversedTopics(pair, offsets)
     if (reversed.length === 0) return
 
     const problem = `${flow} would append copies to their originals in ${reversed.join(', ')}`

@@ -12,6 +12,7 @@ import {
   type Producer,
   type TopicPartition
 } from '@odradek/client'
+import { readRanges } from '@odradek/client/internal'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import { ConfigError, flag, list, oneOf, required, type Settings, wholePattern } from '@odradek/connect'
 import { countMachines } from '@odradek/placement'
@@ -127,11 +128,11 @@ export class ClusterPair {
       consumer.assign(topicPartitions)
       consumer.seekToBeginning(topicPartitions)
       const ends = await consumer.endOffsets(topicPartitions)
-      for (const topicPartition of topicPartitions) {
-        while ((await consumer.position(topicPartition)) < (ends.get(topicPartitionKey(topicPartition)) ?? 0)) {
-          for (const record of await consumer.poll({ timeoutMs: 200 })) onRecord(record)
-        }
+      const ranges = topicPartitions.map((each) => ({ ...each, end: ends.get(topicPartitionKey(each)) ?? 0 }))
+      for await (const records of readRanges(consumer, ranges, { includesLater: true })) {
+        for (const record of records) onRecord(record)
       }
+      consumer.resume(topicPartitions)
       return consumer
     } catch (error) {
       await consumer.close()

@@ -4,7 +4,6 @@
 // clusters does not.
 
 import { topicPartitionKey } from '@odradek/base'
-import type { World } from '@odradek/world'
 import { LogReader } from './log-reader.ts'
 import { type ClusterPair, resolveClientSettings } from './pair.ts'
 import { isOtherTopic, parseTopicId } from './topic-ids.ts'
@@ -21,26 +20,18 @@ export const reversalAdvice = (source: string): string =>
  * Returns the affected topics that this flow has not started to replicate. A position in a deleted topic does not
  * count.
  */
-export async function findNewlyReversedTopics(
-  world: World,
-  pair: ClusterPair,
-  own: readonly SourceOffset[]
-): Promise<string[]> {
+export async function findNewlyReversedTopics(pair: ClusterPair, own: readonly SourceOffset[]): Promise<string[]> {
   await using source = pair.admin(pair.sourceKafka)
   const topics = await source.listTopics(own.length > 0 ? { timeoutMs: RESTART_TIMEOUT_MS } : {})
   const current = own.filter(
     ({ topic, stored }) => !isOtherTopic(parseTopicId(stored.topicId), parseTopicId(topics.get(topic)?.topicId))
   )
   const started = new Set(current.map(({ topic }) => topic))
-  return (await findReversedTopics(world, pair, current)).filter((topic) => !started.has(topic))
+  return (await findReversedTopics(pair, current)).filter((topic) => !started.has(topic))
 }
 
 /** Returns the affected topics. `own` are the positions that this flow has stored. */
-export async function findReversedTopics(
-  world: World,
-  pair: ClusterPair,
-  own: readonly SourceOffset[]
-): Promise<string[]> {
+export async function findReversedTopics(pair: ClusterPair, own: readonly SourceOffset[]): Promise<string[]> {
   if (resolveClientSettings(pair.settings, 'source', 'consumer')['auto.offset.reset']?.trim() === 'latest') return []
 
   await using target = pair.admin(pair.targetKafka)
@@ -52,7 +43,7 @@ export async function findReversedTopics(
 
   await using source = pair.admin(pair.sourceKafka)
   const sourceTopics = await source.listTopics()
-  const reader = new LogReader(world, pair, pair.sourceKafka, 'read_committed')
+  const reader = new LogReader(pair, pair.sourceKafka, 'read_committed')
   const started = new Set(own.map(({ topic }) => topic))
 
   const isReversed = async ({ cluster, topic, partition, stored }: SourceOffset): Promise<boolean> => {

@@ -33,7 +33,7 @@ export async function statusOfFlow(world: World, settings: Settings, source?: st
   try {
     await collectStatus(world, pair, source ?? pair.source, status)
 
-    const committed = new LogReader(world, pair, pair.sourceKafka, 'read_committed')
+    const committed = new LogReader(pair, pair.sourceKafka, 'read_committed')
     const topics = status.topics.map(({ topic }) => topic)
     const uncopied = await findUncopiedJobs({ admin: pair.admin(pair.sourceKafka), committed }, topics)
     if (uncopied.length > 0) status.warnings = uncopied.map(({ message }) => message)
@@ -52,7 +52,7 @@ async function collectStatus(
   { topics, problems }: FlowStatus
 ): Promise<void> {
   const existing = await pair.admin(pair.targetKafka).listTopics()
-  const targetReader = new LogReader(world, pair, pair.targetKafka, 'read_committed')
+  const targetReader = new LogReader(pair, pair.targetKafka, 'read_committed')
   const { isRunning, failures, offsets, takeover } = await readWorkerState(
     pair,
     workerSettings(source, pair.settings),
@@ -70,7 +70,7 @@ async function collectStatus(
     problems.push(describeIncident(name, incident) + advice)
   }
 
-  const reader = new LogReader(world, pair, pair.sourceKafka)
+  const reader = new LogReader(pair, pair.sourceKafka)
   const logs = await reader.ranges(
     [...wanted.keys()].sort().flatMap((topic) => listPartitions(topic, wanted.get(topic)!))
   )

@@ -147,7 +147,7 @@ export class TopicRefresher {
     const { signal } = this.#stopping
     if (pair.task !== 0 || signal.aborted) return
     const admin = pair.admin(pair.sourceKafka)
-    const committed = new LogReader(this.#world, pair, pair.sourceKafka, 'read_committed')
+    const committed = new LogReader(pair, pair.sourceKafka, 'read_committed')
     const reported = new Set<unknown>()
 
     for (let refreshCount = 0; !signal.aborted; await sleep(this.#world, TICK_MS, signal)) {

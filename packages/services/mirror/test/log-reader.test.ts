@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { topicPartitionKey } from '@odradek/base'
 import type { TopicPartition } from '@odradek/client'
+import { INSPECT } from '@odradek/client/internal'
 import { LogReader } from '../src/log-reader.ts'
-import { createPair, world } from './pairs.ts'
+import { createPair } from './pairs.ts'
 
 /** The topic has two partitions with one record each. The first broker that is asked does not know it. */
 function createLaggingPair() {
@@ -19,6 +20,9 @@ function createLaggingPair() {
     assign(partitions: TopicPartition[]) {
       assigned = partitions
     },
+    [INSPECT]: { cluster: { apiTimeoutMs: 1000 } },
+    pause() {},
+    resume() {},
     seek() {},
     seekToBeginning() {},
     position: ({ partition }: TopicPartition) => (unread.has(partition) ? 0 : 1),
@@ -33,7 +37,7 @@ function createLaggingPair() {
 test('a reader reads every partition of a topic that a lagging broker does not know', async () => {
   const pair = createLaggingPair()
   const read: number[] = []
-  for await (const { partition } of new LogReader(world, pair, pair.targetKafka).readTopic('t')) read.push(partition)
+  for await (const { partition } of new LogReader(pair, pair.targetKafka).readTopic('t')) read.push(partition)
   assert.deepEqual(read, [0, 1])
 })
 

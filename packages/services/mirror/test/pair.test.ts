@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { TopicPartition } from '@odradek/client'
+import { INSPECT } from '@odradek/client/internal'
 import { parseRoutes, workerSettings } from '../src/maker.ts'
 import { createPair } from './pairs.ts'
 
@@ -18,7 +19,10 @@ test('an internal topic is read to the end of each partition, without aborted re
   const read: number[] = []
   const consumer = (options: object) => ({
     options,
+    [INSPECT]: { cluster: { apiTimeoutMs: 1000 } },
     assign() {},
+    pause() {},
+    resume() {},
     seekToBeginning() {},
     partitionsFor: () => [{}, {}],
     endOffsets: () => new Map(Object.entries({ 't-0': 1, 't-1': 2 })),

@@ -13,7 +13,7 @@ import {
   type Producer,
   type TopicDescription
 } from '@odradek/client'
-import { ACCEPT_EXISTING, FULL_COVERAGE, GuardedReader, RebuildHistory } from '@odradek/client/internal'
+import { ACCEPT_EXISTING, FULL_COVERAGE, GuardedReader, ReadDeadline, RebuildHistory } from '@odradek/client/internal'
 import { countMachines } from '@odradek/placement'
 import { exactBackoffMs, type World } from '@odradek/world'
 import { canonicalKey, type Key, type RegistryRecord } from './records.ts'
@@ -40,8 +40,6 @@ export interface Decision<T> {
 const CALL = { timeoutMs: 10_000 }
 const WRITE_MS = 30_000
 const WRITES_WAITING_MAX = 1000
-/** A poll that finds only transaction markers returns after this time, which grows with the wait. */
-const POLL_MS = 5
 const BACKOFF_MS_MAX = 1000
 const FRESH_MS = 1000
 const RECORD_BYTES_MAX = 1_000_000
@@ -366,18 +364,17 @@ export class Store {
 
   /** Returns false if the reader is stale, and otherwise reads at least up to `end`. */
   async #poll(reader: GuardedReader, end: number, onRecord: (record: RawRecord) => unknown): Promise<boolean> {
-    const { clock } = this.#options.world
-    for (let progressAtMs = clock.monotonicMs(); clock.monotonicMs() - progressAtMs < CALL.timeoutMs; ) {
-      const timeoutMs = POLL_MS + Math.floor((clock.monotonicMs() - progressAtMs) / 4)
+    const deadline = new ReadDeadline(CALL.timeoutMs)
+    const findPosition = (): number => reader.position(this.#partition).offset
+    do {
+      const timeoutMs = deadline.nextPollMs([{ ...this.#partition, start: findPosition(), end }])
       for (const { rawKey, rawValue, offset, isTransactional, headers } of await reader.poll({ timeoutMs })) {
         const isForeign = !isTransactional && !headers.some(({ key }) => key === OWN_HEADER)
         onRecord({ key: String(rawKey), value: rawValue, offset, isForeign })
-        progressAtMs = clock.monotonicMs()
       }
       if (reader.stale.length > 0) return false
-      if (reader.position(this.#partition).offset >= end) return true
-    }
-    throw this.#readFailure(end)
+    } while (findPosition() < end)
+    return true
   }
 
   #readFailure(end: number): Error {

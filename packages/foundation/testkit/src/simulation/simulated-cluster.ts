@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict'
 import { BrokerServer, type InterceptedRequest, isNodeClientId, type RequestInterceptor } from '@odradek/broker'
 import type { Admin, ConsumerRecord, KafkaOptions } from '@odradek/client'
+import { readRanges } from '@odradek/client/internal'
 import { loadBrokerConfig } from '@odradek/config'
 import {
   type ActiveFault,
@@ -206,9 +207,9 @@ export class SimulatedCluster {
 
     for (const partition of partitions) {
       await using consumer = this.kafka.consumer({ isolationLevel, autoOffsetReset: 'earliest', fetchMaxWaitMs: 10 })
-      consumer.assign([partition])
       const [end] = (await consumer.endOffsets([partition])).values()
-      while ((await consumer.position(partition)) < end) records.push(...(await consumer.poll(10)))
+      for await (const polled of readRanges(consumer, [{ ...partition, end }], { includesLater: true }))
+        records.push(...polled)
     }
     return records
   }

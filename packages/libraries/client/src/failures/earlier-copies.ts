@@ -2,54 +2,25 @@
 //
 // A replay topic that still has all its records proves what was sent. One that has lost records, or that this client
 // may not read, proves nothing, so every dead letter for it may have been sent. Each topic is read at most once.
-import type { World } from '@odradek/world'
 import type { Admin } from '../admin/admin.ts'
 import type { Consumer } from '../consumer/consumer.ts'
-import type { ConsumerRecord } from '../consumer/record.ts'
-import { timedOut } from '../errors.ts'
-import { partitionKey, type TopicPartition } from '../types.ts'
+import { readRanges } from '../consumer/read-ranges.ts'
+import { partitionKey } from '../types.ts'
 import type { DeadLetter } from './copies.ts'
 
-export interface Reading {
-  readonly consumer: Consumer
-  readonly clock: World['clock']
-  readonly signal: AbortSignal | undefined
-}
-
-const STALL_MS = 60_000
 const ORIGIN_HEADERS = ['group.id', 'original.partition', 'original.offset', 'original.timestamp']
-
-/** Reads from the consumer's position to `end`. A batch covers the offsets from `from` to before `to`. */
-export async function* readBatches(
-  { consumer, clock, signal }: Reading,
-  partition: TopicPartition,
-  end: number
-): AsyncGenerator<{ records: ConsumerRecord[]; from: number; to: number }> {
-  consumer.assign([partition])
-  let from = await consumer.position(partition, { signal })
-  for (let deadlineMs = clock.monotonicMs() + STALL_MS; from < end; ) {
-    const records = (await consumer.poll({ timeoutMs: 100, signal })).toArray().filter(({ offset }) => offset < end)
-    const to = Math.min(end, await consumer.position(partition, { signal }))
-    if (to === from) {
-      if (clock.monotonicMs() < deadlineMs) continue
-      throw timedOut(`Reading the dead letters of ${partitionKey(partition.topic, partition.partition)}`, STALL_MS)
-    }
-
-    yield { records, from, to }
-    from = to
-    deadlineMs = clock.monotonicMs() + STALL_MS
-  }
-}
 
 export class EarlierCopies {
   readonly #admin: Admin
-  readonly #reading: Reading
+  readonly #consumer: Consumer
+  readonly #signal: AbortSignal | undefined
   readonly #origins = new Map<string, ReadonlySet<string> | 'unknown'>()
 
   /** The consumer has no committed offsets, and starts at the earliest one. */
-  constructor(admin: Admin, reading: Reading) {
+  constructor(admin: Admin, consumer: Consumer, signal: AbortSignal | undefined) {
     this.#admin = admin
-    this.#reading = reading
+    this.#consumer = consumer
+    this.#signal = signal
   }
 
   async mayInclude(copy: DeadLetter): Promise<boolean> {
@@ -59,7 +30,7 @@ export class EarlierCopies {
   }
 
   async #readOrigins(topic: string): Promise<ReadonlySet<string> | 'unknown'> {
-    const { consumer, signal } = this.#reading
+    const [consumer, signal] = [this.#consumer, this.#signal]
     const { values, errors } = await this.#admin.describeTopics([topic], { signal }).outcomes()
     for (const error of errors.values()) throw error
     const partitions = values.get(topic)?.partitions.map(({ partition }) => ({ topic, partition })) ?? []
@@ -71,7 +42,7 @@ export class EarlierCopies {
       if (end === 0) continue
 
       let count = 0
-      for await (const { records } of readBatches(this.#reading, each, end)) {
+      for await (const records of readRanges(consumer, [{ ...each, end }], { signal })) {
         for (const record of records) origins.add(formatOrigin(record))
         count += records.length
       }

@@ -6,11 +6,11 @@
 // has never been replayed, or its progress has expired, so the replay topics decide what may be repeated there.
 import { replayProgressGroup } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
-import type { World } from '@odradek/world'
 import type { Admin } from '../admin/admin.ts'
 import { requireNames } from '../call-checks.ts'
 import type { Consumer } from '../consumer/consumer.ts'
 import type { ConsumerOptions } from '../consumer/options.ts'
+import { readRanges } from '../consumer/read-ranges.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { INSPECT } from '../consumer/resume/inspection.ts'
 import { REPLAY_CHECK_INTERVAL_MS } from '../consumer/run/former-retry-topics.ts'
@@ -21,7 +21,7 @@ import { invalidConfig } from '../options.ts'
 import { requireTopicPermission } from '../permissions.ts'
 import { partitionKey, type TopicPartition } from '../types.ts'
 import type { DeadLetter } from './copies.ts'
-import { EarlierCopies, type Reading, readBatches } from './earlier-copies.ts'
+import { EarlierCopies } from './earlier-copies.ts'
 
 export interface ReplayOptions {
   /** The group whose dead letters are replayed. Its `run` or `runBatch` needs `deadLetter`. */
@@ -49,7 +49,6 @@ export interface ReplayClients {
   readonly admin: Admin
   openConsumer(options: ConsumerOptions): Consumer
   send(copy: DeadLetter): Promise<unknown>
-  readonly world: Pick<World, 'clock'>
   readonly warn?: (message: string) => void
 }
 
@@ -189,7 +188,7 @@ class Replay {
 
     await using letters = openReader(this.#clients, topic, this.#options)
     await using copies = openReader(this.#clients, topic, this.#options)
-    const earlier = new EarlierCopies(this.#clients.admin, this.#reading(copies))
+    const earlier = new EarlierCopies(this.#clients.admin, copies, this.#options.signal)
     const ranges: Range[] = []
     for (const partition of partitions) {
       const key = partitionKey(topic, partition.partition)
@@ -209,7 +208,7 @@ class Replay {
     await using letters = openReader(this.#clients, topic, this.#options)
     const replayTopics = new Set<string>()
     for (const { partition, end } of ranges.filter(({ offset, end }) => offset < end)) {
-      for await (const { records } of readBatches(this.#reading(letters), partition, end)) {
+      for await (const records of this.#read(letters, { partition, end })) {
         for (const step of records.map((record) => planReplay(record, groupId))) {
           if (step.kind === 'send') replayTopics.add(step.copy.topic)
         }
@@ -221,7 +220,7 @@ class Replay {
   /** A replay proceeds in order, so it has also passed everything before the last dead letter that it has sent. */
   async #findDoubtEnd(letters: Consumer, range: Omit<Range, 'doubtEnd'>, earlier: EarlierCopies): Promise<number> {
     let doubtEnd = 0
-    for await (const { records } of readBatches(this.#reading(letters), range.partition, range.end)) {
+    for await (const records of this.#read(letters, range)) {
       for (const record of records) {
         const step = planReplay(record, this.#options.groupId)
         if (step.kind === 'send' && (await earlier.mayInclude(step.copy))) doubtEnd = record.offset + 1
@@ -235,7 +234,12 @@ class Replay {
     const save = (offset: number, sentEnd: number) =>
       this.#consumer.commitSync([toCommit({ partition, offset, doubtEnd: sentEnd })], { signal })
 
-    for await (const { records, from, to } of readBatches(this.#reading(this.#consumer), partition, end)) {
+    this.#consumer.assign([partition])
+    let from = await this.#consumer.position(partition, { signal })
+    for await (const records of this.#read(this.#consumer, { partition, end })) {
+      const to = Math.min(end, await this.#consumer.position(partition, { signal }))
+      if (to === from) continue
+
       const copies = this.#select(records, doubtEnd)
       for (const { topic } of copies) await this.#requireReader(topic)
       if (dryRun) continue
@@ -243,11 +247,13 @@ class Replay {
       if (copies.length > 0) await save(from, Math.max(to, doubtEnd))
       await unlessAborted(Promise.all(copies.map((copy) => this.#clients.send(copy))), signal)
       await save(to, doubtEnd)
+      from = to
     }
   }
 
-  #reading(consumer: Consumer): Reading {
-    return { consumer, clock: this.#clients.world.clock, signal: this.#options.signal }
+  /** Starts at the committed offset. */
+  #read(consumer: Consumer, { partition, end }: Pick<Range, 'partition' | 'end'>) {
+    return readRanges(consumer, [{ ...partition, end }], { signal: this.#options.signal })
   }
 
   /** Adds the records to the result, and returns the copies to send. */

@@ -2,7 +2,7 @@
 // one reads only the range with the wanted jobs.
 
 import type { ConsumerRecord } from '@odradek/client'
-import { CAUSE_HEADER, describeBacklog, STACK_HEADER } from '@odradek/client/internal'
+import { CAUSE_HEADER, describeBacklog, readRanges, STACK_HEADER } from '@odradek/client/internal'
 import {
   DELIVER_AT_HEADER,
   ErrorCode,
@@ -15,6 +15,7 @@ import { explainDenial, hasErrorCode, type QueueContext } from '../context.ts'
 import type { FailedJob, RawJob } from '../jobs.ts'
 import { LINEAGE_REPORT_HEADER, type Lineage, parseLineage } from '../lineage.ts'
 import { type LogRange, readLogRanges } from '../progress.ts'
+import { TRANSACTION_TIMEOUT_MS_MAX } from './pacing.ts'
 
 export interface FailedRecord extends RawJob, Pick<FailedJob<unknown>, 'id' | 'error' | 'attempts' | 'failedAt'> {
   readonly lineage: Lineage | undefined
@@ -28,8 +29,8 @@ export interface FailedJobSummary extends Pick<FailedRecord, 'id' | 'error' | 'f
 
 export const SCAN_FAILED = Symbol.for('odradek.scanFailed')
 
-/** Polls are short, because a poll that only skips a transaction marker does not return before its timeout. */
-const POLL_MS = 20
+/** Outlasts the open transaction of a crashed caller. The timeout of a call usually ends the wait sooner. */
+const STALL_MS_MAX = TRANSACTION_TIMEOUT_MS_MAX + 60_000
 
 export function createResolutionRecord(id: string) {
   return { partition: 0, value: null, headers: { [RESOLUTION_HEADER]: id } }
@@ -129,29 +130,18 @@ async function* readRecords(
   ranges: readonly LogRange[],
   signal: AbortSignal
 ): AsyncGenerator<ConsumerRecord[]> {
-  const consumer = context.clients.consumer({
+  await using consumer = context.clients.consumer({
     isolationLevel: 'read_committed',
     autoOffsetReset: 'earliest',
     allowAutoCreateTopics: false
   })
 
-  try {
-    for (const { topic, partition, logStartOffset, endOffset } of ranges) {
-      if (logStartOffset >= endOffset) continue
-
-      consumer.assign([{ topic, partition }])
-      consumer.seek({ topic, partition }, logStartOffset)
-      while ((await consumer.position({ topic, partition }, { signal })) < endOffset) {
-        const records = await explainDenial(
-          context,
-          `Read on the topic ${topic}`,
-          consumer.poll({ timeoutMs: POLL_MS, signal })
-        )
-        yield [...records].filter(({ offset }) => offset < endOffset)
-      }
+  for (const { topic, partition, logStartOffset: start, endOffset: end } of ranges) {
+    try {
+      yield* readRanges(consumer, [{ topic, partition, start, end }], { signal, timeoutMs: STALL_MS_MAX })
+    } catch (error) {
+      await explainDenial(context, `Read on the topic ${topic}`, Promise.reject(error))
     }
-  } finally {
-    await consumer.close()
   }
 }
 

@@ -7,7 +7,7 @@ const BYTES_MAX = 256 * 1024
 /** Short, because the open transaction of a crashed caller blocks newer jobs until it times out. */
 const TIMEOUT_MS = 10_000
 /** Below the 15 minutes that a broker allows by default. */
-const TIMEOUT_MS_MAX = 640_000
+export const TRANSACTION_TIMEOUT_MS_MAX = 640_000
 const SLOW_MS = 2000
 /** Approximately the size of a resolution record, or of the headers that a written job gains. */
 export const OVERHEAD_BYTES = 100
@@ -50,7 +50,7 @@ export class Pacing {
     try {
       await transaction()
     } catch (error) {
-      if (elapsedMs() >= this.#timeoutMs) this.#timeoutMs = Math.min(2 * this.#timeoutMs, TIMEOUT_MS_MAX)
+      if (elapsedMs() >= this.#timeoutMs) this.#timeoutMs = Math.min(2 * this.#timeoutMs, TRANSACTION_TIMEOUT_MS_MAX)
       throw error
     } finally {
       if (elapsedMs() > SLOW_MS) this.#bytesMax = Math.max(this.#bytesMax / 2, BYTES_MAX / 16)

@@ -1,8 +1,7 @@
 // The cluster requests of the upgrade check. Callers name internal topics without the application id.
 import { CHANGELOG_SENTINEL_MS, hasChangelogSentinel } from '@odradek/base'
-import { type Admin, type Kafka, KafkaError, type TopicPartition } from '@odradek/client'
-import { ACCEPT_EXISTING, partitionKey } from '@odradek/client/internal'
-import { ErrorCode } from '@odradek/protocol'
+import type { Admin, Kafka, TopicPartition } from '@odradek/client'
+import { ACCEPT_EXISTING, partitionKey, readRanges } from '@odradek/client/internal'
 import type { World } from '@odradek/world'
 import type { ReadOptions } from '../runtime/options.ts'
 import { decodeOffsetMetadata } from '../thread/offset-metadata.ts'
@@ -181,28 +180,14 @@ export class ClusterState {
     }))
   }
 
-  async *#read({ start, end, ...partition }: OffsetRange, timeoutMs: number) {
-    if (start >= end) return
-    const { kafka, world } = this.#host
-    const deadlineMs = world.clock.monotonicMs() + timeoutMs
-    const consumer = kafka.consumer({
+  async *#read(range: OffsetRange, timeoutMs: number) {
+    if (range.start >= range.end) return
+    await using consumer = this.#host.kafka.consumer({
       isolationLevel: 'read_committed',
       autoOffsetReset: 'earliest',
       allowAutoCreateTopics: false,
       fetchMaxWaitMs: 10
     })
-    try {
-      consumer.assign([partition])
-      consumer.seek(partition, start)
-      while ((await consumer.position(partition)) < end) {
-        if (world.clock.monotonicMs() > deadlineMs)
-          throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, {
-            message: `Could not read ${partition.topic} within ${timeoutMs} ms`
-          })
-        yield* await consumer.poll({ timeoutMs: 100 })
-      }
-    } finally {
-      await consumer.close()
-    }
+    for await (const records of readRanges(consumer, [range], { timeoutMs, includesLater: true })) yield* records
   }
 }

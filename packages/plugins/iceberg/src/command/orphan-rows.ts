@@ -3,6 +3,7 @@
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord } from '@odradek/client'
+import { readRanges } from '@odradek/client/internal'
 import { DataError, type SinkPartition } from '@odradek/connect'
 import { type TableRecord, toChange, withKeyFields } from '../changes.ts'
 import { tupleText } from '../data/primitives.ts'
@@ -12,8 +13,6 @@ import { COMPARED_ROWS_MAX, readKeys } from '../heuristics/key-change.ts'
 import type { SinkEnvironment } from '../sink-environment.ts'
 import type { Table } from '../table/table.ts'
 import { TableColumns } from '../table-columns.ts'
-
-const POLL_MS = 200
 
 interface Topic {
   readonly consumer: Consumer
@@ -64,11 +63,9 @@ async function* readAll(
   // afterwards too.
   for (let round = 0; round < 2; round++) {
     const ends = await consumer.endOffsets(partitions)
-    for (const partition of partitions) {
-      while ((await consumer.position(partition)) < (ends.get(topicPartitionKey(partition)) ?? 0)) {
-        for (const record of await consumer.poll({ timeoutMs: POLL_MS, signal: context.signal }))
-          yield await decode(record)
-      }
+    const ranges = partitions.map((partition) => ({ ...partition, end: ends.get(topicPartitionKey(partition)) ?? 0 }))
+    for await (const records of readRanges(consumer, ranges, { signal: context.signal, includesLater: true })) {
+      for (const record of records) yield await decode(record)
     }
   }
 }

@@ -67,10 +67,10 @@ export async function recover(environment: SinkEnvironment, failure: Failure): P
   throw new OdradekError('CONNECTOR_FAILED', message, { cause: error })
 }
 
-async function survey({ world, context }: SinkEnvironment, { admin, createConsumer }: LossOptions, topic: string) {
+async function survey({ context }: SinkEnvironment, { admin, createConsumer }: LossOptions, topic: string) {
   const { topicId, partitions = [] } = (await admin.describeTopics([topic])).get(topic) ?? {}
   const all = partitions.map((_, partition) => ({ topic, partition }))
   await using consumer = createConsumer()
-  const found = await surveyTopic(consumer, all, { clock: world.clock, signal: context.signal })
+  const found = await surveyTopic(consumer, all, { signal: context.signal })
   return { ...found, sources: all.map((each): Source => ({ ...each, topicId })) }
 }

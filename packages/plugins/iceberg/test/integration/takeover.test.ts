@@ -1,7 +1,6 @@
 // The files that Apache's sink has announced in its control topic, and has not committed.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { RetriableError } from '@odradek/connect'
 import { encodeLong, encodeSized } from '@odradek/schema-registry/avro-model'
 import { commitSnapshot } from '../../src/table/snapshots.ts'
 import { ConflictError } from '../../src/table/table.ts'
@@ -37,23 +36,22 @@ const files = (name: string, more = {}) => [
 const written = (name: string, more = {}) => event({ data_files: files(name), ...more })
 const failing = (code: string) => ({ partitionsFor: () => Promise.reject({ code }) })
 
-/** An empty table in a bucket with the files a, b and c. Each poll takes a minute. */
+/** An empty table in a bucket with the files a, b and c. */
 async function open() {
   const { lake, sink, write, warnings } = await new VirtualLake().open()
   await write({ value: { id: 0 } })
   for (const name of 'abc') lake.objects.set(`s3://lake/${name}`, Buffer.of(0))
   const adopt = async (events: (Buffer | null)[], calls: object = {}) => {
-    let [position, nowMs, consumers] = [0, 0, 0]
+    let [position, consumers] = [0, 0]
     const source = { topic: 'control-iceberg', partition: 0 }
     // All events are in a transaction that is still open at the start, and aborted ones lie between them.
     const consumer = (isCommitted: boolean) => ({
       partitionsFor: async () => [source],
       endOffsets: () => ({ get: () => (isCommitted ? 0 : events.length) }),
       assign() {},
-      position() {
-        nowMs += 60_000
-        return position
-      },
+      pause() {},
+      resume() {},
+      position: () => position,
       poll: () =>
         [{ ...source, rawValue: isCommitted ? events[position] : written('aborted'), offset: position++ }].values(),
       [Symbol.asyncDispose]: () => consumers--,
@@ -61,10 +59,8 @@ async function open() {
     })
     const createConsumer = (settings: Record<string, string>) =>
       ++consumers && consumer(settings['isolation.level'] === 'read_committed')
-    const world = { ...lake.world, clock: { now: () => 0, monotonicMs: () => nowMs } }
     const adopting = adoptAnnouncedFiles({
       ...sink.environment,
-      world,
       context: { ...sink.environment.context, createConsumer }
     } as never)
     await lake.complete(adopting).finally(() => assert.equal(consumers, 0))
@@ -125,7 +121,10 @@ test('nothing is adopted unless that is known to be right', async () => {
   await assert.rejects(adopt([event({ data_files: files('a', { partition: { day: 1 } }) })]), /fits no partition spec/)
   await assert.rejects(adopt([Buffer.from('connect-c')]), /unknown format/)
   await assert.rejects(adopt([controlEvent({ groupId: 'connect-c' })]), /a sink before Apache's/)
-  await assert.rejects(adopt([written('a')], { poll: () => [].values() }), RetriableError)
+  await assert.rejects(adopt([written('a')], { poll: () => [].values() }), {
+    code: 'REQUEST_TIMED_OUT',
+    retriable: true
+  })
   await assert.rejects(adopt([], failing('REQUEST_TIMED_OUT')), { code: 'REQUEST_TIMED_OUT' })
   lake.before(isCommit, () => commitAsApache(1))
   await assert.rejects(adopt([written('a')]), ConflictError)

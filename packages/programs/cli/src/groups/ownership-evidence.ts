@@ -1,12 +1,10 @@
 // Reads what a cluster knows about the owners of Streams internal topics: group ids and topology descriptions.
 import { errorText } from '@odradek/base'
 import type { Admin, Consumer } from '@odradek/client'
+import { readRanges } from '@odradek/client/internal'
 import { makeConsumer, readSettings } from '../tool/clients.ts'
 import { ToolError, type ToolIo } from '../tool/tool.ts'
 import { DESCRIPTION_SUFFIX, type OwnershipEvidence } from './internal-topics.ts'
-
-const POLL_MS = 500
-const POLLS_MAX = 60
 
 interface Source {
   readonly admin: Admin
@@ -59,9 +57,8 @@ async function readTopicNames(consumer: Consumer, topic: string): Promise<string
   const [end] = (await consumer.endOffsets([partition])).values()
 
   let text: string | undefined
-  for (let polls = 0; (await consumer.position(partition)) < end; polls++) {
-    if (polls === POLLS_MAX) throw new ToolError('The request timed out.')
-    for (const { rawKey, rawValue } of await consumer.poll({ timeoutMs: POLL_MS })) {
+  for await (const records of readRanges(consumer, [{ ...partition, end }], { includesLater: true })) {
+    for (const { rawKey, rawValue } of records) {
       if (String(rawKey) === 'topology') text = rawValue?.toString()
     }
   }

@@ -314,7 +314,7 @@ export class KeyedReading {
     if (offset < (starts.get(topicPartitionKey(source)) ?? 0)) return undefined
 
     const range = { ...source, offset, end: offset + 1 }
-    const found = await readFirst(asker, range, { clock: host.world.clock, signal }).finally(() => asker.assign([]))
+    const found = await readFirst(asker, range, { signal }).finally(() => asker.assign([]))
     if (found === undefined) return undefined
 
     const { topicId, timestamp, rawKey: key, rawValue: value, headers } = found

@@ -22,7 +22,7 @@ export class LossError extends ConnectError {
 }
 
 interface Options {
-  readonly clock: { now(): number; monotonicMs(): number }
+  readonly clock: { now(): number }
   readonly signal: AbortSignal
   readonly consumer: Pick<Consumer, 'committed'>
   readonly reader: Consumer

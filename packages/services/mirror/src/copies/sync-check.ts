@@ -4,19 +4,16 @@
 
 import type { Uuid } from '@odradek/base'
 import { type ConsumerRecord, KafkaError, type TopicPartition } from '@odradek/client'
-import type { World } from '@odradek/world'
 import { isSameRecord, LogReader } from '../log-reader.ts'
 import type { StoredSync } from '../offset-syncs.ts'
 import type { ClusterPair } from '../pair.ts'
 
 export class SyncCheck {
-  readonly #world: World
   readonly #pair: ClusterPair
   readonly #verdicts = new WeakMap<StoredSync, { readonly copyId: Uuid; readonly applies: boolean }>()
   #readers: { readonly source: LogReader; readonly target: LogReader } | undefined
 
-  constructor(world: World, pair: ClusterPair) {
-    this.#world = world
+  constructor(pair: ClusterPair) {
     this.#pair = pair
   }
 
@@ -39,8 +36,8 @@ export class SyncCheck {
   async #hasSameRecord({ topic, partition, upstreamOffset, downstreamOffset }: StoredSync): Promise<boolean> {
     const pair = this.#pair
     this.#readers ??= {
-      source: new LogReader(this.#world, pair, pair.sourceKafka, 'read_uncommitted'),
-      target: new LogReader(this.#world, pair, pair.targetKafka, 'read_uncommitted')
+      source: new LogReader(pair, pair.sourceKafka, 'read_uncommitted'),
+      target: new LogReader(pair, pair.targetKafka, 'read_uncommitted')
     }
     const copy = await readAt(this.#readers.target, { topic: pair.copyName(topic), partition }, downstreamOffset)
     if (copy === undefined) return false

@@ -2,7 +2,6 @@
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin, Kafka, Outcomes } from '@odradek/client'
-import type { World } from '@odradek/world'
 import type { TopicFacts } from '../copy-safety.ts'
 import { type LogRange, LogReader, listPartitions } from '../log-reader.ts'
 import type { ClusterPair } from '../pair.ts'
@@ -34,27 +33,25 @@ export function requireAll<T>({ values, errors }: Outcomes<T>): ReadonlyMap<stri
 }
 
 /** Excludes heartbeat topics, because they are written continuously and no application depends on them. */
-export async function viewClusters(world: World, pair: ClusterPair): Promise<Clusters> {
+export async function viewClusters(pair: ClusterPair): Promise<Clusters> {
   const isSelected = pair.topicFilter()
   const source = await viewCluster(
-    world,
     pair,
     pair.sourceKafka,
     (topic) => isSelected(topic) && !pair.policy.isHeartbeats(topic)
   )
   const copies = new Set(source.topics.keys().map((topic) => pair.copyName(topic)))
-  return { pair, source, target: await viewCluster(world, pair, pair.targetKafka, (topic) => copies.has(topic)) }
+  return { pair, source, target: await viewCluster(pair, pair.targetKafka, (topic) => copies.has(topic)) }
 }
 
 async function viewCluster(
-  world: World,
   pair: ClusterPair,
   kafka: Kafka,
   isWanted: (topic: string) => boolean
 ): Promise<ClusterView> {
   const admin = pair.admin(kafka)
-  const committed = new LogReader(world, pair, kafka, 'read_committed')
-  const uncommitted = new LogReader(world, pair, kafka, 'read_uncommitted')
+  const committed = new LogReader(pair, kafka, 'read_committed')
+  const uncommitted = new LogReader(pair, kafka, 'read_uncommitted')
   const topicIds = new Map(
     (await admin.listTopics()).values().map(({ name, topicId }) => [name, parseTopicId(topicId)])
   )

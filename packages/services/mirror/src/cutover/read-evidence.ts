@@ -32,13 +32,13 @@ export async function readEvidence(
 ): Promise<Evidence> {
   const { settings } = pair
   const { source: sourceName = pair.source, schemasTopic = SCHEMAS_TOPIC } = options
-  const reader = new LogReader(world, pair, pair.targetKafka, 'read_committed')
+  const reader = new LogReader(pair, pair.targetKafka, 'read_committed')
   const { offsets, ...workers } = await readWorkerState(pair, workerSettings(sourceName, settings), reader)
   const listings = await pair.admin(pair.sourceKafka).listGroups()
   const isSelected = pair.groupFilter()
   const selected = listings.map(toGroupRef).filter(({ group }) => isSelected(group))
   const synced = await readGroupOffsets(pair.admin(pair.targetKafka), selected)
-  const clusters = await viewClusters(world, pair)
+  const clusters = await viewClusters(pair)
   const { source } = clusters
 
   const groups = await readSourceGroups(clusters, listings)
@@ -65,7 +65,7 @@ export async function readEvidence(
     workers,
     unmatchedPatterns: unmatched,
     listGaps: await findListGaps(clusters, schemasTopic),
-    reversedTopics: await findReversedTopics(world, pair, offsets),
+    reversedTopics: await findReversedTopics(pair, offsets),
     groups: await readGroups(clusters, groups, history, synced),
     excludedGroups: await readExcludedGroups(clusters, listings),
     unselectedTopics: findUnselectedTopics(clusters),

@@ -43,7 +43,6 @@ export class Lease {
     this.#kafka = new Kafka({ ...clientSettings(worker, 'target.cluster.', adminConfigDefinitions), world })
     // A committed read would stop at an open transaction before the marker.
     this.#reader = new LogReader(
-      world,
       { consumer: (kafka, fixed) => kafka.consumer({ ...fixed, 'allow.auto.create.topics': false }) },
       this.#kafka,
       'read_uncommitted'

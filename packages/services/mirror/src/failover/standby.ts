@@ -2,7 +2,6 @@
 
 import { topicPartitionKey } from '@odradek/base'
 import { list } from '@odradek/connect'
-import type { World } from '@odradek/world'
 import { requireAll } from '../cutover/clusters.ts'
 import { readParsed } from '../cutover/sync-history.ts'
 import { parseCheckpoint } from '../formats.ts'
@@ -39,9 +38,9 @@ export interface Standby {
 
 const formatTime = (ms: number): string | null => (ms >= 0 ? new Date(ms).toJSON() : null)
 
-export async function readStandby(world: World, pair: ClusterPair, offsetsTopic: string): Promise<Standby> {
+export async function readStandby(pair: ClusterPair, offsetsTopic: string): Promise<Standby> {
   const admin = pair.admin(pair.targetKafka)
-  const reader = new LogReader(world, pair, pair.targetKafka, 'read_committed')
+  const reader = new LogReader(pair, pair.targetKafka, 'read_committed')
   const existing = await admin.listTopics()
   const names = [...existing.keys()].filter(copyFilter(pair)).sort()
   const described = names.length === 0 ? [] : [...(await admin.describeTopics(names))]

@@ -54,7 +54,7 @@ export async function failOver(
       )
     }
 
-    const reader = new LogReader(world, pair, pair.targetKafka, 'read_uncommitted')
+    const reader = new LogReader(pair, pair.targetKafka, 'read_uncommitted')
     const earlier = await findMarker(pair, reader.readTopic(offsetsTopic))
     let takeover = earlier
     let isFenced = false
@@ -72,7 +72,7 @@ export async function failOver(
       takenOverAt: takeover?.time ?? null,
       isFenced,
       isRepeated: earlier !== undefined,
-      ...(await readStandby(world, pair, offsetsTopic)),
+      ...(await readStandby(pair, offsetsTopic)),
       workerHosts: await findWorkerHosts(pair, workerGroups)
     }
   } finally {

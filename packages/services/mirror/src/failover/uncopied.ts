@@ -31,7 +31,7 @@ export async function listUncopied(world: World, settings: Settings, sourceName?
   const pair = new ClusterPair(world, { 'admin.timeout.ms': '15000', ...settings })
   try {
     const offsetsTopic = workerSettings(sourceName ?? pair.source, settings)['offset.storage.topic']
-    const { source, target } = await viewClusters(world, pair)
+    const { source, target } = await viewClusters(pair)
     if (!target.topicIds.has(offsetsTopic))
       throw new ConfigError(
         `Cannot tell what was copied: ${offsetsTopic} is missing in ${pair.target}, or hidden by ACLs.`

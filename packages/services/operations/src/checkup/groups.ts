@@ -2,7 +2,9 @@
 // blocks it, or the member makes no progress. progress.ts decides the last cause.
 import { TRANSACTION_STATE_TOPIC, topicPartitionKey } from '@odradek/base'
 import type { GroupListing } from '@odradek/client'
+import { readRanges } from '@odradek/client/internal'
 import { sleep } from '@odradek/world'
+import { BRIEFLY } from '../briefly.ts'
 import type { Clients, Partition } from '../cluster/clients.ts'
 import { describeGroup, firstCause, type Group, type GroupPartition, groupPartitions } from '../cluster/groups.ts'
 import { findOverdue, listOpenTransactions } from '../cluster/transactions.ts'
@@ -16,8 +18,6 @@ import { readUnread } from './unread.ts'
 
 const CONCURRENCY = 16
 const PROBES_MAX = 50
-const POLL_MS = 500
-const POLLS_MAX = 10
 const WATCH_STEP_MS = 7000
 
 interface LaggingPartition extends Omit<GroupPartition, 'offset'>, Pick<Position, 'progress' | 'shareGroupId'> {
@@ -253,12 +253,13 @@ async function withRecords(clients: Clients, groups: readonly GroupStatus[]): Pr
     .filter(({ waiting }) => waiting.length > 0)
 }
 
-/** Without the Read permission, every offset counts, except the one marker that follows a transaction's last record. */
+/** If the partition cannot be read, every offset counts, except the one marker that follows a transaction's last record. */
 async function hasUnreadRecord(clients: Clients, lagging: LaggingPartition): Promise<boolean> {
   try {
     return (await readFirstTimestamp(clients, lagging)) !== undefined
   } catch (error) {
-    if (firstCause(error).code !== 'TOPIC_AUTHORIZATION_FAILED') throw error
+    const { code } = firstCause(error)
+    if (code !== 'TOPIC_AUTHORIZATION_FAILED' && code !== 'REQUEST_TIMED_OUT') throw error
     if (lagging.committedEnd - lagging.offset > 1) return true
     return !(await clients.admin.listTopics({ listInternal: true })).has(TRANSACTION_STATE_TOPIC)
   }
@@ -270,11 +271,8 @@ async function readFirstTimestamp(
   { topic, partition, offset, committedEnd }: LaggingPartition
 ): Promise<number | undefined> {
   await using consumer = openConsumer({ 'isolation.level': 'read_committed', 'max.partition.fetch.bytes': 65_536 })
-  const one: Partition = { topic, partition }
-  consumer.assign([one])
-  consumer.seek(one, offset)
-  for (let polls = 0; polls < POLLS_MAX && (await consumer.position(one)) < committedEnd; polls++) {
-    for (const { timestamp } of await consumer.poll({ timeoutMs: POLL_MS })) return timestamp
+  for await (const records of readRanges(consumer, [{ topic, partition, start: offset, end: committedEnd }], BRIEFLY)) {
+    if (records.length > 0) return records[0].timestamp
   }
   return undefined
 }

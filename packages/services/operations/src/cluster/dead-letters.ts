@@ -191,14 +191,13 @@ export async function replayToGroup(
   { topic, groupId, isDryRun, ends }: ReplayScope & { readonly groupId: string },
   signal: AbortSignal
 ): Promise<ReplayResult> {
-  const { admin, world } = clients
+  const { admin } = clients
   await readPartitions(admin, topic)
   await requireNoQueueTopic(admin, topic)
 
   return await replayDeadLetters(
     {
       admin,
-      world,
       openConsumer: (settings) => clients.openConsumer(settings),
       send: ({ topic: to, ...copy }) => writeRecord(clients, to, { ...copy, isCopy: true })
     },

@@ -2,9 +2,11 @@
 // the same format in Apache Kafka, and survives restarts. It shows that a member is gone, but not whether the member
 // left or its session expired.
 import { javaStringHash, topicPartitionKey } from '@odradek/base'
+import { readRanges } from '@odradek/client/internal'
 import { type CoordinatorRecord, coordinatorRecordReader, decodeConsumerSubscription } from '@odradek/protocol'
+import { BRIEFLY } from '../briefly.ts'
 import type { Clients } from './clients.ts'
-import { memberName } from './groups.ts'
+import { firstCause, memberName } from './groups.ts'
 
 export interface Rebalance {
   /** Epoch milliseconds. */
@@ -27,7 +29,6 @@ const TOPIC = '__consumer_offsets'
 const SCANNED_MAX = 1_000_000
 const REBALANCES_MAX = 200
 const CAUSES_MAX = 10
-const IDLE_POLLS_MAX = 25
 /** Lower record types are offset commits. */
 const FIRST_GROUP_TYPE = 2
 /** The first record of a new group has epoch 1 or 2, depending on the protocol and the release. */
@@ -46,26 +47,28 @@ export async function readRebalances(
     (found) => found.get(topicPartitionKey(one)) ?? 0
   )
   const start = Math.max(first, end - SCANNED_MAX)
-  consumer.assign([one])
-  consumer.seek(one, start)
   const read = coordinatorRecordReader(TOPIC)
   const timeline = new Timeline()
   let firstMs: number | undefined
-  for (let idle = 0; idle < IDLE_POLLS_MAX && (await consumer.position(one)) < end; idle++) {
-    for (const record of await consumer.poll({ timeoutMs: 200, signal })) {
-      idle = -1
-      firstMs ??= record.timestamp
-      const { key } = record
-      if (key === null || key[1] < FIRST_GROUP_TYPE || !key.includes(groupId)) continue
-      const found = read?.(key, record.value)
-      const named = found?.key as Key | undefined
-      if (found !== undefined && (named?.groupId ?? named?.group) === groupId) timeline.replay(found, record.timestamp)
+  let isPartial = false
+  try {
+    for await (const records of readRanges(consumer, [{ ...one, start, end }], { ...BRIEFLY, signal })) {
+      for (const { key, value, timestamp } of records) {
+        firstMs ??= timestamp
+        if (key === null || key[1] < FIRST_GROUP_TYPE || !key.includes(groupId)) continue
+        const found = read?.(key, value)
+        const named = found?.key as Key | undefined
+        if (found !== undefined && (named?.groupId ?? named?.group) === groupId) timeline.replay(found, timestamp)
+      }
     }
+  } catch (error) {
+    if (firstCause(error).code !== 'REQUEST_TIMED_OUT') throw error
+    isPartial = true
   }
   return {
     rebalances: timeline.rebalances.toReversed(),
     sinceMs: start > first ? firstMs : undefined,
-    ...((await consumer.position(one)) < end && { isPartial: true })
+    ...(isPartial && { isPartial })
   }
 }
 

@@ -3,10 +3,11 @@
 // passes, keys may be missing, but no value that is shown has been replaced (except in a versioned store).
 import { parseExactly, topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord } from '@odradek/client'
+import { readRanges } from '@odradek/client/internal'
 import type { Clients, Partition } from '../cluster/clients.ts'
 import { type Content, createViewer, PREVIEW_BYTES, type RecordView, toPreview } from '../records/contents.ts'
 import { isPlainText } from '../records/guesses.ts'
-import { listPartitions, offsetRanges, readRanges } from '../records/read.ts'
+import { listPartitions, offsetRanges } from '../records/read.ts'
 import { type Latest, LatestRecords, type Sibling } from './latest-records.ts'
 import { decodeNumber, readWindow, type StoreLayout, type Window, windowLength } from './stores.ts'
 
@@ -144,12 +145,17 @@ async function* readBackwards(
   let depth = Math.ceil(FIRST_PASS_OFFSETS / Math.max(1, ranges.length))
   do {
     const startMs = clock.monotonicMs()
-    const pass = left.map(({ one, first, last }) => ({ one, first, start: Math.max(first, last - depth), end: last }))
-    yield* readRanges(consumer, pass, signal)
+    const pass = left.map(({ one, first, last }) => ({
+      ...one,
+      first,
+      start: Math.max(first, last - depth),
+      end: last
+    }))
+    yield* readRanges(consumer, pass, { signal })
 
     left = pass
       .filter(({ first, start }) => start > first)
-      .map(({ one, first, start }) => ({ one, first, last: start }))
+      .map(({ topic, partition, first, start }) => ({ one: { topic, partition }, first, last: start }))
     if (clock.monotonicMs() - startMs < FAST_PASS_MS) depth *= 4
   } while (left.length > 0 && clock.monotonicMs() < endMs)
   counts.unread = left.reduce((sum, { first, last }) => sum + last - first, 0)

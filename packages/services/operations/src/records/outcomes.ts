@@ -2,12 +2,10 @@
 // so the offsets are read again at that level: a record that is missing there was aborted.
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer } from '@odradek/client'
+import { readRanges } from '@odradek/client/internal'
 import { BRIEFLY } from '../briefly.ts'
 import type { Clients } from '../cluster/clients.ts'
 import type { RecordView } from './contents.ts'
-
-/** A poll that only skips aborted records does not return before its timeout. */
-const POLL_MS = 10
 
 /** Replaces the outcome `unknown`, which a view of a transactional record starts with. It stays if the read fails. */
 export async function withOutcomes(
@@ -56,22 +54,24 @@ async function* readOutcomes(
 
   const stable = records.filter(isStable).sort((a, b) => a.offset - b.offset)
   const waiting = Map.groupBy(stable, ({ partition }) => partition)
-  consumer.assign(partitions.filter(({ partition }) => waiting.has(partition)))
-  for (const [partition, [first]] of waiting) consumer.seek({ topic, partition }, first.offset)
+  const ranges = Array.from(waiting, ([partition, own]) => ({
+    topic,
+    partition,
+    start: own[0].offset,
+    end: own[own.length - 1].offset + 1
+  }))
 
-  while (waiting.size > 0 && !isLate()) {
-    const committed = new Set(Array.from(await consumer.poll({ timeoutMs: POLL_MS, signal }), recordKey))
+  for await (const polled of readRanges(consumer, ranges, { ...BRIEFLY, signal })) {
+    const committed = new Set(polled.map(recordKey))
     for (const [partition, own] of waiting) {
       const one = { topic, partition }
       const position = await consumer.position(one)
       const passed = own.splice(0, own.findLastIndex(({ offset }) => offset < position) + 1)
       for (const record of passed) yield [record, committed.has(recordKey(record)) ? 'committed' : 'aborted']
 
-      if (own.length === 0) {
-        waiting.delete(partition)
-        consumer.pause([one])
-      } else if (position < own[0].offset) consumer.seek(one, own[0].offset)
+      if (own.length > 0 && position < own[0].offset) consumer.seek(one, own[0].offset)
     }
+    if (isLate()) return
   }
 }
 

@@ -2,6 +2,7 @@
 // end.
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord } from '@odradek/client'
+import { readRanges } from '@odradek/client/internal'
 import type { Clients, Partition } from '../cluster/clients.ts'
 import { noPartition } from '../cluster/partitions.ts'
 import { Refusal } from '../refusal.ts'
@@ -24,10 +25,6 @@ export interface LiveQuery {
   readonly after?: string
 }
 
-const POLL_MS = 200
-/** The number of polls without a record after which a read fails. */
-const IDLE_POLLS_MAX = 50
-
 export const isolationSettings = ({ isCommittedOnly }: LiveQuery) =>
   isCommittedOnly ? ({ 'isolation.level': 'read_committed' } as const) : {}
 
@@ -43,7 +40,7 @@ export async function readRecord(
     (found) => found.get(topicPartitionKey(one)) ?? 0
   )
   if (at.offset >= start && at.offset < end) {
-    for await (const [record] of readRanges(consumer, [{ one, start: at.offset, end: at.offset + 1 }], signal)) {
+    for await (const [record] of readRanges(consumer, [{ ...one, start: at.offset, end: at.offset + 1 }], { signal })) {
       if (record?.offset !== at.offset) continue
       const view = await createViewer(at.topic, decoder)(record)
       if (!record.isTransactional) return view
@@ -96,50 +93,8 @@ export async function* readAll(
 ): AsyncGenerator<ConsumerRecord> {
   await using consumer = openConsumer(isolationSettings(query))
   const ranges = await offsetRanges(consumer, await listPartitions(consumer, query), query)
-  for await (const records of readRanges(
-    consumer,
-    ranges.map(({ one, at, last }) => ({ one, start: at, end: last })),
-    signal
-  ))
-    yield* records
-}
-
-export interface Range {
-  readonly one: Partition
-  readonly start: number
-  /** The caller may lower it while reading. */
-  end: number
-}
-
-/** The records of the ranges, as they are fetched. */
-export async function* readRanges(
-  consumer: Consumer,
-  ranges: readonly Range[],
-  signal: AbortSignal
-): AsyncGenerator<ConsumerRecord[]> {
-  const open = new Map(ranges.filter(({ start, end }) => start < end).map((range) => [range.one.partition, range]))
-  const assigned = Array.from(open.values(), ({ one }) => one)
-  consumer.assign(assigned)
-  consumer.resume(assigned)
-  for (const { one, start } of open.values()) consumer.seek(one, start)
-  for (let idle = 0; open.size > 0; idle++) {
-    if (idle === IDLE_POLLS_MAX)
-      throw new Refusal(
-        'TIMED_OUT',
-        `The leader of ${topicPartitionKey([...open.values()][0].one)} sends no records: try again`
-      )
-    const records: ConsumerRecord[] = []
-    for (const record of await consumer.poll({ timeoutMs: POLL_MS, signal })) {
-      idle = -1
-      if (record.offset < (open.get(record.partition)?.end ?? 0)) records.push(record)
-    }
-    yield records
-    for (const { one, end } of open.values()) {
-      if ((await consumer.position(one)) < end) continue
-      open.delete(one.partition)
-      consumer.pause([one])
-    }
-  }
+  const unread = ranges.map(({ one, at, last }) => ({ ...one, start: at, end: last }))
+  for await (const records of readRanges(consumer, unread, { signal })) yield* records
 }
 
 export const encodeCursor = (positions: Iterable<readonly [number, number]>): string =>

@@ -1,21 +1,13 @@
 // Reads one page of a topic's records: the newest records, or the records from a position onwards. The id of the next
 // page lets a client page through the whole topic. A search runs for a limited time, and reports how much remains.
 import type { Consumer } from '@odradek/client'
+import { type ReadRange, readRanges } from '@odradek/client/internal'
 import type { Clients } from '../cluster/clients.ts'
 import type { RecordView } from './contents.ts'
 import { compileFilter } from './filter.ts'
 import { createFinder } from './finder.ts'
 import { withOutcomes } from './outcomes.ts'
-import {
-  encodeCursor,
-  isolationSettings,
-  type LiveQuery,
-  listPartitions,
-  offsetRanges,
-  parseCursor,
-  type Range,
-  readRanges
-} from './read.ts'
+import { encodeCursor, isolationSettings, type LiveQuery, listPartitions, offsetRanges, parseCursor } from './read.ts'
 import { addUndecoded, type Undecoded } from './undecoded.ts'
 
 export interface RecordQuery extends LiveQuery {
@@ -51,7 +43,7 @@ const PAGE_MS = 10_000
 const SLICE_MS = 20
 
 /** The offset range of a partition that one pass reads. */
-interface Window extends Range {
+interface Window extends Required<ReadRange> {
   /** The first and the last offset of the partition. */
   readonly first: number
   readonly last: number
@@ -107,12 +99,12 @@ export async function readRecords(clients: Clients, query: RecordQuery, signal: 
     const windows = ranges.map(({ one, first, last }): Window => {
       const at = next.get(one.partition) as number
       const [start, end] = isNewest ? [Math.max(first, at - depth), at] : [at, Math.min(last, at + depth)]
-      return { one, start, end, first, last, found: [], count: 0, ranks: new Map(), undecoded: new Map() }
+      return { ...one, start, end, first, last, found: [], count: 0, ranks: new Map(), undecoded: new Map() }
     })
     await fill({ clients, consumer, query, signal }, windows)
     records.push(...takeInOrder(windows, { ...query, limit: query.limit - records.length }))
     for (const window of windows) {
-      next.set(window.one.partition, nextOffset(window, isNewest))
+      next.set(window.partition, nextOffset(window, isNewest))
       scanned += countFinished(window, isNewest)
     }
     undecoded = windows.flatMap((window) => listUndecoded(window, isNewest)).reduce(addUndecoded, undecoded)
@@ -157,7 +149,7 @@ function listUndecoded(window: Window, isNewest: boolean): Undecoded[] {
 /** Reads the windows. Each keeps one record more than a page can take. */
 async function fill({ clients, consumer, query, signal }: ReadContext, windows: readonly Window[]): Promise<void> {
   const { clock, timers } = clients.world
-  const byPartition = new Map(windows.map((window) => [window.one.partition, window]))
+  const byPartition = new Map(windows.map((window) => [window.partition, window]))
   const find = createFinder(query, clients.decoder, (reason, { partition, offset }) => {
     const { undecoded } = byPartition.get(partition) as Window
     if (undecoded.get(reason)?.push(offset) === undefined) undecoded.set(reason, [offset])
@@ -165,7 +157,7 @@ async function fill({ clients, consumer, query, signal }: ReadContext, windows: 
   const transaction = query.isCommittedOnly ? 'committed' : 'unknown'
   let scanned = 0
   let sliceEndMs = clock.monotonicMs() + SLICE_MS
-  for await (const records of readRanges(consumer, windows, signal)) {
+  for await (const records of readRanges(consumer, windows, { signal })) {
     for (const record of records) {
       const window = byPartition.get(record.partition) as Window
       if (record.offset >= window.end) continue

@@ -233,7 +233,7 @@ scenario('an export has each record once, up to the end at its start', [], async
 test('an export fails rather than leave a partition out', async () => {
   for (const setup of [SILENT_FETCHES, OFFLINE]) {
     await inShop([setup], (_, clients) =>
-      assert.rejects(exportOrders(clients), /sends no records|timed out|no leader/i)
+      assert.rejects(exportOrders(clients), /did not succeed within|timed out|no leader/i)
     )
   }
 })

@@ -2,12 +2,11 @@
 // topic still has all of it. Generation ids never decrease within a partition, so a binary search finds that start.
 
 import { topicPartitionKey } from '@odradek/base'
-import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
+import { type Consumer, type ConsumerRecord, KafkaError, type TopicPartition } from '@odradek/client'
+import { readRanges } from '@odradek/client/internal'
 import { RetriableError } from '../../connector.ts'
 import { readGeneration } from './headers.ts'
 
-const POLL_MS = 100
-const READ_TIMEOUT_MS = 30_000
 const NO_GENERATION = -1
 
 export interface PartitionSurvey {
@@ -31,8 +30,7 @@ export interface TopicSurvey {
 /** The topic at the time of a loss. A generation that begins later has no record before `ends`. */
 export type LossNote = { readonly atMs: number; readonly newest: number; readonly ends: readonly number[] }
 
-type Reader = Pick<Consumer, 'assign' | 'seek' | 'poll' | 'position' | 'beginningOffsets' | 'endOffsets'>
-type ReadOptions = { readonly clock: { monotonicMs(): number }; readonly signal?: AbortSignal }
+type ReadOptions = { readonly signal?: AbortSignal }
 
 /** The offsets to resume at, by partition. `positions` are the sink's committed offsets. */
 export function findRecoveryOffsets(
@@ -53,7 +51,7 @@ export function findRecoveryOffsets(
 
 /** `partitions` are all of one topic, in order. Reassigns the consumer. */
 export async function surveyTopic(
-  reader: Reader,
+  reader: Consumer,
   partitions: readonly TopicPartition[],
   options: ReadOptions
 ): Promise<TopicSurvey> {
@@ -109,19 +107,17 @@ async function findLast(
 
 /** The first record in the range from `offset` to `end`. Reassigns the consumer. */
 export async function readFirst(
-  reader: Reader,
+  reader: Consumer,
   { offset, end, ...partition }: TopicPartition & { offset: number; end: number },
-  { clock, signal }: ReadOptions
+  { signal }: ReadOptions
 ): Promise<ConsumerRecord | undefined> {
-  if (offset >= end) return undefined
-  reader.assign([partition])
-  reader.seek(partition, { offset })
-
-  const deadlineMs = clock.monotonicMs() + READ_TIMEOUT_MS
-  while (clock.monotonicMs() < deadlineMs) {
-    const [record] = (await reader.poll({ timeoutMs: POLL_MS, signal })).toArray()
-    if (record !== undefined) return record.offset < end ? record : undefined
-    if ((await reader.position(partition)) >= end) return undefined
+  try {
+    for await (const [record] of readRanges(reader, [{ ...partition, start: offset, end }], { signal })) {
+      if (record !== undefined) return record
+    }
+    return undefined
+  } catch (cause) {
+    const isTimeout = cause instanceof KafkaError && cause.code === 'REQUEST_TIMED_OUT'
+    throw isTimeout ? new RetriableError(cause.message, { cause }) : cause
   }
-  throw new RetriableError(`timed out reading ${topicPartitionKey(partition)} at offset ${offset}`)
 }

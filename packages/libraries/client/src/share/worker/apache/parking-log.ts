@@ -11,6 +11,7 @@ import { describeShareGroups } from '../../../admin/share-groups.ts'
 import { describeTopics } from '../../../admin/topics.ts'
 import type { Consumer } from '../../../consumer/consumer.ts'
 import type { ConsumerOptions } from '../../../consumer/options.ts'
+import { ReadDeadline, readRanges } from '../../../consumer/read-ranges.ts'
 import type { ConsumerRecord } from '../../../consumer/record.ts'
 import { DELETE_RETENTION_MS } from '../../../consumer/resume/evidence.ts'
 import { GuardedReader, type ReadPosition } from '../../../consumer/resume/guarded-reader.ts'
@@ -58,7 +59,6 @@ interface Entry extends Pick<ParkedState, 'owner' | 'timestamp' | 'topicId' | 'a
 }
 
 const KEY_HEADER = 'aside.key'
-const POLL_MS = 100
 const CLOSE_MS = 100
 const BEGINNING: ReadPosition = { offset: 0, leaderEpoch: -1 }
 const SETTINGS = {
@@ -190,10 +190,13 @@ export class ParkingLog {
 
     const offsets = [...wanted.keys()].sort((a, b) => a - b)
     const jobs: ParkedJob[] = []
-    for await (const record of this.#readRange(offsets[0], offsets[offsets.length - 1] + 1, signal)) {
-      const id = wanted.get(record.offset)
-      const job = id === undefined ? undefined : decode(id, record)
-      if (job !== undefined) jobs.push(job)
+    const range = { topic: this.topic, partition: 0, start: offsets[0], end: offsets[offsets.length - 1] + 1 }
+    for await (const records of readRanges(this.#openReader(), [range], { signal })) {
+      for (const record of records) {
+        const id = wanted.get(record.offset)
+        const job = id === undefined ? undefined : decode(id, record)
+        if (job !== undefined) jobs.push(job)
+      }
     }
     return jobs
   }
@@ -247,11 +250,14 @@ export class ParkingLog {
     }
     const reader = new GuardedReader(consumer, { readTombstoneRetentionMs, history: this.#history })
     consumer.assign([partition])
+    consumer.resume([partition])
     if (from.offset === 0) reader.seekToBeginning(partition)
     else reader.seek(partition, from, { upToDateMs: this.#upToDateMs, isLoading: false })
 
+    const deadline = new ReadDeadline(this.#options.cluster.apiTimeoutMs)
     while (reader.position(partition).offset < end) {
-      const records = await reader.poll({ timeoutMs: POLL_MS, signal })
+      const timeoutMs = deadline.nextPollMs([{ ...partition, start: reader.position(partition).offset, end }])
+      const records = await reader.poll({ timeoutMs, signal })
       if (reader.stale.length > 0) return false
       onRecords(records, reader.position(partition))
     }
@@ -282,18 +288,6 @@ export class ParkingLog {
     const settings = { autoOffsetReset: 'earliest', allowAutoCreateTopics: false, fetchMaxWaitMs: 10 } as const
     this.#reader ??= this.#options.createReader(settings)
     return this.#reader
-  }
-
-  async *#readRange(from: number, end: number, signal: AbortSignal): AsyncGenerator<ConsumerRecord> {
-    if (from >= end) return
-
-    const reader = this.#openReader()
-    const topicPartition = { topic: this.topic, partition: 0 }
-    reader.assign([topicPartition])
-    reader.seek(topicPartition, from)
-    while ((await reader.position(topicPartition, { signal })) < end) {
-      yield* await reader.poll({ timeoutMs: POLL_MS, signal })
-    }
   }
 }
 
