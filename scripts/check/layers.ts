@@ -51,9 +51,9 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   iceberg: ['connect-postgres'],
   zookeeper: ['metadata', 'transport'],
 
-  server: ['broker', 'console', 'registry-server', 'rest-server', 'iceberg', 'mirror'],
+  server: ['broker', 'console', 'registry-server', 'rest-server', 'iceberg', 'zookeeper', 'mirror'],
   embedded: ['server', 'streams'],
-  cli: ['server', 'streams', 'zookeeper'],
+  cli: ['server', 'streams'],
   odradek: ['cli', 'embedded', 'kafkajs', 'backup', 'outbox']
 }
 
@@ -85,9 +85,12 @@ export const BROKER_FOLDERS: readonly string[] = [
 
 // The outside world is reached through ports: in sources only world/src/node may touch it, and the entry files of the
 // commands.
-const outsideAllowed = /^packages\/(programs|foundation\/(world\/src\/node|testkit)|libraries\/kafkajs)\//
+const outsideAllowed =
+  /^packages\/(programs|foundation\/(world\/src\/node|testkit)|libraries\/kafkajs|plugins\/[^/]+\/src\/cli)\//
 // The simulated world drives the real event loop and guards the globals, so it needs the real functions.
 const globalsAllowed = /^packages\/foundation\/world\/src\/sim\//
+/** Besides the plug-ins themselves, only these sources may import one. */
+const PLUGIN_LIST = /^packages\/programs\/server\/src\/plugins\/(commands|connectors)\.ts$/
 /** The tests of all packages share the simulated clusters. */
 const SIMULATED_CLUSTERS = /^test\/(cluster|tiered)\//
 /** These run a plug-in with the rest of the product, so they may import what the tests in test/ may. */
@@ -155,8 +158,12 @@ function wrongImport({ file, owner, isSource, specifier, entriesOf }: Import): s
   if (isSource && target === owner) wrong.push(`imports its own entry point ${specifier}`)
   else if (isSource && owner !== 'testkit' && !reachable(owner as string).has(target))
     wrong.push(`imports ${specifier}: ${owner} may not use ${target}`)
+  else if (isSource && isPlugin(packageFolders[target]) && !isPlugin(file) && !PLUGIN_LIST.test(file))
+    wrong.push(`imports ${specifier}: reach a plug-in through packages/programs/server/src/plugins`)
   return wrong
 }
+
+const isPlugin = (path: string | undefined) => path?.startsWith('packages/plugins/') === true
 
 function wrongRelative(file: string, owner: string, isSource: boolean, specifier: string): string[] {
   const target = relative('.', join(dirname(file), specifier)).replaceAll('\\', '/')

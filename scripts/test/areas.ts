@@ -8,14 +8,14 @@ const FRAGMENTS: Readonly<Record<string, string>> = {
   backup: 'backup commands/restore',
   outbox: 'outbox odradek/src/postgres.ts',
   queue: '/queue /share/ share- /job- delivery-at',
-  iceberg: 'iceberg commands/table',
+  iceberg: 'iceberg',
   cdc: 'postgres /keyed',
   connect:
     '/connect/ /connectors/ packages/plugins/connect-postgres/ packages/plugins/iceberg/ /connect- odradek/src/connect.ts examples/collaboration/',
   http: 'packages/foundation/http/ packages/services/rest-server/ server/src/rest/ ^test/http/ odradek/src/http/ odradek/test/http/ /live/ /live-',
   apply: '/apply /declar commands/export',
   deploy: '^deploy/ test/deploy/ build/image',
-  zookeeper: 'zookeeper commands/migrate',
+  zookeeper: 'zookeeper',
   registry: 'registry /schema/ /schema- commands/schema',
   tiered: 'tiered /remote packages/foundation/aws/',
   console:

@@ -144,6 +144,19 @@ test("a package's tests may import the simulated clusters, and only a plug-in's 
   )
 })
 
+test('only the list of plug-ins imports a plug-in, and its commands are loaded lazily', () => {
+  const list = 'packages/programs/server/src/plugins/commands.ts'
+  for (const name of Object.keys(packageFolders).filter((name) => partOf(name) === 'plugins')) {
+    const specifier = `'@odradek/${name}'`
+    for (const text of [`import type { A } from ${specifier}`, `await import(${specifier})`]) {
+      assert.equal(wrong('packages/programs/odradek/src/main.ts', text), 1)
+      assert.equal(wrong('packages/programs/server/src/connect/load-plugins.ts', text), 1)
+      assert.equal(wrong(list, text), 0)
+    }
+  }
+  assert.doesNotMatch(readFileSync(join(root, list), 'utf8'), /^(import|export) (?!type |const )/m)
+})
+
 test('a folder of the broker imports only from earlier ones', () => {
   const count = (from: string, to: string) => wrong(`packages/node/broker/${from}`, `import type { A } from '${to}'`)
   assert.equal(count('src/share/sharing.ts', '../queue/limits/allowance.ts'), 1)

@@ -2,6 +2,14 @@ export * from './addresses.ts'
 export * from './assert.ts'
 export * from './budgets.ts'
 export { BufferPool, UNUSED_MEMORY_MS } from './buffer-pool.ts'
+export {
+  type CommandArguments,
+  type CommandHelp,
+  type CommandHost,
+  type CommandSpec,
+  type OptionSpec,
+  usageError
+} from './command.ts'
 export * from './crc32c.ts'
 export { DAY_MINUTES, DaySeries, MINUTE_MS, type MinuteMetrics } from './day-series.ts'
 export * from './declaring.ts'
@@ -45,4 +53,4 @@ export * from './topic-partition.ts'
 export * from './uuid.ts'
 export * from './varint.ts'
 export { VERSION } from './version.ts'
-export { counted, samplePartitions, shellWord } from './wording.ts'
+export { counted, samplePartitions, shellWord, withoutLogin } from './wording.ts'

@@ -35,3 +35,6 @@ export function samplePartitions(names: readonly string[], max: number): string[
 export function shellWord(text: string): string {
   return /^\w[\w.,:=-]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 }
+
+/** Removes the user and password from each URL in the text. */
+export const withoutLogin = (text: string): string => text.replace(/:\/\/[^/\s]*@/g, '://')

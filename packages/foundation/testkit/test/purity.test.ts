@@ -12,7 +12,10 @@ const packages = join(import.meta.dirname, '../../..')
  * Not simulated: the real world itself, the test kit, the commands, the packages that make the real world, and
  * kafkajs's interface.
  */
-const EXEMPT = [/^foundation\/(world\/src\/node|testkit)\//, /^(programs|libraries\/kafkajs)\//]
+const EXEMPT = [
+  /^foundation\/(world\/src\/node|testkit)\//,
+  /^(programs|libraries\/kafkajs|plugins\/[^/]+\/src\/cli)\//
+]
 /** The names that a single file may use, and why. */
 const ALLOWED: Record<string, RegExp> = {
   // settles promises between two events; taken before the guard replaces it

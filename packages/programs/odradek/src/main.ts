@@ -1,11 +1,19 @@
 // The odradek command: starts a broker, and works with topics, records, groups and settings. Each subcommand is loaded
 // lazily.
 import { closest, OdradekError, VERSION } from '@odradek/base'
+import { pluginSubcommands } from '@odradek/server/plugin-commands'
 import { type CommandIo, processIo } from './commands/support/io.ts'
 
 interface Subcommand {
   readonly about: string
   run(args: readonly string[], io: CommandIo): Promise<number>
+}
+
+function fromPlugin(name: keyof typeof pluginSubcommands): Subcommand {
+  return {
+    about: pluginSubcommands[name].about,
+    run: async (args, io) => (await import('./commands/support/plugin-command.ts')).runPluginCommand(name, args, io)
+  }
 }
 
 const subcommands: Readonly<Record<string, Subcommand>> = {
@@ -54,14 +62,8 @@ const subcommands: Readonly<Record<string, Subcommand>> = {
     about: 'show brokers and features, and balance partitions',
     run: async (args, io) => (await import('./commands/cluster.ts')).cluster(args, io)
   },
-  table: {
-    about: 'write a topic to an Iceberg table in a directory or in S3',
-    run: async (args, io) => (await import('./commands/table.ts')).table(args, io)
-  },
-  resnapshot: {
-    about: 'take a new snapshot of a table that a PostgreSQL source captures',
-    run: async (args, io) => (await import('./commands/resnapshot.ts')).resnapshot(args, io)
-  },
+  table: fromPlugin('table'),
+  resnapshot: fromPlugin('resnapshot'),
   backup: {
     about: 'back up a running cluster to a directory or to S3',
     run: async (args, io) => (await import('./commands/backup.ts')).backup(args, io)
@@ -102,10 +104,7 @@ const subcommands: Readonly<Record<string, Subcommand>> = {
     about: 'create certificates, and rotate the credentials of --secure',
     run: async (args, io) => (await import('./commands/certs.ts')).certs(args, io)
   },
-  migrate: {
-    about: 'migrate a Kafka 2 or 3 cluster from ZooKeeper to KRaft',
-    run: async (args, io) => (await import('./commands/migrate.ts')).migrate(args, io)
-  },
+  migrate: fromPlugin('migrate'),
   profile: {
     about: 'manage saved connection profiles',
     run: async (args, io) => (await import('./commands/profile.ts')).profile(args, io)

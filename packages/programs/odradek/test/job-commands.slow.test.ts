@@ -18,9 +18,7 @@ after(async () => {
 })
 
 const REGISTRY = `--registry ${broker.schemaRegistryUrl}`
-const CLOSED = '127.0.0.1:1'
 const FILES = {
-  old: `zookeeper.connect=${CLOSED}`,
   'blank.avsc': ' ',
   'long.avsc': '"long"',
   'text.avsc': '"string"',
@@ -29,8 +27,7 @@ const FILES = {
 for (const [name, text] of Object.entries(FILES)) writeFileSync(join(cwd, name), text)
 
 function run(line: string, options: { input?: string; signal?: AbortSignal } = {}) {
-  const brokers = line.startsWith('migrate') ? [] : ['--brokers', broker.bootstrapServers]
-  return runCommand([...line.split(' '), ...brokers], { cwd, ...options })
+  return runCommand([...line.split(' '), '--brokers', broker.bootstrapServers], { cwd, ...options })
 }
 
 async function succeed(line: string, input?: string): Promise<string> {
@@ -50,13 +47,6 @@ for (const [line, reason] of Object.entries({
   'backup a --verify --topic b': /cannot be combined/,
   'backup ': /The location/,
   'restore a --with-deleted': /needs --as-of/,
-  'table orders': /Specify the table location/,
-  'table orders --to a --key id': /needs --upsert/,
-  'table orders --to s3:/a': /--to is a folder/,
-  'table order --to a': /did you mean orders/,
-  'migrate other --config old --undo': /usage/,
-  'migrate zookeeper --config old --execute': /--connect is missing|file of the old broker/,
-  [`migrate zookeeper --connect ${CLOSED} --config old --execute`]: /file of the old broker/,
   'schema delete s': /does not choose a schema registry/,
   [`schema delete s 0 ${REGISTRY}`]: /A version is/,
   [`schema register s blank.avsc ${REGISTRY}`]: /is empty/,

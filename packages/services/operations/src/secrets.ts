@@ -1,4 +1,7 @@
 // Detects connector settings that must never be displayed, by their names and values.
+import { withoutLogin } from '@odradek/base'
+
+export { withoutLogin }
 
 const SECRET_NAME =
   /passw|passphrase|pwd|(^|[._-])pass$|secret|token|credential|jaas\.config|user\.info|authorization|(api|access|private|keystore|account)[._-]?key/i
@@ -14,8 +17,6 @@ const SECRET_VALUES = [
 
 export const isSecret = (name: string, value = ''): boolean =>
   SECRET_NAME.test(name) || SECRET_VALUES.some((pattern) => pattern.test(value))
-
-export const withoutLogin = (text: string): string => text.replace(/:\/\/[^/\s]*@/g, '://')
 
 /** Redacts secrets from errors and stack traces, which may quote settings. `passwords` names further secret settings. */
 export function withoutSecrets(

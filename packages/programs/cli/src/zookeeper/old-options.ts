@@ -43,7 +43,7 @@ export async function withoutOldOptions(
 async function brokersAt(servers: string): Promise<string> {
   const [{ createNodeWorld }, { registeredBrokers }] = await Promise.all([
     import('@odradek/world/node'),
-    import('@odradek/zookeeper/brokers')
+    import('@odradek/server/plugin-commands').then((plugins) => plugins.loadZooKeeperBrokers())
   ])
   const addresses = await registeredBrokers(createNodeWorld({ logLevel: 'OFF' }), servers)
   if (addresses.length > 0) return addresses.join(',')

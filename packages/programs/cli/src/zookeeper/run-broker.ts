@@ -4,10 +4,10 @@
 import { hostname } from 'node:os'
 import { type ConfigTexts, logLevelsFrom, variablesOfSettings } from '@odradek/config'
 import { notifyStarted } from '@odradek/server/daemon'
+import { loadZooKeeperBrokers } from '@odradek/server/plugin-commands'
 import { loadConfig, runServer } from '@odradek/server/run-server'
 import { createServerWorld } from '@odradek/server/server-world'
 import { createNodeLogger } from '@odradek/world/node'
-import { discoverCluster, Presence, ZooKeeperBrokerSettings } from '@odradek/zookeeper/brokers'
 
 interface Sources {
   readonly properties: ConfigTexts
@@ -18,6 +18,7 @@ interface Sources {
 }
 
 export async function runBrokerOnZooKeeper({ properties, overrides, given, writeLog }: Sources): Promise<number> {
+  const { discoverCluster, Presence, ZooKeeperBrokerSettings } = await loadZooKeeperBrokers()
   const { root = 'INFO', levels } = logLevelsFrom(process.env)
   const world = createServerWorld({ logger: createNodeLogger({ level: root, levels, copy: writeLog }) })
   const load = (added: ConfigTexts) => loadConfig({ properties, overrides: new Map([...overrides, ...added]) }).config

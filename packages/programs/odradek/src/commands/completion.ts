@@ -15,6 +15,7 @@ import {
 import { adminSettings, withKafka } from './support/connect.ts'
 import { formatHelp } from './support/help.ts'
 import type { CommandIo } from './support/io.ts'
+import { isPluginSubcommand, loadPluginSpec } from './support/plugin-command.ts'
 
 // Bash also splits words at = and :. Its last word is then only a suffix of the real word, so the suggestions must be
 // shortened in the same way.
@@ -161,12 +162,10 @@ async function commandSpec(command: string): Promise<CommandSpec | undefined> {
   if (command === 'console') return (await import('./console.ts')).spec
   if (command === 'apply') return (await import('./apply.ts')).spec
   if (command === 'export') return (await import('./export.ts')).spec
-  if (command === 'table') return (await import('./table.ts')).spec
-  if (command === 'resnapshot') return (await import('./resnapshot.ts')).spec
   if (command === 'backup') return (await import('./backup.ts')).spec
   if (command === 'restore') return (await import('./restore.ts')).spec
   if (command === 'doctor') return (await import('./doctor.ts')).spec
-  if (command === 'migrate') return (await import('./migrate.ts')).spec
+  if (isPluginSubcommand(command)) return await loadPluginSpec(command)
   const [noun, verb] = command.split(' ')
   return Object.hasOwn(nouns, noun) ? (await nouns[noun as keyof typeof nouns]()).verbs[verb].spec : undefined
 }

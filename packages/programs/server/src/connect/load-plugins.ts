@@ -5,18 +5,12 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { isAbsolute, join, resolve } from 'node:path'
 import { ConfigError, list, type Plugin, Plugins, type Settings, taskIsolation } from '@odradek/connect'
-import {
-  binaryDataConverter,
-  cloudEventsConverter,
-  registryConverters,
-  type StandardStreams
-} from '@odradek/connectors'
 import { mirrorConnectors } from '@odradek/mirror'
 import type { World } from '@odradek/world'
+import { addOwnConverters, ownConnectors, type StandardStreams } from '../plugins/connectors.ts'
 import { restrictFileConnectors } from './file-access.ts'
 import { type GenerateTaskConfigs, Guard } from './guard.ts'
 import { importPlugins } from './import-plugins.ts'
-import { ownConnectors } from './own-connectors.ts'
 import { requestTaskConfigs } from './tasks/launcher.ts'
 
 const LOGGER = 'org.apache.kafka.connect.runtime.isolation.Plugins'
@@ -46,9 +40,8 @@ export async function loadPlugins(
   const plugins = new Plugins()
   const packageFiles = new Map<string, string[]>()
   const builtIn = restrictFileConnectors(world, worker, (given) => ownConnectors(given, version, streams))
-  for (const connector of [...builtIn, ...mirrorConnectors(world, version), ...registryConverters(version)])
-    plugins.add(connector)
-  for (const create of [binaryDataConverter, cloudEventsConverter]) plugins.add(create(plugins, version))
+  for (const connector of [...builtIn, ...mirrorConnectors(world, version)]) plugins.add(connector)
+  addOwnConverters(plugins, version)
   let guard: Guard | undefined
   for (const item of path) {
     // Kafka's quickstart lists the JAR of the file connectors, which are built in here.

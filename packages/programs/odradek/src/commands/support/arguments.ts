@@ -1,18 +1,17 @@
 // Parses a command's own options and the shared options. An unknown option is an error with a suggestion.
 import { parseArgs } from 'node:util'
-import { closest, OdradekError } from '@odradek/base'
-import { type CommandHelp, formatHelp, type OptionSpec, wrapText } from './help.ts'
+import {
+  type CommandArguments,
+  type CommandSpec,
+  closest,
+  OdradekError,
+  type OptionSpec,
+  usageError
+} from '@odradek/base'
+import { formatHelp, wrapText } from './help.ts'
 import type { CommandIo } from './io.ts'
 
-export type { OptionSpec }
-
-export interface CommandSpec extends CommandHelp {
-  /** The minimum and maximum number of positional arguments. Both default to 0. */
-  readonly least?: number
-  readonly most?: number
-  /** The command does not connect to a cluster, so --help is its only shared option. */
-  readonly isStandalone?: boolean
-}
+export { type CommandSpec, type OptionSpec, usageError }
 
 export const sharedOptions: Readonly<Record<string, OptionSpec>> = {
   brokers: {
@@ -39,7 +38,7 @@ export const outputOption: Readonly<Record<string, OptionSpec>> = {
   watch: { help: 'repeat every two seconds' }
 }
 
-export class Arguments {
+export class Arguments implements CommandArguments {
   readonly rest: readonly string[]
   readonly #values: Values
 
@@ -95,8 +94,6 @@ export class Arguments {
     return Object.fromEntries(this.entries(name))
   }
 }
-
-export const usageError = (message: string): OdradekError => new OdradekError('USAGE', message)
 
 /** An optional regular expression on the command line. */
 export function parsePattern(text: string | undefined): RegExp {

@@ -1,23 +1,5 @@
 // Formats the --help screen of a command: its usage, description, options and exit codes.
-
-export interface OptionSpec {
-  readonly short?: string
-  /** The placeholder for the value in the help. An option without one is a boolean flag. */
-  readonly value?: string
-  readonly isMany?: boolean
-  /** The possible values, for completion. */
-  readonly choices?: readonly string[]
-  readonly help: string
-}
-
-export interface CommandHelp {
-  /** The usage after `odradek`: `topic create NAME...` */
-  readonly usage: string
-  readonly about: string
-  readonly options: Readonly<Record<string, OptionSpec>>
-  /** The meaning of each exit code. Codes 0 and 1 have default descriptions, which an entry replaces. */
-  readonly exitCodes?: Readonly<Record<number, string>>
-}
+import type { CommandHelp } from '@odradek/base'
 
 const LINE_WIDTH = 120
 const DEFAULT_EXIT_CODES = { 0: 'success', 1: 'the command failed, or its arguments are invalid' }

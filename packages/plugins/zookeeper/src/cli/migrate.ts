@@ -1,11 +1,17 @@
 // odradek migrate zookeeper: converts a stopped Kafka 2 or 3 cluster from ZooKeeper to KRaft, in its existing log
 // directories.
 import { resolve } from 'node:path'
+import { type CommandArguments, type CommandHost, type CommandSpec, usageError } from '@odradek/base'
 import { type BrokerConfig, loadBrokerConfig, settingsFromEnvironment } from '@odradek/config'
-import { readProperties } from '@odradek/server/properties-file'
 import { createNodeProviderSources, createNodeWorld } from '@odradek/world/node'
-import { type CommandSpec, readArguments, usageError } from './support/arguments.ts'
-import type { CommandIo } from './support/io.ts'
+import { ZooKeeperClient } from '../client.ts'
+import {
+  configOfDirectories,
+  migrateDirectories,
+  planMigration,
+  readOldCluster,
+  undoMigration
+} from '../migration/index.ts'
 
 export const spec: CommandSpec = {
   usage: 'migrate zookeeper --connect HOST:PORT[/PATH] (--config FILE | --log-dirs DIRS) [options]',
@@ -27,16 +33,15 @@ export const spec: CommandSpec = {
   most: 1
 }
 
-export async function migrate(args: readonly string[], io: CommandIo): Promise<number> {
-  const read = readArguments(spec, args, io)
-  if (read === undefined) return 0
+interface MigrateHost extends CommandHost {
+  readProperties(file: string): Map<string, string>
+}
+
+export async function run(read: CommandArguments, io: MigrateHost): Promise<number> {
   if (read.rest[0] !== 'zookeeper') throw usageError(`usage: odradek ${spec.usage}`)
   const file = read.text('config')
   const logDirs = read.text('log-dirs')
   const world = createNodeWorld({ logLevel: 'OFF' })
-  const { configOfDirectories, migrateDirectories, planMigration, readOldCluster, undoMigration } = await import(
-    '@odradek/zookeeper/migration'
-  )
   let config: BrokerConfig
   if (file !== undefined) config = configOfFile(file, logDirs, io)
   else if (logDirs !== undefined) config = await configOfDirectories(world, logDirs)
@@ -52,7 +57,6 @@ export async function migrate(args: readonly string[], io: CommandIo): Promise<n
   const servers = read.text('connect')
   if (servers === undefined)
     throw usageError('--connect is missing: set it to the zookeeper.connect value of the old cluster')
-  const { ZooKeeperClient } = await import('@odradek/zookeeper/client')
   const client = await ZooKeeperClient.connect({ world, servers })
   try {
     const options = {
@@ -77,8 +81,8 @@ export async function migrate(args: readonly string[], io: CommandIo): Promise<n
   }
 }
 
-function configOfFile(file: string, logDirs: string | undefined, io: CommandIo): BrokerConfig {
-  const properties = readProperties(resolve(io.cwd, file))
+function configOfFile(file: string, logDirs: string | undefined, io: MigrateHost): BrokerConfig {
+  const properties = io.readProperties(resolve(io.cwd, file))
   if (
     properties.has('zookeeper.connect') &&
     !new Map([...properties, ...settingsFromEnvironment(io.env)]).has('process.roles')

@@ -1,10 +1,22 @@
-// The built-in connectors.
+// The connectors and converters of the plug-ins. A Connect worker loads them all, unlike the commands in commands.ts.
 
-import type { Connector } from '@odradek/connect'
+import type { Connector, Plugins } from '@odradek/connect'
 import { postgresPollingSource, postgresSink, postgresSource } from '@odradek/connect-postgres'
-import { elasticsearchSinks, fileSink, fileSource, httpSinks, type StandardStreams, s3Sinks } from '@odradek/connectors'
+import {
+  binaryDataConverter,
+  cloudEventsConverter,
+  elasticsearchSinks,
+  fileSink,
+  fileSource,
+  httpSinks,
+  registryConverters,
+  type StandardStreams,
+  s3Sinks
+} from '@odradek/connectors'
 import { icebergSink } from '@odradek/iceberg'
 import type { World } from '@odradek/world'
+
+export type { StandardStreams }
 
 export function ownConnectors(world: World, version: string, streams?: StandardStreams): Connector[] {
   const connectors = [
@@ -22,4 +34,9 @@ export function ownConnectors(world: World, version: string, streams?: StandardS
     fileSource(world, version, streams),
     ...connectors.map((connector) => ({ ...connector, isBuiltIn: true }))
   ]
+}
+
+export function addOwnConverters(plugins: Plugins, version: string): void {
+  for (const converter of registryConverters(version)) plugins.add(converter)
+  for (const create of [binaryDataConverter, cloudEventsConverter]) plugins.add(create(plugins, version))
 }

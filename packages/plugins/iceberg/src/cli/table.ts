@@ -2,9 +2,23 @@
 import { randomUUID } from 'node:crypto'
 import { tmpdir } from 'node:os'
 import { join, resolve, sep } from 'node:path'
-import { copyReason, counted, errorText, hasReason, OdradekError, shellWord } from '@odradek/base'
-import type { TopicPartitionOffset } from '@odradek/client'
+import {
+  type CommandArguments,
+  type CommandHost,
+  type CommandSpec,
+  copyReason,
+  counted,
+  errorText,
+  hasReason,
+  OdradekError,
+  shellWord,
+  usageError,
+  withoutLogin
+} from '@odradek/base'
+import type { Kafka, TopicPartitionOffset } from '@odradek/client'
 import { adminConfigDefinitions, consumerConfigDefinitions } from '@odradek/config'
+import type { Logger } from '@odradek/world'
+import { createNodeWorld } from '@odradek/world/node'
 import {
   type Advise,
   COLUMN_SETTING,
@@ -17,18 +31,30 @@ import {
   REKEY_SETTING,
   RENAME_SETTING,
   RETYPE_SETTING
-} from '@odradek/iceberg/follow-topic'
-import { withoutLogin } from '@odradek/operations'
-import { createNodeWorld } from '@odradek/world/node'
-import { type Arguments, type CommandSpec, readArguments, usageError } from './support/arguments.ts'
-import { createReporter } from './support/backup-job.ts'
-import { createLogger, withKafka } from './support/connect.ts'
-import type { CommandIo } from './support/io.ts'
-import { noSuchTopic } from './support/missing-topic.ts'
-import { openRegistry, registryOption } from './support/registry.ts'
+} from '../command/follow-topic.ts'
 
 const MISFITS_SHOWN_MAX = 10
 const LARGE_RECORDS = { 'max.request.size': 128 << 20, 'buffer.memory': 128 << 20 }
+
+/** The cluster that the shared options select. */
+export interface Connection {
+  readonly kafka: Kafka
+  /** The client settings, under Kafka's names. */
+  readonly settings: Readonly<Record<string, string>>
+  readonly logger: Logger
+  readonly reporter: Reporter
+  readonly openRegistry: FollowOptions['openRegistry']
+  /** The message for a missing topic, with a suggestion from `existing`. */
+  noSuchTopic(topic: string, existing: string[]): string
+}
+
+type Reporter = FollowOptions['reporter'] & { clear(): void }
+
+export interface TableHost extends CommandHost {
+  withCluster(use: (connection: Connection) => Promise<number>): Promise<number>
+}
+
+export const usesRegistry = true
 
 export const spec: CommandSpec = {
   usage: 'table TOPIC',
@@ -68,12 +94,11 @@ export const spec: CommandSpec = {
     'exit-at-end': { short: 'e', help: 'stop at the current end of the partitions' },
     'skip-bad': { help: 'report and skip records that do not fit (default: stop at the first)' },
     'dead-letters': { value: 'TOPIC', help: 'skip such records, and keep them in this topic' },
-    sink: { value: 'KEY=VALUE', isMany: true, help: 'set a setting of the Iceberg sink; can be repeated' },
-    ...registryOption
+    sink: { value: 'KEY=VALUE', isMany: true, help: 'set a setting of the Iceberg sink; can be repeated' }
   }
 }
 
-function sinkSettings(args: Arguments, io: CommandIo): Record<string, string> {
+function sinkSettings(args: CommandArguments, io: CommandHost): Record<string, string> {
   const catalog = args.text('catalog')
   // This folder contains no table, so the preview shows a new table.
   const to =
@@ -108,7 +133,7 @@ function sinkSettings(args: Arguments, io: CommandIo): Record<string, string> {
   }
 }
 
-function columnSettings(args: Arguments): Record<string, string> {
+function columnSettings(args: CommandArguments): Record<string, string> {
   const named = (prefix: string, pairs: readonly (readonly [string, string])[]) =>
     pairs.map(([field, value]) => {
       if (value.trim() === '') throw usageError(`Nothing follows ${field}=`)
@@ -172,7 +197,12 @@ function readerLines(
 }
 
 /** Fails if a record would not fit, as the real run would. */
-function printPreview({ columns, recordCount, notes, misfits }: Preview, args: Arguments, io: CommandIo): number {
+function printPreview(
+  { columns, recordCount, notes, misfits }: Preview,
+  args: CommandArguments,
+  io: CommandHost,
+  reporter: Reporter
+): number {
   const width = columns.reduce((widest, { name }) => Math.max(widest, JSON.stringify(name).length - 2), 0)
   const isChanged = columns.some(({ isNew }) => !isNew)
   for (const { name, type, isKey, isNew } of columns) {
@@ -180,23 +210,19 @@ function printPreview({ columns, recordCount, notes, misfits }: Preview, args: A
     io.out(`${JSON.stringify(name).slice(1, -1).padEnd(width)}  ${type}${marks && ` (${marks})`}\n`)
   }
 
-  const reporter = createReporter(io)
   for (const line of [...notes, ...misfits.slice(0, MISFITS_SHOWN_MAX)]) reporter.warn(line)
   const bad = misfits.length > 0 ? `, of which ${misfits.length} would not fit` : ''
   reporter.warn(`The preview examined ${counted(recordCount, 'record')}${bad}. Nothing was written.`)
   return misfits.length > 0 && !skipsBad(args) ? 1 : 0
 }
 
-const skipsBad = (args: Arguments): boolean => args.has('skip-bad') || args.has('dead-letters')
+const skipsBad = (args: CommandArguments): boolean => args.has('skip-bad') || args.has('dead-letters')
 
-export async function table(argv: readonly string[], io: CommandIo): Promise<number> {
-  const args = readArguments(spec, argv, io)
-  if (args === undefined) return 0
+export async function run(args: CommandArguments, io: TableHost): Promise<number> {
   const [topic] = args.rest
   const settings = sinkSettings(args, io)
-  const reporter = createReporter(io)
 
-  return await withKafka(args, io, async (kafka, client) => {
+  return await io.withCluster(async ({ kafka, settings: client, logger, reporter, openRegistry, noSuchTopic }) => {
     const known = (definitions: { has(name: string): boolean }) =>
       Object.fromEntries(Object.entries(client).filter(([name]) => definitions.has(name)))
     const resets: TopicPartitionOffset[] = []
@@ -235,13 +261,13 @@ export async function table(argv: readonly string[], io: CommandIo): Promise<num
         letterTopic === undefined
           ? undefined
           : { topic: letterTopic, producer: forCopies(kafka.producer(LARGE_RECORDS)) },
-      openRegistry: () => openRegistry(args, io),
+      openRegistry,
       onReadable: (found) => {
         reporter.clear()
         io.out(readerLines(found, settings))
       }
     }
-    const world = createNodeWorld({ logger: createLogger(io), onHalt: () => {} })
+    const world = createNodeWorld({ logger, onHalt: () => {} })
     const fail = (error: Error & { code?: string }): never => {
       reporter.clear()
       throw error.code === 'USAGE'
@@ -252,7 +278,7 @@ export async function table(argv: readonly string[], io: CommandIo): Promise<num
     if (args.has('preview')) {
       const preview = await previewTable(world, options).catch(fail)
       reporter.clear()
-      return printPreview(preview, args, io)
+      return printPreview(preview, args, io, reporter)
     }
 
     const { read, skipped } = await followTopic(world, options).catch(fail)

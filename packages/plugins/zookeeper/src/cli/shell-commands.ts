@@ -1,12 +1,5 @@
 // The commands of zookeeper-shell, with the output and the exit codes of ZooKeeper's own.
-import {
-  type AclEntry,
-  CreateFlag,
-  type Stat,
-  ZkError,
-  type ZooKeeperClient,
-  ZooKeeperError
-} from '@odradek/zookeeper/client'
+import { type AclEntry, CreateFlag, type Stat, ZkError, type ZooKeeperClient, ZooKeeperError } from '../client.ts'
 import { pathProblem } from './path-problem.ts'
 
 export interface ShellOutput {
@@ -252,7 +245,7 @@ async function show({ client, words: [path], has, out }: Call): Promise<void> {
   out(`${data === null ? 'null' : data.toString()}\n${has('s') ? statText(stat) : ''}`)
 }
 
-/** Commands that send requests to the service. zookeeper-shell.ts has the others. */
+/** Commands that send requests to the service. shell.ts has the others. */
 export const shellCommands: Readonly<Record<string, ShellCommand>> = {
   addWatch: {
     usage:

@@ -1,8 +1,8 @@
 // odradek resnapshot: asks a PostgreSQL source for a new snapshot of one table.
-import { requestResnapshot } from '@odradek/connect-postgres/resnapshot'
+
+import { type CommandArguments, type CommandHost, type CommandSpec, usageError } from '@odradek/base'
 import { createNodeWorld } from '@odradek/world/node'
-import { type CommandSpec, readArguments, usageError } from './support/arguments.ts'
-import type { CommandIo } from './support/io.ts'
+import { requestResnapshot } from '../resnapshot.ts'
 
 const DEFAULT_URL = 'http://localhost:8083'
 
@@ -26,10 +26,7 @@ export const spec: CommandSpec = {
   }
 }
 
-export async function resnapshot(argv: readonly string[], io: CommandIo): Promise<number> {
-  const args = readArguments(spec, argv, io)
-  if (args === undefined) return 0
-
+export async function run(args: CommandArguments, io: CommandHost): Promise<number> {
   const url = URL.parse(args.text('connect') ?? DEFAULT_URL)
   if (url === null || !/^https?:$/.test(url.protocol))
     throw usageError(`--connect must be a URL such as ${DEFAULT_URL}`)

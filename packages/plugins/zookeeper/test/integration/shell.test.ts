@@ -8,8 +8,8 @@ import { after, test } from 'node:test'
 import { createMemoryDisk, createNodeWorld } from '@odradek/world/node'
 import { serviceSettingsFrom, ZooKeeperServer } from '@odradek/zookeeper'
 import { Permission, ZooKeeperClient } from '@odradek/zookeeper/client'
-import { main } from '../../src/zookeeper/zookeeper-shell.ts'
-import { memoryIo } from '../support/memory-io.ts'
+import { memoryIo } from '../../../../programs/cli/test/support/memory-io.ts'
+import { run as main } from '../../src/cli/shell.ts'
 
 const world = createNodeWorld({ disk: createMemoryDisk(), logLevel: 'OFF' })
 const properties = { dataDir: '/data', clientPort: '0', clientPortAddress: '127.0.0.1', extendedTypesEnabled: 'true' }
