@@ -1,6 +1,9 @@
 import { type BrokerConfig, resolveGroupConfig } from '@odradek/config'
 import type { GroupCoordinatorConfig } from '@odradek/coordinator'
+import type { MetadataImage } from '@odradek/metadata'
 import { COMPRESSION_TYPES } from '@odradek/protocol'
+import { logConfigFrom } from '@odradek/storage'
+import { topicConfigFrom } from '../lifecycle/partition-logs.ts'
 import { heapLimit } from '../request/heap-limit.ts'
 
 const MINUTE_MS = 60_000
@@ -20,6 +23,8 @@ export function groupConfigFrom(config: BrokerConfig): GroupCoordinatorConfig {
       if (config.mayBeOutdated('offsets.retention.minutes')) return Number.POSITIVE_INFINITY
       return config.get('offsets.retention.minutes') * MINUTE_MS
     },
+    recordLifetimeMs: (image, topic) =>
+      config.isSet('offsets.retention.minutes') ? undefined : recordLifetimeMs(config, image, topic),
     offsetsRetentionCheckIntervalMs: config.get('offsets.retention.check.interval.ms'),
     consumer: {
       sessionTimeoutMs: config.get('group.consumer.session.timeout.ms'),
@@ -64,4 +69,16 @@ export function groupConfigFrom(config: BrokerConfig): GroupCoordinatorConfig {
       maxPendingWrites: PENDING_WRITES_MAX
     }
   }
+}
+
+/**
+ * Retention deletes a segment when its newest timestamp has expired. That timestamp can be `segment.ms` after the first
+ * one, and ahead of the broker's clock.
+ */
+function recordLifetimeMs(config: BrokerConfig, image: MetadataImage, topic: string): number {
+  const log = logConfigFrom(topicConfigFrom(config, image, topic), config)
+  if (!log.isDelete || log.retentionMs < 0) return Number.POSITIVE_INFINITY
+
+  const aheadMs = log.messageTimestampType === 'CreateTime' ? log.messageTimestampAfterMaxMs : 0
+  return log.retentionMs + log.segmentMs + aheadMs + config.get('log.retention.check.interval.ms')
 }

@@ -41,7 +41,7 @@ test('the settings of groups and their offsets reach the coordinator', () => {
     'group.streams.max.size': '20012'
   }
   const { config } = loadBrokerConfig({ properties: developmentProperties({ port: 0, dataDir: '/data' }), overrides })
-  const { runtime, ownSetting, ownRackAwareTags, stateBytesMax, ...groups } = groupConfigFrom(config)
+  const { runtime, ownSetting, ownRackAwareTags, stateBytesMax, recordLifetimeMs, ...groups } = groupConfigFrom(config)
   assert.deepEqual(ownRackAwareTags(new Map()), ['zone', 'hall'])
   assert.deepEqual(ownRackAwareTags(new Map([['streams.rack.aware.assignment.tags', '']])), [])
   assert.ok(Number(stateBytesMax?.()) > 16 * 1024 ** 2)

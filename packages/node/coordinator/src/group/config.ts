@@ -1,3 +1,4 @@
+import type { MetadataImage } from '@odradek/metadata'
 import type { RuntimeConfig } from '../runtime/partition-coordinator.ts'
 
 /** Kafka's settings for classic groups and offsets, with units in their names. */
@@ -14,6 +15,11 @@ export interface GroupCoordinatorConfig {
   readonly offsetMetadataMax: number
   /** offsets.retention.minutes */
   readonly offsetsRetentionMs: number
+  /**
+   * The longest time for which a topic can have a record, which may be Infinity. The topic's offsets are kept as long.
+   * Undefined if offsets.retention.minutes is set, because that setting then decides alone.
+   */
+  readonly recordLifetimeMs?: (image: MetadataImage, topic: string) => number | undefined
   /** offsets.retention.check.interval.ms */
   readonly offsetsRetentionCheckIntervalMs: number
   readonly consumer: ConsumerGroupConfig

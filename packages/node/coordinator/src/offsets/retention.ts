@@ -2,7 +2,10 @@
 //
 // The retention period starts at the commit, or when a classic group becomes empty. An offset is in use while a member
 // subscribes to its topic. It is then renewed: written again, unchanged but for its time, so that its period counts from
-// the last use even if its partition is quiet. Some offsets last as long as their topic: the progress of a replay,
+// the last use even if its partition is quiet.
+//
+// Without the setting, the period is extended while the topic can still have the records before the offset, which the
+// group would otherwise read again. Some offsets last as long as their topic in any case: the progress of a replay,
 // without which every dead letter would be repeated, and those of a stopped Streams application whose state exists.
 import { isReplayProgressGroup, streamsDescriptionTopic } from '@odradek/base'
 import type { Group } from '../group/group.ts'
@@ -13,11 +16,15 @@ import type { CommittedOffset } from './offset-store.ts'
 /** An offset that is in use is written this often per retention period: every six hours by default. */
 const RENEWALS_PER_PERIOD = 28
 
+/** Bounds the memory of abandoned groups whose topics keep records forever. A yearly job stays within it. */
+const EXTENDED_PERIOD_MS_MAX = 400 * 86_400_000
+
 /** The retention of one group's offsets at the current time. Like its `Group`, it must not be stored. */
 export class OffsetRetention {
   readonly #state: GroupState
   readonly #groupId: string
   readonly #group: Group
+  readonly #lifetimesMs = new Map<string, number>()
   #isPermanent: boolean | undefined
 
   constructor(state: GroupState, groupId: string, group: Group) {
@@ -26,9 +33,15 @@ export class OffsetRetention {
     this.#group = group
   }
 
-  /** OffsetCommit up to version 4 can state a period of its own. */
-  periodMs({ commitTimestampMs, expireTimestampMs }: CommittedOffset): number {
-    return expireTimestampMs === -1 ? this.#state.config.offsetsRetentionMs : expireTimestampMs - commitTimestampMs
+  /** How long the offset is kept after its last use. */
+  periodMs(committed: CommittedOffset): number {
+    const state = this.#state
+    const statedMs = this.#statedPeriodMs(committed)
+    if (committed.expireTimestampMs !== -1 || !this.#hasTopic(committed)) return statedMs
+
+    const findLifetimeMs = (topic: string): number => state.config.recordLifetimeMs?.(state.image(), topic) ?? 0
+    const lifetimeMs = this.#lifetimesMs.getOrInsertComputed(committed.topic, findLifetimeMs)
+    return Math.max(statedMs, Math.min(lifetimeMs, EXTENDED_PERIOD_MS_MAX))
   }
 
   /** The time until the offset expires, which is not positive if it has expired, and Infinity while it is kept. */
@@ -43,22 +56,31 @@ export class OffsetRetention {
 
   /** An offset with an open transaction is not renewed, because the later record would win over its commit. */
   isRenewalDue(committed: CommittedOffset): boolean {
-    const isOld = this.#state.now - committed.commitTimestampMs > this.periodMs(committed) / RENEWALS_PER_PERIOD
+    const isOld = this.#state.now - committed.commitTimestampMs > this.#statedPeriodMs(committed) / RENEWALS_PER_PERIOD
     return (
       isOld && !this.#group.isRemovable && this.#group.isSubscribedTo(committed.topic) && !this.#isUnstable(committed)
     )
+  }
+
+  /** OffsetCommit up to version 4 can state a period of its own. */
+  #statedPeriodMs({ commitTimestampMs, expireTimestampMs }: CommittedOffset): number {
+    return expireTimestampMs === -1 ? this.#state.config.offsetsRetentionMs : expireTimestampMs - commitTimestampMs
   }
 
   #isUnstable({ topic, partition }: CommittedOffset): boolean {
     return this.#state.offsets.isUnstable(this.#groupId, topic, partition)
   }
 
-  /** The deletion of a topic misses its offsets if their coordinator is loading at the time. */
   #lastsWithTopic(committed: CommittedOffset): boolean {
     const state = this.#state
     this.#isPermanent ??=
       isReplayProgressGroup(this.#groupId) || (!this.#group.hasMembers && hasStreamsState(state, this.#groupId))
-    return this.#isPermanent && state.image().topicIds.has(committed.topic) && presentTopicFilter(state)(committed)
+    return this.#isPermanent && this.#hasTopic(committed)
+  }
+
+  /** The deletion of a topic misses its offsets if their coordinator is loading at the time. */
+  #hasTopic(committed: CommittedOffset): boolean {
+    return this.#state.image().topicIds.has(committed.topic) && presentTopicFilter(this.#state)(committed)
   }
 }
 
