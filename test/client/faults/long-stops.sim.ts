@@ -19,7 +19,10 @@ const SETTINGS = {
   'share.coordinator.state.topic.min.isr': '1'
 }
 
-type Scenario = (cluster: SimulatedCluster, stop: { wait(): Promise<void>; isLong: boolean }) => Promise<void>
+type Scenario = (
+  cluster: SimulatedCluster,
+  stop: { wait(): Promise<void>; isLong: boolean; days: number }
+) => Promise<void>
 
 /** Runs the scenario once for each column. A stop of a week or more is long. */
 function row(title: string, scenario: Scenario, brokerCount = 1): void {
@@ -30,7 +33,7 @@ function row(title: string, scenario: Scenario, brokerCount = 1): void {
           cluster.sim.jumpWallClocks(days * DAY_MS)
           return cluster.sleep(1500)
         }
-        return scenario(cluster, { wait, isLong: days >= 7 })
+        return scenario(cluster, { wait, isLong: days >= 7, days })
       }))
   }
 }
@@ -77,7 +80,7 @@ row('a whole cluster keeps what is within its retention', async (cluster, { wait
   assert.deepEqual(await cluster.values('users'), ['old'])
 })
 
-row('a consumer resumes unless its committed offsets have expired', async (cluster, { wait, isLong }) => {
+row('a consumer resumes unless its committed offsets have expired', async (cluster, { wait, isLong, days }) => {
   await cluster.createTopics({ events: 1 })
   const consume = async (options: { groupId: string; autoOffsetReset?: 'latest' }): Promise<string[]> => {
     await using consumer = cluster.kafka.consumer(options)
@@ -94,7 +97,7 @@ row('a consumer resumes unless its committed offsets have expired', async (clust
   await send(cluster, 'events', 'recent')
 
   assert.deepEqual(await consume(groups[0]), isLong ? ['recent'] : ['old', 'recent'])
-  assert.deepEqual(await consume(groups[1]), isLong ? [] : ['old', 'recent'])
+  assert.deepEqual(await consume(groups[1]), days > 14 ? [] : isLong ? ['recent'] : ['old', 'recent'])
 })
 
 row('an idle producer continues', async (cluster, { wait, isLong }) => {

@@ -1,5 +1,6 @@
 // Groups and their offsets, for the admin and the consumer.
 import type { ClassicGroupDescription, ConsumerGroupDescription, Admin as NativeAdmin } from '@odradek/client'
+import { parseStartNote } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import { invalid, requireList } from './arguments.ts'
 import { AssignerProtocol } from './assigners.ts'
@@ -148,7 +149,8 @@ export async function fetchOffsets(
     topic,
     partitions: list.map(({ partition }): FetchOffsetsPartition => {
       const found = offsets?.get(`${topic}-${partition}`)
-      return { partition, offset: String(found?.offset ?? -1), metadata: found?.metadata || null }
+      const metadata = parseStartNote(found?.metadata) === undefined ? found?.metadata || null : null
+      return { partition, offset: String(found?.offset ?? -1), metadata }
     })
   }))
   if (!resolveOffsets) return result

@@ -34,8 +34,6 @@ import type { Batch, EachBatchPayload, TopicPartitionOffsetAndMetadata } from '.
 
 export interface RunnerInit extends Omit<CommitsInit & HeartbeatsInit, 'clock'> {
   readonly topics: ReadonlyMap<string, { readonly fromBeginning: boolean }>
-  /** True if a partition without a committed offset starts at its beginning, although `native` would start at its end. */
-  readonly overridesLatest: (partition: TopicPartition) => boolean
   readonly rebalanceTimeoutMs: number
   readonly pause: (topic: string, partition: number) => () => void
   readonly role: GroupRole
@@ -43,6 +41,8 @@ export interface RunnerInit extends Omit<CommitsInit & HeartbeatsInit, 'clock'> 
 }
 
 const POLL_MS = 1000
+/** How long the other partitions wait for the start offset of one, for example while it has no leader. */
+const START_MS = 2000
 /** How long `stop` may take to commit and leave the group, once the handlers have returned. */
 const STOP_MS = 9_000
 /** How long `stop` waits when a handler stops its own consumer, because the handler usually awaits it. */
@@ -245,31 +245,15 @@ export class ConsumerRunner {
       work.take(batch, to, list[0].topicId, lazy)
       this.#waiting.add(work)
     }
-    this.#recordStartOffsets(positions)
+    this.#recordPositions(positions)
     this.#pump()
     if (this.isRunning) await this.#skip(records.skipped)
   }
 
-  /**
-   * Records each partition's starting offset. All messages before these positions have been passed to their
-   * PartitionWork.
-   */
-  #recordStartOffsets(positions: readonly (TopicPartition & { readonly offset: number })[]): void {
+  /** All messages before these positions have been passed to their PartitionWork. */
+  #recordPositions(positions: readonly (TopicPartition & { readonly offset: number })[]): void {
     for (const { topic, partition, offset } of positions) {
       this.#works.get(partitionKey(topic, partition))?.onPosition(offset)
-    }
-  }
-
-  /**
-   * Resolves the starting offset of partitions that have no committed offset. Otherwise the next owner would start at
-   * the end of the log, and skip the messages that have arrived in the meantime. As in kafkajs, a consumer that stops
-   * without having seen a message commits nothing.
-   */
-  #resolveStartOffsets(works: readonly PartitionWork[]): void {
-    const isContinued = this.isRunning || this.#failure !== undefined
-    for (const work of works) {
-      if (this.#init.topics.get(work.topic)?.fromBeginning || work.committed !== undefined) continue
-      if (isContinued || work.end !== undefined) work.next ??= work.start
     }
   }
 
@@ -424,7 +408,6 @@ export class ConsumerRunner {
   async #failed(work: PartitionWork, error: unknown): Promise<void> {
     const { retries, logger } = this.#init
     const failure = isError(error) ? error : new KafkaJSError(String(error))
-    if (this.#commits.isAutomatic) this.#resolveStartOffsets([work])
     if (this.#commits.isAutomatic)
       await this.#commits
         .commitUnlessRebalancing()
@@ -478,22 +461,9 @@ export class ConsumerRunner {
   // ---- the group
 
   async #assigned(partitions: readonly TopicPartition[]): Promise<void> {
-    const { native, overridesLatest, events, logger, role } = this.#init
+    const { native, topics, events, logger, role } = this.#init
     for (const { topic, partition } of partitions)
       this.#works.set(partitionKey(topic, partition), new PartitionWork(topic, partition))
-    const candidates = partitions.filter(overridesLatest)
-    if (candidates.length > 0) {
-      const committed = await native.committed(candidates).catch((error) => {
-        // Crash, because another poll would start at the end of topics that must be read from the beginning.
-        const failure = toKafkaJSError(error)
-        this.#crash(error instanceof KafkaError && error.retriable ? this.#retriesExceededError(failure, 0) : failure)
-        throw error
-      })
-      const fresh = candidates.filter(
-        ({ topic, partition }) => committed.get(partitionKey(topic, partition)) === undefined
-      )
-      if (fresh.length > 0) native.seekToBeginning(fresh)
-    }
     for (const { topic, partition } of partitions) {
       const work = this.#works.get(partitionKey(topic, partition)) as PartitionWork
       const seek = this.#seeks.get(partitionKey(topic, partition))
@@ -501,6 +471,10 @@ export class ConsumerRunner {
       if (seek !== undefined) this.#seekNow(work, seek.offset)
       this.#updatePause(work)
     }
+    // Messages that are sent after `run` or GROUP_JOIN must come after the start offsets.
+    if (partitions.some(({ topic }) => !topics.get(topic)?.fromBeginning))
+      await native.ready({ timeoutMs: START_MS, signal: this.#stopping.signal }).catch(() => {})
+
     const memberAssignment: Record<string, number[]> = {}
     for (const { topic, partition } of native.assignment()) {
       memberAssignment[topic] ??= []
@@ -527,7 +501,7 @@ export class ConsumerRunner {
     const works = partitions.flatMap(({ topic, partition }) => this.#works.get(partitionKey(topic, partition)) ?? [])
     for (const work of works) work.isLeaving = true
     if (this.isRunning) {
-      this.#recordStartOffsets(this.#init.native.consumedOffsets())
+      this.#recordPositions(this.#init.native.consumedOffsets())
       this.#init.events.emit(consumerEvents.REBALANCING, this.#member())
     }
     if ((this.isRunning || this.#isDraining) && !this.#heartbeats.isExpired) {
@@ -536,7 +510,6 @@ export class ConsumerRunner {
       const handlers = Promise.all(works.map(({ busy }) => busy))
       await endsWithin(Promise.race([handlers, expired.promise]), this.#init.rebalanceTimeoutMs)
     }
-    this.#resolveStartOffsets(works)
     if (this.#commits.isAutomatic)
       await this.#commits
         .commitUnlessRebalancing()

@@ -4,7 +4,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { errorText, isError } from '@odradek/base'
 import type { Consumer as NativeConsumer } from '@odradek/client'
-import { RESUME_AT_LOG_START } from '@odradek/client/internal'
+import { type FirstSeen, START_OFFSETS } from '@odradek/client/internal'
 import { exactBackoffMs } from '@odradek/world'
 import { describeGroups } from './admin-groups.ts'
 import { type GroupRole, nativeAssignors } from './assigners.ts'
@@ -58,8 +58,8 @@ class ShimConsumer {
   readonly #config: ConsumerConfig & typeof defaults
   readonly #events: Events<typeof consumerEvents>
   readonly #topics = new Map<string, { readonly fromBeginning: boolean }>()
-  /** The partition count of each topic when it was first subscribed to; 0 if it was missing. */
-  readonly #firstCounts = new Map<string, number>()
+  /** The topics as `subscribe` found them, for the native consumers that later runs create. */
+  readonly #firstSeen = new Map<string, FirstSeen>()
   /** Paused partitions by topic; undefined means all partitions of the topic. */
   readonly #paused = new Map<string, Set<number> | undefined>()
   /** As in kafkajs, the first call that needs a broker connects if the application has not. */
@@ -168,8 +168,9 @@ class ShimConsumer {
     const { values, errors } = await admin.describeTopics(names).outcomes()
     for (const name of names) {
       const isMissing = errors.get(name)?.code === 'UNKNOWN_TOPIC_OR_PARTITION'
-      const count = isMissing ? 0 : values.get(name)?.partitions.length
-      if (count !== undefined && !this.#firstCounts.has(name)) this.#firstCounts.set(name, count)
+      const { topicId, partitions = [] } = values.get(name) ?? {}
+      if (isMissing || values.has(name))
+        this.#firstSeen.getOrInsert(name, { topicId, partitionCount: partitions.length })
     }
     return errors
   }
@@ -214,18 +215,17 @@ class ShimConsumer {
 
   async #launch(connected: Connected, config: ConsumerRunConfig): Promise<void> {
     const { groupId, rebalanceTimeout, heartbeatInterval } = this.#config
-    const isAllFromBeginning = this.#topics.values().every(({ fromBeginning }) => fromBeginning)
     const role: GroupRole = { isLeader: false, protocol: '' }
-    const native = this.#native(connected, isAllFromBeginning, role)
-    native[RESUME_AT_LOG_START]()
+    const native = this.#native(connected, role)
+    native[START_OFFSETS].framework = {
+      commitsAutomatically: config.autoCommit ?? true,
+      firstSeen: this.#firstSeen,
+      isFromBeginning: (topic) => this.#topics.get(topic)?.fromBeginning === true
+    }
     const runner: ConsumerRunner = new ConsumerRunner({
       native: withRetryBudget(native, this.#base),
       groupId,
       topics: this.#topics,
-      overridesLatest: ({ topic, partition }) => {
-        const hasAppeared = partition >= (this.#firstCounts.get(topic) ?? Infinity)
-        return !isAllFromBeginning && (hasAppeared || this.#topics.get(topic)?.fromBeginning === true)
-      },
       config,
       retries: this.#base.retries,
       rebalanceTimeoutMs: rebalanceTimeout,
@@ -250,7 +250,7 @@ class ShimConsumer {
     await runner.start()
   }
 
-  #native({ kafka }: Connected, fromBeginning: boolean, role: GroupRole): NativeConsumer {
+  #native({ kafka }: Connected, role: GroupRole): NativeConsumer {
     const config = this.#config
     const context = { groupId: config.groupId, logger: this.#base.logger.namespace('Consumer'), role }
     return kafka.consumer({
@@ -258,7 +258,7 @@ class ShimConsumer {
       groupProtocol: 'classic',
       partitionAssignmentStrategy: nativeAssignors(config.partitionAssigners, context),
       enableAutoCommit: false,
-      autoOffsetReset: fromBeginning ? 'earliest' : 'latest',
+      autoOffsetReset: 'latest',
       isolationLevel: config.readUncommitted === true ? 'read_uncommitted' : 'read_committed',
       sessionTimeoutMs: config.sessionTimeout,
       heartbeatIntervalMs:

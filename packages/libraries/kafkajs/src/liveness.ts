@@ -91,5 +91,5 @@ export class Liveness {
 function sample(work: PartitionWork, previous: Sample | undefined, nowMs: number): Sample {
   const { progress, handling } = work
   const sinceMs = previous?.progress === progress ? previous.sinceMs : nowMs
-  return { progress, sinceMs, isHandling: handling !== undefined, offset: work.next ?? work.start ?? 0 }
+  return { progress, sinceMs, isHandling: handling !== undefined, offset: work.next ?? work.position ?? 0 }
 }

@@ -22,8 +22,8 @@ export class PartitionWork {
   /** The offset after the last resolved message; undefined while none is resolved. */
   next: number | undefined
   committed: number | undefined
-  /** The offset where reading began; undefined until it is known. */
-  start: number | undefined
+  /** True after a seek to the beginning or the end, until that offset is known and resolved. */
+  #isSeekingEdge = false
   /** Where the native consumer continues. `next` is beyond it if a message is resolved after `eachBatch` has returned. */
   position: number | undefined
   /** The offset of the last delivered message. */
@@ -56,9 +56,9 @@ export class PartitionWork {
     this.topicId = topicId
 
     const first = Number(batch.firstOffset())
-    if (this.next === undefined) this.start = first
+    this.#resolveEdge(first)
     // After an offset reset, a retry from the old position would be reset again, and would skip this batch.
-    else if (this.next < first) this.next = first
+    if (this.next !== undefined && this.next < first) this.next = first
     this.batch = batch
     this.highWatermark = Number(batch.highWatermark)
     this.records = records
@@ -69,10 +69,15 @@ export class PartitionWork {
   /** The position of an idle partition moves back if its topic was recreated. The old offsets would skip messages. */
   onPosition(offset: number): void {
     if (this.batch === undefined && this.busy === undefined) {
-      if (offset < (this.position ?? 0)) this.next = this.start = this.committed = undefined
+      if (offset < (this.position ?? 0)) this.next = this.committed = undefined
       this.position = offset
     }
-    this.start ??= offset
+    this.#resolveEdge(offset)
+  }
+
+  #resolveEdge(offset: number): void {
+    if (this.#isSeekingEdge) this.next = offset
+    this.#isSeekingEdge = false
   }
 
   resolve(offset: string, version: number): void {
@@ -96,7 +101,8 @@ export class PartitionWork {
     this.batch = undefined
     this.records = []
     this.next = this.end = this.position = offset
-    this.start = this.committed = undefined
+    this.#isSeekingEdge = offset === undefined
+    this.committed = undefined
     this.failures = 0
   }
 

@@ -43,7 +43,7 @@ function run(t: TestContext, config: ConsumerRunConfig, more: Partial<RunnerInit
     seek: (_: unknown, to: number | { offset: number }) => (position = typeof to === 'number' ? to : to.offset),
     seekToBeginning: (partitions: TopicPartition[]) => seen.rewound.push(...partitions.map(({ topic }) => topic)),
     commitSync: async (offsets: { offset: number }[]) => seen.commits.push(...offsets.map(({ offset }) => offset)),
-    committed: async () => new Map(),
+    ready: async () => {},
     currentLag: () => 0,
     assignment: () => [PARTITION, OTHER],
     groupMetadata: () => ({ memberId: 'm', generationId: 1 }),
@@ -58,7 +58,6 @@ function run(t: TestContext, config: ConsumerRunConfig, more: Partial<RunnerInit
       ['a', { fromBeginning: true }],
       ['b', { fromBeginning: false }]
     ]),
-    overridesLatest: () => false,
     config,
     retries: mergeRetries(),
     rebalanceTimeoutMs: 60_000,
@@ -102,12 +101,6 @@ test('without autoCommit nothing is committed, not even at the end', async (t) =
   assert.deepEqual(commits, [])
 })
 
-test('each topic has its own fromBeginning', async (t) => {
-  const { rewound, started } = run(t, {}, { overridesLatest: ({ topic }) => topic === 'a' })
-  await started
-  assert.deepEqual(rewound, ['a'])
-})
-
 test('a message from before a seek does not move the position', () => {
   const work = new PartitionWork('a', 0)
   const { version } = work
@@ -127,22 +120,12 @@ test('a marker is resolved only after the messages before it', () => {
   assert.equal(work.next, 6)
 })
 
-const FROM_END = { topics: new Map([['a', { fromBeginning: false }]]) }
-
-test('a group that began at the end does not skip its first message when the handler fails', async (t) => {
-  const { commits } = run(t, { eachMessage: () => Promise.reject(new Error('no database')) }, FROM_END)
-  await until(() => commits.length > 0)
+test('the position after a seek to the end is committed, even without a message', async (t) => {
+  const { commits, runner, started, revoke } = run(t, {}, { isPaused: () => true }, { seekToEnd() {} })
+  await started
+  runner.seek(PARTITION, -1)
+  await revoke()
   assert.deepEqual(commits, [0])
-})
-
-test('a partition that began at the end hands its position over in a rebalance, and not at a stop', async (t) => {
-  const idle = { ...FROM_END, isPaused: () => true }
-  const [rebalanced, stopped] = [run(t, {}, idle), run(t, {}, idle)]
-  await Promise.all([rebalanced.started, stopped.started])
-  await rebalanced.revoke()
-  await stopped.runner.stop()
-  assert.deepEqual(rebalanced.commits, [0])
-  assert.deepEqual(stopped.commits, [])
 })
 
 test('a batch after a reset of the position is read again from its own first offset', () => {
@@ -162,18 +145,6 @@ test('a handler is not called again after an error that is not retriable', async
 
 const refuse = (code: keyof typeof ErrorCode) => () => Promise.reject(new KafkaError(ErrorCode[code]))
 const retries = mergeRetries({ retries: 2, initialRetryTime: 1 })
-
-test('a consumer that cannot learn which topics to read from the beginning reads none from the end', async (t) => {
-  const outcome = Promise.withResolvers<unknown>()
-  const eachMessage = async () => outcome.resolve('a message')
-  run(
-    t,
-    { eachMessage },
-    { overridesLatest: () => true, retries, onCrash: ({ name }) => outcome.resolve(name) },
-    { committed: refuse('REQUEST_TIMED_OUT') }
-  )
-  assert.equal(await outcome.promise, 'KafkaJSNumberOfRetriesExceeded')
-})
 
 for (const [code, name, count] of [
   ['TOPIC_AUTHORIZATION_FAILED', 'KafkaJSProtocolError', 1],

@@ -34,9 +34,7 @@ test('invalid arguments and calls at the wrong time change nothing', async (t) =
     calls('commitSync')[0][0],
     ['', '', 'm'].map((metadata) => ({ ...valid, offset: 0, metadata }))
   )
-  assertFields(calls('consumer'), [
-    [{ enableAutoCommit: false, isolationLevel: 'read_committed', autoOffsetReset: 'earliest' }]
-  ])
+  assertFields(calls('consumer'), [[{ enableAutoCommit: false, isolationLevel: 'read_committed' }]])
 })
 
 test('a forbidden topic is an error, and a missing one is not created if that is forbidden', async (t) => {
@@ -65,18 +63,6 @@ test('subscribe asks for a missing topic for two seconds, with clients that it c
   native.partitionsFor = refuse('INVALID_TOPIC_EXCEPTION')
   await assert.rejects(consumer.subscribe({ topic: 'b' }), { type: 'INVALID_TOPIC_EXCEPTION' })
   assert.equal(calls('close').length, 3)
-})
-
-test('among topics with different starts, a partition with an offset is not read from the beginning', async (t) => {
-  const { consumer, native, seeks, calls } = await subscribed(t)
-  await consumer.subscribe({ topic: 'b' })
-  native.committed = () => keyed({ 'a-0': { offset: 3 } })
-  await consumer.run()
-  await consumer.stop()
-  native.committed = () => keyed({ 'a-0': { offset: 3 }, 'a-1': { offset: 3 } })
-  await consumer.run()
-  assert.deepEqual(seeks, ['1@beginning'])
-  assertFields(calls('consumer')[0], [{ autoOffsetReset: 'latest' }])
 })
 
 test('pauses of topics and of partitions add up, and outlast a rebalance', async (t) => {
@@ -210,8 +196,8 @@ test('run waits for the join and disconnect for the connections, and a removed l
   }
 })
 
-test('the limits of a consumer, and the start of a pattern, reach the native one', async (t) => {
-  const { consumer, native, calls } = await subscribed(t, {
+test('the limits of a consumer reach the native one', async (t) => {
+  const { consumer, calls } = await subscribed(t, {
     sessionTimeout: 9000,
     rebalanceTimeout: 8000,
     maxBytes: 70,
@@ -220,8 +206,6 @@ test('the limits of a consumer, and the start of a pattern, reach the native one
     maxWaitTimeInMs: 4000,
     rackId: 'r'
   })
-  native.listTopics = () => keyed({ b: {} })
-  await consumer.subscribe({ topic: /b/, fromBeginning: true })
   await consumer.run()
   assertFields(calls('consumer')[0][0], {
     sessionTimeoutMs: 9000,
@@ -230,8 +214,7 @@ test('the limits of a consumer, and the start of a pattern, reach the native one
     maxPartitionFetchBytes: 60,
     fetchMinBytes: 5,
     fetchMaxWaitMs: 4000,
-    clientRack: 'r',
-    autoOffsetReset: 'earliest'
+    clientRack: 'r'
   })
 })
 
@@ -241,16 +224,6 @@ test('a handler pauses and resumes only its own partition', async (t) => {
   assert.deepEqual(await deliver({ 0: [0] }).then(() => [...paused]), [0])
   await deliver({ 1: [0] }).then(resumes[0])
   assert.deepEqual([...paused], [1])
-})
-
-test('a rebalance commits no starting offset of a deleted topic into its successor', async (t) => {
-  const { native, deliver, notify, commits } = await running(t, {}, false)
-  for (const offset of [100, 0]) {
-    native.consumedOffsets = () => [{ topic: 'a', partition: 0, offset }]
-    await deliver({})
-  }
-  await notify('onRevoked')
-  assert.deepEqual(commits, ['0@0'])
 })
 
 test('an offset that is resolved after eachBatch has returned is committed', async (t) => {

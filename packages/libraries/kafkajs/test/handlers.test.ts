@@ -153,32 +153,18 @@ test('a handler of a lost partition neither commits nor seeks after the partitio
 })
 
 test('a rebalance waits for its commit, and continues when that fails', async (t) => {
-  const { native, notify, advance } = await running(t, {}, false)
+  const { native, notify, advance, deliver, finish } = await running(t)
+  native.commitSync = refuse('REBALANCE_IN_PROGRESS')
+  await deliver({ 0: [8] })
+  await finish()
   const response = Promise.withResolvers<void>()
   native.commitSync = () => response.promise
-  native.consumedOffsets = () => [{ ...ASSIGNED[0], offset: 9 }]
   const revoked = watch(notify('onRevoked'))
   await advance()
   assert.equal(revoked.state, 'pending')
   response.reject(new Error())
   await advance()
   assert.equal(revoked.state, 'done')
-})
-
-test('a crash commits where reading began, unless the application has committed', async (t) => {
-  const { consumer, native, deliver, failPoll, commits } = await running(t, {}, false)
-  native.consumedOffsets = () => ASSIGNED.map((each) => ({ ...each, offset: 9 }))
-  await deliver({})
-  await consumer.commitOffsets([at(1, 12), at(5, 1)])
-  await failPoll('GROUP_AUTHORIZATION_FAILED')
-  assert.deepEqual(commits, ['1@12,5@1', '0@9'])
-})
-
-test('a stop commits the first message that a consumer from the end has left unhandled', async (t) => {
-  const { consumer, deliver, finish, commits } = await running(t, {}, false)
-  await deliver({ 0: [4], 1: [7] })
-  await Promise.all([consumer.stop(), finish()])
-  assert.deepEqual(commits, ['0@5', '1@7'])
 })
 
 test('a stop does not wait for a commit without a response, and commits again', async (t) => {
@@ -263,7 +249,7 @@ test('a batch that fails is not resolved, and a seek gives its partition all ret
   }
   await notify('onRevoked')
   await notify('onAssigned')
-  assert.deepEqual([commits, crashes, seeks.join(' ')], [[], [], '0@4 0@beginning 0@4 0@beginning'])
+  assert.deepEqual([commits, crashes, seeks.join(' ')], [['0@4'], [], '0@4 0@beginning 0@4 0@beginning'])
 })
 
 test('without autoCommit a heartbeat during a rebalance commits nothing', async (t) => {

@@ -29,9 +29,10 @@ import { Collector } from './fetch/collector.ts'
 import { Fetcher, fetcherSettings } from './fetch/fetcher.ts'
 import { type Isolation, listLogOffsets, offsetsForTimes } from './fetch/log-offsets.ts'
 import type { PartitionState } from './fetch/partition-state.ts'
-import { Positions, RESUME_AT_LOG_START } from './fetch/positions.ts'
+import { Positions } from './fetch/positions.ts'
 import { parseResetStrategy } from './fetch/reset-strategy.ts'
 import { ResetWarnings, WATCH_RESET } from './fetch/reset-warnings.ts'
+import { START_OFFSETS, StartOffsets } from './fetch/start-offsets.ts'
 import { TopicDeserializers } from './fetch/topic-deserializers.ts'
 import { type ConsumerAssignor, resolveAssignors } from './group/assignors/index.ts'
 import { Commits, RENEW_OFFSETS } from './group/commits.ts'
@@ -84,6 +85,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   readonly #fetcher: Fetcher
   readonly #collector: Collector<K, V>
   readonly #metrics: ConsumerMetrics
+  readonly #starts: StartOffsets
   readonly #positions: Positions
   readonly #offsets: OffsetStore | undefined
   readonly #commits: Commits
@@ -151,20 +153,25 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     if (groupId !== undefined) {
       this.#membership = createMembership({ ...init, groupId, assignors: this.#assignors, host: this.#createHost() })
       this.#offsets = this.#createOffsetStore(groupId, this.#membership)
-      this.#resetWarnings = new ResetWarnings(cluster, groupId, this.#assignment, () => this.#subscriber.topics)
+      this.#resetWarnings = new ResetWarnings(cluster, groupId, this.#assignment)
     }
 
     this.#commits = this.#createCommits()
     this.commitsAutomatically = this.#commits.isAutomatic
 
-    const strategy = parseResetStrategy(settings['auto.offset.reset'])
-    const resetStrategyFor = (topic: string) => this.#deserializers.retries?.resetStrategyFor(topic) ?? strategy
+    this.#starts = new StartOffsets({
+      cluster,
+      strategy: parseResetStrategy(settings['auto.offset.reset']),
+      isAutoCommit: this.commitsAutomatically,
+      isRetryTopic: (topic) => this.#deserializers.retries?.findOrigin(topic) !== undefined
+    })
     this.#positions = new Positions({
       cluster,
       offsets: this.#offsets,
       warnings: this.#resetWarnings,
-      resetStrategyFor,
-      resumesAtLogStart: !init.given.has('auto.offset.reset'),
+      starts: this.#starts,
+      onStarted: (started) => this.#storeStart(started),
+      acceptsDeletions: groupId === undefined && settings['auto.offset.reset'].toLowerCase() === 'earliest',
       onReset: init.onOffsetReset,
       isReadCommitted,
       states,
@@ -211,12 +218,12 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     if (this.#subscriber.isManual) throw illegalState('Partitions were assigned with assign(): unsubscribe first')
 
     const { retries } = this.#deserializers
+    const assigned = this.#assignment.list().map(({ topic }) => topic)
+    const held = [...this.#subscriber.topics, ...assigned]
     this.#subscriber.subscribe(to as SubscribeTo, retries && ((names) => retries.expand(names)))
+    this.#starts.subscribe(this.#subscriber.selection, held)
     this.#handover.listener = listener
-    this.#deserializers.subscribe(
-      to,
-      this.#assignment.list().map(({ topic }) => topic)
-    )
+    this.#deserializers.subscribe(to, assigned)
     this.#armPollTimer()
     this.#wait.wake()
   }
@@ -234,7 +241,9 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     if (this.#subscriber.isAutomatic) throw illegalState('Topics are subscribed: unsubscribe first')
     this.#commits.autoCommit()
     const partitions = withNames<TopicPartition>(given)
+    const held = this.#assignment.list().map(({ topic }) => topic)
     this.#assignment.replace(partitions)
+    this.#starts.assign(partitions, held)
     this.#subscriber.assign(partitions)
     this.#fetcher.sweep()
     this.#updateFetches()
@@ -360,8 +369,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       // A running poll reports the failure itself.
       if (!this.#isPolling) this.#wait.throwFailure()
     }
-    const readiness = { cluster: this.#cluster, assignment: this.#assignment, membership: this.#membership, advance }
-    return awaitReady(readiness, options)
+    const parts = { cluster: this.#cluster, assignment: this.#assignment, membership: this.#membership }
+    return awaitReady({ ...parts, commits: this.#commits, advance }, options)
   }
 
   #run<SK, SV>(
@@ -569,8 +578,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   /** @internal */
-  [RESUME_AT_LOG_START](): void {
-    this.#positions.resumesAtLogStart = true
+  get [START_OFFSETS](): StartOffsets {
+    return this.#starts
   }
 
   /** @internal */
@@ -658,8 +667,14 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
         this.#interceptors.committed(offsets)
       },
       onFenced: (error) => this.#subscriber.isAutomatic && membership.onFenced(error),
-      findTopicId: (topicPartition) => this.#assignment.findTopicId(topicPartition)
+      findTopicId: (topicPartition) => this.#assignment.findTopicId(topicPartition),
+      defaultMetadata: (topic) => this.#starts.writeNote(topic)
     })
+  }
+
+  #storeStart(started: readonly PartitionState[]): void {
+    const states = started.filter(({ topic }) => this.#starts.isStored(topic))
+    if (states.length > 0) void this.#commits.storeStart(states).then(() => this.#wait.wake())
   }
 
   #createCommits(): Commits {
@@ -838,7 +853,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       maxPollIntervalMs: this.#settings['max.poll.interval.ms'],
       commitFinished: (options, only) => {
         const commit = () => this.#commits.finished(options, only)
-        const resets = this.commitsAutomatically ? this.#positions.awaitPendingResets(options.timeoutMs) : undefined
+        const needsPositions = this.commitsAutomatically || only.some(({ topic }) => this.#starts.isStored(topic))
+        const resets = needsPositions ? this.#positions.awaitPendingResets(options.timeoutMs) : undefined
         return resets?.then(commit) ?? commit()
       },
       onRemoved: () => this.#fetcher.sweep(),

@@ -1,4 +1,5 @@
-// Implements `consumer.ready()`: waits until the consumer has partitions, and a position in each of them.
+// Implements `consumer.ready()`: waits until the consumer has partitions, and a position in each of them that is
+// stored if its group stores start offsets.
 //
 // An empty assignment proves nothing, because a coordinator may send one before the real assignment. A member without
 // partitions is therefore ready only when the coordinator confirms that other members have them all.
@@ -6,12 +7,14 @@ import { describeConsumerGroups } from '../admin/groups.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { CallOptions } from '../types.ts'
 import type { Assignment } from './assignment.ts'
+import type { Commits } from './group/commits.ts'
 import type { Membership } from './group/membership.ts'
 
 interface Readiness {
   readonly cluster: Cluster
   readonly assignment: Assignment
   readonly membership: Membership | undefined
+  readonly commits: Pick<Commits, 'isStoringStart'>
   /** Works towards the positions, and resolves after the next event or a short time. */
   readonly advance: (signal: AbortSignal) => Promise<void>
 }
@@ -19,13 +22,13 @@ interface Readiness {
 const DESCRIBE_INTERVAL_MS = 1000
 
 export function awaitReady(readiness: Readiness, options: CallOptions): Promise<void> {
-  const { cluster, assignment, advance } = readiness
+  const { cluster, assignment, commits, advance } = readiness
   const { clock } = cluster.world
 
   return cluster.retry('Waiting for partitions and their positions', options, async (signal) => {
     for (let describeAtMs = clock.monotonicMs() + DESCRIBE_INTERVAL_MS; ; await advance(signal)) {
       const states = [...assignment.states()]
-      if (states.length > 0 && states.every(({ hasPosition }) => hasPosition)) return
+      if (states.length > 0 && states.every(({ hasPosition }) => hasPosition) && !commits.isStoringStart) return
       if (states.length > 0 || clock.monotonicMs() < describeAtMs) continue
 
       if (await isSpareMember(readiness, signal)) return

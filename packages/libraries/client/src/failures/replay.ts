@@ -14,7 +14,8 @@ import { readRanges } from '../consumer/read-ranges.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { INSPECT } from '../consumer/resume/inspection.ts'
 import { REPLAY_CHECK_INTERVAL_MS } from '../consumer/run/former-retry-topics.ts'
-import { createReplayCopy, createReplayTopic, replayTopicName } from '../consumer/run/retry-topics.ts'
+import { readOldest } from '../consumer/run/read-next.ts'
+import { createReplayCopy, createReplayTopic, isRetryCopy, replayTopicName } from '../consumer/run/retry-topics.ts'
 import { illegalState } from '../errors.ts'
 import { sleep, unlessAborted } from '../network/retry.ts'
 import { invalidConfig } from '../options.ts'
@@ -147,8 +148,8 @@ class Replay {
   readonly #consumer: Consumer
   readonly #options: ReplayOptions
   readonly #result = { replayed: 0, skipped: 0, mayRepeat: [] as Position[], tooLarge: [] as Position[] }
-  /** The topics that the group is known to read. */
-  #groupTopics: ReadonlySet<string> = new Set()
+  /** The replay topics that the group is known to read. */
+  readonly #readTopics = new Set<string>()
 
   constructor(clients: ReplayClients, consumer: Consumer, options: ReplayOptions) {
     this.#clients = clients
@@ -241,7 +242,12 @@ class Replay {
       if (to === from) continue
 
       const copies = this.#select(records, doubtEnd)
-      for (const { topic } of copies) await this.#requireReader(topic)
+      for (const { topic } of copies) {
+        if (this.#readTopics.has(topic)) continue
+        await this.#requireReplayTopic(topic)
+        await this.#requireReader(topic)
+        this.#readTopics.add(topic)
+      }
       if (dryRun) continue
 
       if (copies.length > 0) await save(from, Math.max(to, doubtEnd))
@@ -272,21 +278,28 @@ class Replay {
     })
   }
 
+  /** A run leaves a topic with the application's own records alone. A replay needs no permission to read its topic. */
+  async #requireReplayTopic(topic: string): Promise<void> {
+    const { signal } = this.#options
+    const oldest = await readOldest(this.#consumer[INSPECT].cluster, topic, { signal }).catch((error) => {
+      if (error?.errorCode !== ErrorCode.TOPIC_AUTHORIZATION_FAILED) throw error
+    })
+    if (oldest === undefined || isRetryCopy(oldest)) return
+    throw illegalState(
+      `Dead letters cannot be replayed through ${topic}, because it has records that no replay wrote: move those records to a topic with another name, delete ${topic}, and then replay again`
+    )
+  }
+
   /** A copy in a topic that the group does not read would count as replayed, and never be handled. */
   async #requireReader(topic: string): Promise<void> {
-    if (this.#groupTopics.has(topic)) return
-
-    this.#groupTopics = await readGroupTopics(this.#clients.admin, this.#options)
-    if (this.#groupTopics.has(topic)) return
+    const groupTopics = await readGroupTopics(this.#clients.admin, this.#options)
+    if (groupTopics.has(topic)) return
 
     // Any producer can write a dead letter's headers, so they must name a topic that the group reads.
-    const origin = [...this.#groupTopics].find((name) => replayTopicName(name) === topic)
+    const origin = [...groupTopics].find((name) => replayTopicName(name) === topic)
     if (origin !== undefined && (await this.#isMissing(topic))) {
       if (!this.#options.dryRun) await createReplayTopic(this.#consumer[INSPECT].cluster, origin, this.#options.signal)
-      if (this.#options.dryRun || (await this.#awaitReader(topic))) {
-        this.#groupTopics = new Set([...this.#groupTopics, topic])
-        return
-      }
+      if (this.#options.dryRun || (await this.#awaitReader(topic))) return
     }
 
     throw illegalState(

@@ -1,6 +1,6 @@
 // Lists the partitions in which a share group has unfinished jobs, each with the offset of a record to inspect.
 import { listShareGroupOffsets } from '../admin/share-groups.ts'
-import type { GroupOffset } from '../consumer/run/former-retry-topics.ts'
+import type { GroupOffset } from '../consumer/run/read-next.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { ParkingLog, type ParkingLogOptions } from './worker/apache/parking-log.ts'
 

@@ -9,6 +9,7 @@ const DAY_MS = 24 * HOUR_MS
 const [BUSY, QUIET] = [0, 1].map((partition) => ({ topic: 'a', partition }))
 const MANUAL = { enableAutoCommit: false }
 const settings = {
+  'offsets.retention.minutes': '10080',
   'offsets.retention.check.interval.ms': '500',
   'log.retention.ms': '-1',
   'group.consumer.min.heartbeat.interval.ms': '200',
@@ -50,7 +51,9 @@ const commitsSince = ({ wire }: Application, count: number) =>
     .sent(OffsetCommitRequest)
     .slice(count)
     .flatMap(({ topics }) => topics[0].partitions)
-    .map((each) => `${each.partitionIndex}: ${each.committedOffset}${each.committedMetadata}`)
+    .map(
+      (each) => `${each.partitionIndex}: ${each.committedOffset}${each.committedMetadata?.replace(/^odradek.*/, '')}`
+    )
 
 const skips = ({ machine }: Application) =>
   machine.warnings.flatMap((warning) => {
@@ -407,15 +410,15 @@ scenario("neither a lookup nor a seek in the deleted topic admits that topic's l
   assert.equal(await app.committed(QUIET), undefined)
 })
 
-scenario('a consumer that gets a recreated topic back warns of the records that it skips', async (app) => {
+scenario('a consumer that gets a recreated topic back reads it from its beginning', async (app) => {
   const consumer = await join(app, { ...MANUAL, metadataMaxAgeMs: 500 })
   await recreate(app)
   await app.fill(QUIET, 3, 'new')
   await consumer.partitionsFor('a')
   await app.cluster.sleep(2000)
   consumer.enforceRebalance()
-  assert.deepEqual(await read(app, consumer, 8000), [])
-  assert.deepEqual(skips(app), ['3 in a-1'])
+  assert.deepEqual(await read(app, consumer, 8000), ['new0', 'new1', 'new2'])
+  assert.deepEqual(skips(app), [])
 })
 
 scenario('a transaction does not renew an offset that was deleted while its body ran', async (app) => {
@@ -471,37 +474,7 @@ for (const groupProtocol of ['consumer', 'classic'] as const) {
     assert.deepEqual([first.assignment().length, second.assignment().length], [1, 1])
     assert.deepEqual(app.machine.warnings, [])
   })
-
-  scenario(`a ${groupProtocol} group warns when it skips the first records of an added partition`, async (app) => {
-    const consumer = await join(app, { groupProtocol, metadataMaxAgeMs: 1000 })
-    await app.cluster.admin.createPartitions({ a: 4 })
-    await app.fill({ topic: 'a', partition: 2 }, 3)
-    assert.deepEqual(await read(app, consumer, 5000), [])
-    assert.deepEqual(skips(app), ['3 in a-2'])
-  })
 }
-
-scenario('a group that has not committed yet warns about an added partition too', async (app) => {
-  const consumer = await join(app, { ...MANUAL, metadataMaxAgeMs: 1000 })
-  await app.cluster.admin.createPartitions({ a: 3 })
-  await app.fill({ topic: 'a', partition: 2 }, 3)
-  assert.deepEqual(await read(app, consumer, 5000), [])
-  assert.deepEqual(skips(app), ['3 in a-2'])
-})
-
-scenario('the warning about a recreated topic has the range that the group skips', async (app) => {
-  const consumer = create(app, { ...MANUAL, metadataMaxAgeMs: 1000 })
-  consumer.assign([BUSY])
-  await read(app, consumer)
-  await recreate(app)
-  await app.fill(QUIET, 3)
-  await read(app, consumer, 3000)
-  await setOffsets(app, 0, [BUSY])
-  await pass(app, HOUR_MS)
-  consumer.assign([BUSY, QUIET])
-  await read(app, consumer)
-  assert.ok(app.machine.warnings.some((warning) => warning.includes('-t a:1 --to 0.')))
-})
 
 scenario('the warning about a partition without an offset advises no replay of its history', async (app) => {
   await app.fill(QUIET, 5)
@@ -510,29 +483,10 @@ scenario('the warning about a partition without an offset advises no replay of i
   assert.deepEqual(skips(app), ['any in a-1'])
 })
 
-scenario('the command in a warning recovers exactly the skipped records', async (app) => {
-  const added = { topic: 'a', partition: 2 }
-  const options = { groupId: "Ann's", metadataMaxAgeMs: 1000 }
-  await app.fill(QUIET, 5, 'history')
-  const consumer = await join(app, options)
-  await app.cluster.admin.createPartitions({ a: 3 })
-  await app.fill(added, 5)
-  await app.cluster.admin.deleteRecords([{ ...added, beforeOffset: 2 }])
-  assert.deepEqual(await read(app, consumer, 5000), [])
-  await consumer.close()
-  assert.deepEqual(skips(app), ['3 in a-2'])
-  assert.match(app.machine.warnings[0], /: odradek group reset 'Ann'\\''s' -t a:2 --to 2\. /)
-
-  await app.cluster.admin.alterConsumerGroupOffsets("Ann's", [{ ...added, offset: 2 }])
-  const next = create(app, options)
-  next.subscribe('a')
-  assert.deepEqual(await read(app, next), ['v2', 'v3', 'v4'])
-})
-
 for (const [committed, options, expected] of [
-  [1, {}, ['3 in a-1']],
+  [1, {}, []],
   [99, {}, ['any in a-1']],
-  [1, { autoOffsetReset: 'by_duration:PT0S' }, ['3 in a-1']],
+  [1, { autoOffsetReset: 'by_duration:PT0S' }, []],
   [1, { autoOffsetReset: 'earliest' }, []]
 ] as const)
   scenario(
@@ -557,9 +511,10 @@ scenario('a seek to or beyond the end is quiet', async (app) => {
   assert.deepEqual(app.machine.warnings, [])
 })
 
-scenario('a member whose group has expired while it was cut off warns of what it skips', async (app) => {
-  await app.fill(QUIET, 2)
-  const consumer = await join(app)
+scenario('a member whose group has expired while it was cut off warns, with a command that recovers', async (app) => {
+  const options = { groupId: "Ann's" }
+  await app.fill(QUIET, 2, 'history')
+  const consumer = await join(app, options)
   {
     using _ = app.cluster.cutOff('application')
     await app.cluster.sleep(46_000)
@@ -568,7 +523,14 @@ scenario('a member whose group has expired while it was cut off warns of what it
   }
   await app.cluster.sleep(5000)
   assert.deepEqual(await read(app, consumer), [])
+  await consumer.close()
   assert.deepEqual(skips(app), ['3 in a-1'])
+  assert.match(app.machine.warnings.join(), /: odradek group reset 'Ann'\\''s' -t a:1 --to 2\. /)
+
+  await app.cluster.admin.alterConsumerGroupOffsets("Ann's", [{ ...QUIET, offset: 2 }])
+  const next = create(app, options)
+  next.subscribe('a')
+  assert.deepEqual(await read(app, next), ['v0', 'v1', 'v2'])
 })
 
 // ---- recovery

@@ -1,7 +1,7 @@
 // The first offset of a partition whose source has its own reset policy. Other partitions follow `auto.offset.reset` of
 // the consumer.
 import { type Consumer, KafkaError, type TopicPartition } from '@odradek/client'
-import { partitionKey, WATCH_RESET } from '@odradek/client/internal'
+import { partitionKey, START_OFFSETS, WATCH_RESET } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import type { OffsetReset, SourceNode } from '../topology/topology-builder.ts'
 
@@ -13,7 +13,7 @@ export interface StartOptions {
   readonly onDeleted?: (committed: number) => void
 }
 
-/** The policy applies without a committed offset, and when the record at that offset was deleted. */
+/** As in a consumer, a policy skips only records from before the application's first start. */
 export async function seekToStart(
   consumer: Consumer,
   topicPartition: TopicPartition,
@@ -23,13 +23,15 @@ export async function seekToStart(
   if (committed !== undefined && committed >= ((await consumer.beginningOffsets([topicPartition])).get(key) ?? 0))
     return
   if (committed !== undefined) onDeleted?.(committed)
-  if (policy === 'earliest') return consumer.seekToBeginning([topicPartition])
   if (policy === 'none') {
     const message = `${key} has no valid committed offset, and the offsetReset of its source is none: set an offset (kafka-streams-application-reset) or another offsetReset`
     throw new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, { message, retriable: false })
   }
 
-  const report = consumer[WATCH_RESET](topicPartition, policy === 'latest' ? policy : 'by_duration', committed)
+  if (policy === 'earliest' || committed !== undefined || consumer[START_OFFSETS].hasAppeared(topicPartition))
+    return consumer.seekToBeginning([topicPartition])
+
+  const report = consumer[WATCH_RESET](topicPartition, policy === 'latest' ? policy : 'by_duration')
   const end = (await consumer.endOffsets([topicPartition])).get(key) ?? 0
   const times =
     policy === 'latest'

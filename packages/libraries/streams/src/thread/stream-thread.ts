@@ -110,7 +110,10 @@ export class StreamThread {
   readonly #committed = new Map<string, number>()
   /** Undefined for a classic group, whose retention counts from its last member. */
   readonly #renewal: RenewalTimer | undefined
+  readonly #maySkipRecords: boolean
   readonly #commitsPositions: boolean
+  /** The partitions without a committed offset, whose start a restart would look up again. */
+  readonly #starting = new Map<string, TopicPartition>()
   #assignment: AssignmentDetails = { standbys: new Set(), isReady: false, nextRebalanceMs: Number.POSITIVE_INFINITY }
   /**
    * Assigned tasks whose folder another thread still holds. That thread may need a rebalance to release it, so this
@@ -174,8 +177,8 @@ export class StreamThread {
     this.#renewal = settings['group.protocol'] === 'streams' ? new RenewalTimer(world, FIRST_RENEWAL_MS) : undefined
     // A partition is committed before its first record if a restart could skip records, or if the idle time of
     // downstream subtopologies waits for its commits.
-    this.#commitsPositions =
-      maySkipRecords(this.#tasks.sources(), main.autoOffsetReset) || settings['stream.time.idle.advance.ms'] >= 0
+    this.#maySkipRecords = maySkipRecords(this.#tasks.sources(), main.autoOffsetReset)
+    this.#commitsPositions = this.#maySkipRecords || settings['stream.time.idle.advance.ms'] >= 0
     this.#offsets = kafka.consumer({ ...options.consumers.restore, groupId: applicationId })
     this.#losses = new RepartitionLosses(host, this.#offsets, (topic) =>
       host.topology.internalTopics.keys().some((name) => this.#tasks.qualifiedName(name) === topic)
@@ -365,7 +368,7 @@ export class StreamThread {
     const isAsked =
       this.#collector.wantsCommit || this.#tasks.maintenance.wantsCommit || running.some(({ task }) => task.wantsCommit)
     const isFull = running.reduce((bytes, { storage }) => bytes + storage.unwrittenBytes, 0) > UNWRITTEN_BYTES_MAX
-    if (isAsked || isFull || this.#now() >= this.#nextCommitMs)
+    if (this.#takeStarted() || isAsked || isFull || this.#now() >= this.#nextCommitMs)
       await this.#commit({ isRoutine: !isFull, canPoll: true })
 
     if (world.clock.now() >= this.#assignment.nextRebalanceMs) {
@@ -374,6 +377,16 @@ export class StreamThread {
     }
     // A thread with a backlog continues, and its next poll yields once the budget is spent.
     if (!hasProgress) await this.#slices.yield()
+  }
+
+  /** Returns true once for partitions whose start offsets have become known, so that a commit stores them at once. */
+  #takeStarted(): boolean {
+    const count = this.#starting.size
+    for (const [key, topicPartition] of this.#starting) {
+      const isRunning = this.#tasks.at(topicPartition.topic, topicPartition.partition)?.state === 'running'
+      if (isRunning && this.#consumer.currentLag(topicPartition) !== undefined) this.#starting.delete(key)
+    }
+    return this.#starting.size < count
   }
 
   /**
@@ -750,7 +763,7 @@ export class StreamThread {
     if (committed !== undefined) {
       this.#committed.set(key, committed)
       task.queues.skipTo(topicPartition, committed)
-    }
+    } else if (this.#maySkipRecords) this.#starting.set(key, topicPartition)
     const restart = this.#restartOffsets.get(key)
     if (restart !== undefined) return this.#consumer.seek(topicPartition, committed ?? restart)
     const source = sourceFor(this.#tasks.sources(), topicPartition.topic, (name) => this.#tasks.qualifiedName(name))
@@ -783,6 +796,7 @@ export class StreamThread {
       await this.#tasks.remove(topicPartition)
       this.#restartOffsets.delete(partitionKey(topicPartition.topic, topicPartition.partition))
       this.#committed.delete(partitionKey(topicPartition.topic, topicPartition.partition))
+      this.#starting.delete(partitionKey(topicPartition.topic, topicPartition.partition))
     }
     this.#host.onChange()
   }

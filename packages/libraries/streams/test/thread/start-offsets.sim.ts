@@ -27,7 +27,7 @@ scenario(
     assert.equal(await start('none', 10), UNCHANGED)
 
     assert.equal(await start('latest'), 90)
-    assert.equal(await start('latest', 9), 90)
+    assert.equal(await start('latest', 9), 10)
     assert.equal(await start('earliest', 9), 10)
     await assert.rejects(start('none', 9), { code: 'OFFSET_OUT_OF_RANGE' })
 

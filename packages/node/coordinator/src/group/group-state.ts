@@ -3,7 +3,7 @@
 //
 // A classic group exists if and only if it is in `groups`. Its ClassicGroup is created from the record on first use,
 // and dropped when it holds no more information than the record. In Apache Kafka: GroupMetadataManager.
-import { assert, shorten } from '@odradek/base'
+import { assert, shorten, type Uuid } from '@odradek/base'
 import { CONFIG_RESOURCE_GROUP, type MetadataImage } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
 import { ClassicGroup } from '../classic/classic-group.ts'
@@ -61,6 +61,8 @@ export class GroupState {
   readonly #nodeMemory: NodeMemory | undefined
   /** The member epochs of each consumer group that is being downgraded, for the classic group that replaces it. */
   readonly downgrading = new Map<string, ReadonlyMap<string, number>>()
+  /** The topics of each share group with members, as they were when it subscribed (share/initialize.ts). */
+  readonly shareFirstTopics = new Map<string, ReadonlyMap<string, Uuid | undefined>>()
   readonly #classicGroups = new Map<string, ClassicGroup>()
   readonly #types: GroupTypes
   /** The metadata that this node has applied. */

@@ -18,7 +18,7 @@ import { type GroupState, sessionTimer } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import { DONE, type GroupFailure, type GroupResult, type GroupStep, invalid, respondWith } from '../group/result.ts'
 import { isSameList } from '../group/topic-lists.ts'
-import { initializePartitions, isInitializing, missingPartitions } from './initialize.ts'
+import { initializePartitions, isInitializing, missingPartitions, noteSubscribedTopics } from './initialize.ts'
 import { shareRecord } from './records.ts'
 import {
   heldRecord,
@@ -185,6 +185,7 @@ function advanceGroup(
   const members = [...group.members.values()].filter((other) => other.memberId !== memberId)
   members.push(subscribed)
   const hasNewTopics = !isSameList(subscribed.topics, before.topics)
+  if (hasNewTopics || !state.shareFirstTopics.has(group.groupId)) noteSubscribedTopics(state, group.groupId, members)
   const epoch = beginEpoch(state, group, topics, { members, hasNewTopics, records })
   const { targetEpoch, target } = assign(state, group, topics, { members, member: subscribed, epoch, records })
   // Only one initialization runs at a time, so a later heartbeat finds the partitions that are still missing.
@@ -296,6 +297,8 @@ function removeMember(state: GroupState, group: ShareGroup, memberId: string): G
   const others = [...group.members.values()].filter((member) => member.memberId !== memberId)
   const metadataHash = new SubscribedTopics(state, group).hash(others)
   const records = [...memberTombstones(groupId, memberId), groupRecord(groupId, group.epoch + 1, metadataHash)]
+  if (others.length === 0) state.shareFirstTopics.delete(groupId)
+  else noteSubscribedTopics(state, groupId, others)
   // An empty group has nothing to assign, and its next member does not wait for the assignment interval.
   if (others.length === 0 && state.image().hasKafka44Rules) {
     const assigned = ShareGroupTargetAssignmentMetadataValue.create({ assignmentEpoch: group.epoch + 1 })
@@ -317,6 +320,8 @@ export function scheduleSession(state: GroupState, groupId: string, memberId: st
     state.shareSettings(groupId).sessionTimeoutMs,
     () => {
       const group = state.groups.get(groupId)
+      // The append of the group's first member may have failed.
+      if (group?.type !== 'share' || group.members.size === 0) state.shareFirstTopics.delete(groupId)
       if (group?.type !== 'share' || !group.members.has(memberId)) return DONE
       state.log('INFO', groupId, `member ${JSON.stringify(memberId)} is removed: its session ended`)
       return removeMember(state, group, memberId)

@@ -15,6 +15,17 @@ import { sharedRecord, union, without } from './shared-partitions.ts'
 /** The sentinel start offset that lets the partition leader apply `share.auto.offset.reset`. */
 export const UNSET_START_OFFSET = -1
 
+/**
+ * Notes each subscribed topic's id when a member first subscribes to it, or undefined if it is missing then. After a
+ * change of the coordinator, the next heartbeat notes the topics that are still missing.
+ */
+export function noteSubscribedTopics(state: GroupState, groupId: string, members: readonly ShareMember[]): void {
+  const before = state.shareFirstTopics.get(groupId)
+  const names = new Set(members.flatMap(({ topics }) => topics))
+  const findId = (name: string) => (before?.has(name) ? before.get(name) : state.image().topicIds.get(name))
+  state.shareFirstTopics.set(groupId, new Map(Array.from(names, (name) => [name, findId(name)])))
+}
+
 /** The subscribed partitions that have no state yet. */
 export function missingPartitions(
   { metadataCache }: GroupState,
@@ -66,9 +77,15 @@ export function initializePartitions(
       .get(topicId)
       ?.values()
       .some((known) => known < partition) === true
+  // So does a topic that was created while a member subscribed to it.
+  const firstTopics = state.shareFirstTopics.get(groupId)
+  const hasAppeared = ({ topicId }: SharePartitionKey): boolean => {
+    const name = image.topicById(topicId)?.name ?? ''
+    return firstTopics?.has(name) === true && firstTopics.get(name) !== topicId
+  }
   const initialState = (key: SharePartitionKey) => ({
     stateEpoch: epoch,
-    startOffset: isAdded(key) ? 0 : UNSET_START_OFFSET
+    startOffset: isAdded(key) || hasAppeared(key) ? 0 : UNSET_START_OFFSET
   })
   return () => start(state, groupId, missing, initialState)
 }

@@ -3,7 +3,7 @@
 
 import { assert, topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
-import { RENEW_OFFSETS } from '@odradek/client/internal'
+import { RENEW_OFFSETS, START_OFFSETS } from '@odradek/client/internal'
 import type { Sink, SinkConnector, SinkRecord } from '../connector.ts'
 import { RetriableError } from '../connector.ts'
 import { KeyedReading, withWholeTopics } from '../keyed/keyed-reading.ts'
@@ -107,6 +107,8 @@ export class SinkTask implements RunningTask {
       'enable.auto.commit': false,
       onOffsetReset: copy && ((position) => this.#keyed?.losses.onReset(position))
     })
+    // The committed offsets of an upsert sink state what its target has, so only a flush may write them.
+    this.#consumer[START_OFFSETS].framework = { commitsAutomatically: copy === undefined }
     this.#keyed =
       copy &&
       new KeyedReading({

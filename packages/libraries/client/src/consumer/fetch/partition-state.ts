@@ -18,11 +18,15 @@ export interface Position {
   readonly epoch: number
 }
 
-export type ResetStrategy =
+export type ResetStrategy = (
   | { readonly kind: 'latest' }
-  /** With `onlyAbove`, the position is reset to the end unless the log starts above that offset. */
+  /** With `onlyAbove`, `auto.offset.reset` applies instead, unless the log starts above that offset. */
   | { readonly kind: 'earliest'; readonly onlyAbove?: number }
   | { readonly kind: 'by_duration'; readonly durationMs: number }
+) & {
+  /** True if the reader has had no position in this partition (start-offsets.ts). */
+  readonly isStart?: boolean | undefined
+}
 
 export type PartitionPhase = 'initializing' | 'resetting' | 'validating' | 'fetching'
 

@@ -16,17 +16,17 @@ import type { TopicPartitionOffset } from '../types.ts'
 import { BackoffTimers } from './backoff-timers.ts'
 import type { PartitionState, ResetStrategy } from './partition-state.ts'
 import type { ResetWarnings } from './reset-warnings.ts'
-
-/** The method of a consumer with which the kafkajs adapter sets `resumesAtLogStart`. */
-export const RESUME_AT_LOG_START = Symbol('resumeAtLogStart')
+import type { StartOffsets } from './start-offsets.ts'
 
 export interface PositionsOptions {
   readonly cluster: Cluster
   readonly offsets: OffsetStore | undefined
   readonly warnings: ResetWarnings | undefined
-  /** Returns undefined for `auto.offset.reset=none`. */
-  readonly resetStrategyFor: (topic: string) => ResetStrategy | undefined
-  readonly resumesAtLogStart: boolean
+  readonly starts: StartOffsets
+  /** Called with the partitions that have just got their start offsets. */
+  readonly onStarted: (states: readonly PartitionState[]) => void
+  /** True if a reader without a group has set `earliest`, and so wants whatever the log still has. */
+  readonly acceptsDeletions: boolean
   readonly isReadCommitted: boolean
   readonly states: () => Iterable<PartitionState>
   /** True when no partition needs a position. */
@@ -40,8 +40,6 @@ export interface PositionsOptions {
 const LATE_RESET_MS = 1000
 
 export class Positions {
-  /** True if a position below the start of the log moves to that start, even if the strategy is `latest`. */
-  resumesAtLogStart: boolean
   readonly #options: PositionsOptions
   /** The partitions with a request in flight, each with its `version` at the time of the request. */
   readonly #busy = new Map<PartitionState, number>()
@@ -58,7 +56,6 @@ export class Positions {
 
   constructor(options: PositionsOptions) {
     this.#options = options
-    this.resumesAtLogStart = options.resumesAtLogStart
     this.#waiter = positionWaiter(options.cluster.work)
     this.#backoffTimers = new BackoffTimers(options.cluster.world, () => this.update())
   }
@@ -96,9 +93,9 @@ export class Positions {
       due[state.phase].push(state)
     }
 
-    const { offsets, resetStrategyFor } = this.#options
+    const { offsets, starts } = this.#options
     const canStart =
-      isPoll || offsets !== undefined || due.initializing.every(({ topic }) => resetStrategyFor(topic) !== undefined)
+      isPoll || offsets !== undefined || due.initializing.every(({ topic }) => starts.strategyFor(topic) !== undefined)
     if (due.initializing.length > 0 && canStart) this.#initialize(due.initializing)
     this.#resetAll(due.resetting)
     if (due.validating.length > 0) this.#validateAll(due.validating)
@@ -152,7 +149,7 @@ export class Positions {
    * Resets the position if the topic was recreated, because the old offset would skip the new topic's first records.
    */
   #resetRecreatedTopic(state: PartitionState): void {
-    const { cluster, resetStrategyFor } = this.#options
+    const { cluster, starts } = this.#options
     const topicId = cluster.topicId(state.topic)
     if (state.topicId === undefined || topicId === undefined || topicId === state.topicId) return
     const message = `${state.topic} was deleted and recreated: the earlier records of ${state.key} are gone`
@@ -161,14 +158,14 @@ export class Positions {
     const from = Math.min(state.settledOffset, state.position.offset, state.deletedPosition?.from ?? offset)
     state.deletedPosition = { topicId: state.topicId, from, offset, listed: new Set() }
     state.validatedEpoch = -1
-    if (resetStrategyFor(state.topic) === undefined) state.forgetPosition()
-    else state.requestReset({ kind: 'earliest' })
+    if (starts.strategyFor(state.topic) === undefined) state.forgetPosition()
+    else state.requestReset({ kind: 'earliest', isStart: true })
   }
 
   /** Handles a position that is outside the range of the log. */
   outOfRange(state: PartitionState): void {
-    const { resetStrategyFor, onError } = this.#options
-    const strategy = resetStrategyFor(state.topic)
+    const { starts, onError } = this.#options
+    const strategy = starts.strategyFor(state.topic)
     if (strategy !== undefined) {
       const { topic, partition, key, fetchOffset: offset } = state
       const message = `${key} has no offset ${offset}, so its position is reset (auto.offset.reset is ${strategy.kind})`
@@ -200,23 +197,25 @@ export class Positions {
     }
   }
 
-  /** Resets a position that the log does not have. A seek beyond the end is a way to skip records on purpose. */
+  /**
+   * Resets a position that the log does not have. One below the log continues at the oldest record, whatever the
+   * strategy. A seek beyond the end is a way to skip records on purpose.
+   */
   #resetInvalid(state: PartitionState, strategy: ResetStrategy, isReported = false): void {
     const previous = state.position.offset
     const isCommitted = this.#committedVersions.get(state) === state.version
     const reportSkipped = this.#options.warnings?.watch(state, strategy.kind, previous)
-    const triesLogStart = strategy.kind === 'latest' && this.resumesAtLogStart
-    state.requestReset(triesLogStart ? { kind: 'earliest', onlyAbove: previous } : strategy, (offset) => {
+    const first: ResetStrategy = strategy.kind === 'earliest' ? strategy : { kind: 'earliest', onlyAbove: previous }
+    state.requestReset(first, (offset) => {
       if (state.reset?.kind === 'earliest') {
         if (!isReported) this.#reportDeleted(state, { from: previous, to: offset })
       } else if (isCommitted || offset > previous) reportSkipped?.(offset)
     })
   }
 
-  /** A reader without a group that asks for `earliest` wants whatever the log still has. */
   #reportDeleted({ key }: PartitionState, { from, to }: { from: number; to: number }): void {
-    const { cluster, offsets } = this.#options
-    if (to <= from || (offsets === undefined && !this.resumesAtLogStart)) return
+    const { cluster, acceptsDeletions } = this.#options
+    if (to <= from || acceptsDeletions) return
     warnAsConsumer(
       cluster,
       `Offsets ${from} to ${to - 1} of ${key} were deleted before this consumer read them. It continues at offset ${to}. If they held records that it needs, raise the retention of the topic`
@@ -270,7 +269,7 @@ export class Positions {
   }
 
   #initialize(states: readonly PartitionState[]): void {
-    const { offsets } = this.#options
+    const { offsets, starts } = this.#options
     if (offsets === undefined) {
       for (const state of states) this.#start(state, undefined)
       this.update()
@@ -278,7 +277,11 @@ export class Positions {
     }
     this.#run(states, async () => {
       const versions = new Map(states.map((state) => [state, state.version]))
-      const committed = await offsets.fetch(states, this.#callOptions)
+      const partitions = [...states, ...starts.listNoted(states)]
+      const committed = await offsets.fetch(partitions, this.#callOptions)
+      for (const { topic, partition } of partitions)
+        starts.readNote(topic, committed.get(partitionKey(topic, partition))?.metadata)
+
       for (const state of states) {
         if (state.isGone || state.phase !== 'initializing' || state.version !== versions.get(state)) continue
         const found = committed.get(state.key)
@@ -288,18 +291,18 @@ export class Positions {
   }
 
   #start(state: PartitionState, committed: { offset: number; epoch: number } | undefined): void {
-    const { resetStrategyFor, onError, cluster, offsets } = this.#options
-    const strategy = resetStrategyFor(state.topic)
+    const { starts, onError, cluster, offsets } = this.#options
+    const strategy = starts.strategyFor(state.topic)
     if (committed !== undefined) {
       state.seek(committed.offset, committed.epoch, committed.epoch >= 0 ? 'validating' : 'fetching')
       if (offsets?.fetchesByTopicId) state.topicId = cluster.topicId(state.topic)
       this.#committedVersions.set(state, state.version)
     } else if (strategy !== undefined) {
       const reportSkipped = this.#options.warnings?.watch(state, strategy.kind)
-      state.requestReset(strategy, (offset) => {
+      state.requestReset({ ...strategy, isStart: true }, (offset) => {
         if (offsets !== undefined)
           this.#logInfo(`The group has no committed offset for ${state.key}, and starts at offset ${offset}`)
-        reportSkipped?.(offset)
+        if (!starts.hasAppeared(state)) reportSkipped?.(offset)
       })
     } else {
       state.retryAtMs = cluster.world.clock.monotonicMs() + cluster.backoff.initialMs
@@ -341,7 +344,7 @@ export class Positions {
   }
 
   async #reset(states: readonly PartitionState[]): Promise<void> {
-    const { cluster, resetStrategyFor } = this.#options
+    const { cluster, starts, onStarted } = this.#options
     const { topics } = cluster.current
     const now = cluster.world.clock.now()
     const resetOffsetSpec = (strategy: ResetStrategy | undefined): OffsetSpec =>
@@ -355,19 +358,24 @@ export class Positions {
     const { values, errors } = await listOffsets(cluster, queries, { ...this.#callOptions, isolationLevel }).outcomes()
     const failure = [...errors.values()].find(({ fatal }) => fatal) ?? [...errors.values()][0]
 
+    const started: PartitionState[] = []
     for (const state of states) {
       const found = values.get(state.key)
       const isOutdated = state.isGone || state.phase !== 'resetting' || state.version !== versions.get(state)
       if (found === undefined || isOutdated) continue
 
       const isLatest = state.reset?.kind === 'latest'
-      const isSeekToEnd = isLatest && state.reset !== resetStrategyFor(state.topic)
+      const isSeekToEnd = isLatest && state.onReset === undefined
+      const isStart = state.reset?.isStart
 
-      if (state.reset?.kind === 'earliest' && found.offset <= (state.reset.onlyAbove ?? -Infinity)) {
-        state.requestReset(resetStrategyFor(state.topic) ?? { kind: 'latest' }, state.onReset)
+      // This is decided after the lookup, which may have waited for the partition to appear.
+      if (isStart && state.reset?.kind !== 'earliest' && starts.hasAppeared(state)) {
+        state.requestReset({ kind: 'earliest', isStart }, state.onReset)
+      } else if (state.reset?.kind === 'earliest' && found.offset <= (state.reset.onlyAbove ?? -Infinity)) {
+        state.requestReset(starts.strategyFor(state.topic) ?? { kind: 'latest' }, state.onReset)
       } else if (found.offset < 0) {
         // There is no record at or after that timestamp, so reading starts at the end of the log.
-        state.requestReset({ kind: 'latest' }, state.onReset)
+        state.requestReset({ kind: 'latest', isStart }, state.onReset)
         if (isLatest) this.#retryLater([state])
       } else {
         state.onReset?.(found.offset)
@@ -375,9 +383,11 @@ export class Positions {
         // The topic may be recreated before the first fetch. A stale id also resets the position to the start of the
         // new topic, which would be wrong after a seek to the end.
         if (!isSeekToEnd) state.topicId = topics.get(state.topic)?.topicId
+        if (isStart) started.push(state)
       }
     }
 
+    onStarted(started)
     if (failure !== undefined) throw failure
   }
 
@@ -469,11 +479,11 @@ export class Positions {
   }
 
   #validated(state: PartitionState, response: { endOffset: number; leaderEpoch: number }, leaderEpoch: number): void {
-    const { cluster, resetStrategyFor, onError } = this.#options
+    const { cluster, starts, onError } = this.#options
     // A leader that was elected during the request may have a shorter log, so validate against that leader next.
     if ((cluster.findLeader(state.topic, state.partition)?.leaderEpoch ?? -1) > leaderEpoch) return
 
-    const strategy = resetStrategyFor(state.topic)
+    const strategy = starts.strategyFor(state.topic)
     const isKnown = response.endOffset >= 0 && response.leaderEpoch >= 0
     if (isKnown && response.endOffset >= state.position.offset) {
       state.phase = 'fetching'

@@ -9,6 +9,7 @@ import { partitionKey, type TopicPartition } from '../../types.ts'
 import type { Assignment } from '../assignment.ts'
 import { listLogOffsets } from './log-offsets.ts'
 import type { PartitionState, ResetStrategy } from './partition-state.ts'
+import { parseStartNote } from './start-offsets.ts'
 
 /** The method of a consumer with which Streams, whose sources have their own reset policies, gets `watch`. */
 export const WATCH_RESET = Symbol('watchReset')
@@ -18,13 +19,11 @@ const GROUP_START_MS = 60_000
 
 const LOOKUP = { isolationLevel: 'read_uncommitted' } as const
 
-/** What the group had read at one moment. */
-interface History {
-  /** The topics with a committed offset. Undefined if the coordinator did not respond. */
-  readonly topics: ReadonlySet<string> | undefined
-  /** The metadata at that moment, to recognize partitions that were added since. */
-  readonly metadata: Cluster['current']
-}
+/**
+ * The topics that the group had read at one moment, except those whose start offsets it stores: a partition of such a
+ * topic has no offset only until its first member has started. Undefined if the coordinator did not respond.
+ */
+type History = ReadonlySet<string> | undefined
 
 interface Reset extends TopicPartition {
   readonly strategy: ResetStrategy['kind']
@@ -36,40 +35,21 @@ export class ResetWarnings {
   readonly #cluster: Cluster
   readonly #groupId: string
   readonly #assignment: Assignment
-  readonly #subscribed: () => Iterable<string>
   readonly #reports = new Set<Promise<void>>()
   #history: { readonly atMs: number; readonly lookup: Promise<History> } | undefined
   /** The positions in the partitions that were lost last. A group can expire while its member's machine sleeps. */
   #lost = new Map<string, { readonly offset: number | undefined; readonly topicId: Uuid | undefined }>()
-  /** The topics when this consumer began to read them. The records of a later partition are all newer than the group. */
-  #firstSeen = new Map<string, { readonly topicId: Uuid | undefined; readonly partitionCount: number }>()
 
-  constructor(cluster: Cluster, groupId: string, assignment: Assignment, subscribed: () => Iterable<string>) {
+  constructor(cluster: Cluster, groupId: string, assignment: Assignment) {
     this.#cluster = cluster
     this.#groupId = groupId
     this.#assignment = assignment
-    this.#subscribed = subscribed
-    cluster.onMetadata(() => this.#noteTopics())
   }
 
   /** A member that has joined without partitions learns now whether its group is new. */
   onAssigned(autoOffsetReset: string): void {
-    this.#noteTopics()
     const maySkip = /^(latest|by_duration)/i.test(autoOffsetReset)
     if (maySkip && this.#assignment.addedCount === 0 && this.#history === undefined) void this.#readHistory()
-  }
-
-  #noteTopics(): void {
-    const names = new Set([...this.#subscribed(), ...this.#assignment.list().map(({ topic }) => topic)])
-    const before = this.#firstSeen
-    this.#firstSeen = new Map()
-    for (const name of names) {
-      const { topicId, partitions = [] } = this.#cluster.current.topics.get(name) ?? {}
-      let first = before.get(name)
-      if (partitions.length > 0 && (first === undefined || first.topicId !== topicId))
-        first = { topicId, partitionCount: first === undefined ? partitions.length : 0 }
-      if (first !== undefined) this.#firstSeen.set(name, first)
-    }
   }
 
   onCommitted(): void {
@@ -111,20 +91,22 @@ export class ResetWarnings {
   async #lookUp(): Promise<History> {
     const groups = await listConsumerGroupOffsets(this.#cluster, [this.#groupId]).catch(() => undefined)
     const offsets = groups?.get(this.#groupId)?.offsets.values()
-    const topics = offsets && new Set(offsets.flatMap((each) => (each === null ? [] : [each.topic])))
-    return { topics, metadata: this.#cluster.current }
+    return (
+      offsets &&
+      new Set(
+        offsets.flatMap((each) => (each === null || parseStartNote(each.metadata) !== undefined ? [] : [each.topic]))
+      )
+    )
   }
 
   async #report(reset: Reset, offset: number, history: Promise<History> | undefined): Promise<void> {
     const cluster = this.#cluster
-    // The group's offsets were deleted with the earlier topic, so they do not show that it has read this name.
-    const isRecreated = this.#firstSeen.get(reset.topic)?.partitionCount === 0
-    if (!isRecreated && history !== undefined && isUnread(reset, await history)) return
+    if ((await history)?.has(reset.topic) === false) return
 
     const { topic, partition, strategy, previous } = reset
     const key = partitionKey(topic, partition)
     // A position beyond the end belongs to a log that has been replaced or truncated.
-    const from = previous !== undefined && previous <= offset ? previous : this.#isAdded(reset) ? 0 : undefined
+    const from = previous !== undefined && previous <= offset ? previous : undefined
     const starts = await listLogOffsets(cluster, [reset], 'earliest', LOOKUP).catch(() => undefined)
     const first = Math.max(from ?? 0, starts?.get(key) ?? 0)
     if (first >= offset || (starts === undefined && cluster.isClosed)) return
@@ -140,13 +122,4 @@ export class ResetWarnings {
       `The group ${group} skips ${counted(offset - first, 'offset')} of ${key} (${first} to ${offset - 1}), because it has no valid committed offset there, and auto.offset.reset is ${strategy}. To read them, stop the group's consumers and run: ${command}. To prevent this, set auto.offset.reset to earliest`
     )
   }
-
-  #isAdded({ topic, partition }: TopicPartition): boolean {
-    return partition >= (this.#firstSeen.get(topic)?.partitionCount ?? Infinity)
-  }
-}
-
-function isUnread({ topic, partition }: TopicPartition, { topics, metadata }: History): boolean {
-  const partitionCount = metadata.topics.get(topic)?.partitions.length || Infinity
-  return topics !== undefined && !topics.has(topic) && partition < partitionCount
 }

@@ -40,7 +40,7 @@ export class TopicDeserializers<K, V> {
 
   /** A retry topic contains its original topic's bytes, so it uses that topic's deserializers and name. */
   readonly find = (topic: string): Deserializers<K, V> => {
-    const origin = this.retries?.findOrigin(topic)
+    const origin = this.#typed.has(topic) ? undefined : this.retries?.findOrigin(topic)
     const found = this.#typed.get(origin ?? topic) ?? this.#defaults
     if (origin === undefined) return found
 

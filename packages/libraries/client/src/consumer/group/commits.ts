@@ -44,6 +44,7 @@ export class Commits {
   readonly #options: CommitsOptions
   readonly #renewal: RenewalTimer
   #nextCommitMs = 0
+  #startCommitCount = 0
   /** While automatic commits fail with retriable errors: when to warn. Infinity after the warning. */
   #warnAtMs: number | undefined
 
@@ -110,6 +111,21 @@ export class Commits {
     this.#startInterval()
     this.renewWhenDue()
     this.autoCommit()
+  }
+
+  /** True while a start offset is being committed. */
+  get isStoringStart(): boolean {
+    return this.#startCommitCount > 0
+  }
+
+  /** Commits the positions of partitions that have just started. Later commits queue behind this one. */
+  async storeStart(states: readonly PartitionState[]): Promise<void> {
+    const offsets = this.#options.assignment.finished(states, false)
+    this.#startCommitCount++
+    await this.commit(offsets, { isAutomatic: true }).catch((error) => {
+      if (!isFenced(error)) this.#onAutoCommitFailed(error)
+    })
+    this.#startCommitCount--
   }
 
   /** Keeps the offsets of quiet partitions from expiring. After a failure, the next renewal is early enough. */

@@ -32,6 +32,8 @@ export interface OffsetStoreOptions {
   readonly onFenced: (error: KafkaError) => void
   /** The id of the topic that the offsets belong to; undefined when it is unknown. */
   readonly findTopicId: (offset: TopicPartitionOffset) => Uuid | undefined
+  /** The metadata of an offset that has none of its own. */
+  readonly defaultMetadata?: (topic: string) => string
 }
 
 export interface CommitOptions extends CallOptions {
@@ -299,7 +301,7 @@ export class OffsetStore {
     identity: ConsumerGroupMetadata,
     { signal, onSend }: { readonly signal: AbortSignal; readonly onSend: () => void }
   ): Promise<OffsetCommitResponse> {
-    const { cluster, groupId } = this.#options
+    const { cluster, groupId, defaultMetadata } = this.#options
     // A deleted topic keeps its old id here, so that the broker rejects its offsets even if it has just been recreated.
     const ownIds = new Map(offsets.map(({ topic, topicId }) => [topic, topicId]))
     const ids = topicIds(offsets, (topic) => cluster.topicId(topic) ?? ownIds.get(topic))
@@ -310,7 +312,7 @@ export class OffsetStore {
         partitionIndex: partition,
         committedOffset: offset,
         committedLeaderEpoch: leaderEpoch ?? -1,
-        committedMetadata: metadata ?? ''
+        committedMetadata: metadata || (defaultMetadata?.(name) ?? '')
       }))
     }))
 

@@ -76,6 +76,12 @@ export class Subscriber {
     return this.#names
   }
 
+  /** The subscribed names, or who matches the pattern: the client for a `pattern`, and the coordinator for a `regex`. */
+  get selection(): readonly string[] | 'pattern' | 'regex' {
+    if (this.#regex !== undefined) return 'regex'
+    return this.#pattern === undefined ? this.#names : 'pattern'
+  }
+
   /** Returns a predicate that is true for a topic that is subscribed, assigned, or in `others`. */
   holder(others: readonly string[] = []): (name: string) => boolean {
     const held = new Set([...this.#names, ...this.#options.assignedTopics(), ...others])

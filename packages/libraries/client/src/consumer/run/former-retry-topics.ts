@@ -5,21 +5,16 @@
 // retry topic, and for which original topic.
 //
 // A run with a dead letter topic also looks for the replay topics of its topics, which the first replay creates.
+// There too the records decide, because the application may have a topic of that name.
 
-import { ErrorCode, FetchRequest, FetchResponse } from '@odradek/protocol'
+import { ErrorCode } from '@odradek/protocol'
 import { listConsumerGroupOffsets } from '../../admin/group-offsets.ts'
 import { describeTopics } from '../../admin/topics.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { sleep } from '../../network/retry.ts'
-import { partitionKey, type TopicPartition } from '../../types.ts'
-import { FetchedRecords } from '../fetch/fetched-records.ts'
-import { listLogOffsets } from '../fetch/log-offsets.ts'
-import { PartitionState } from '../fetch/partition-state.ts'
 import type { Subscriber } from '../group/subscriber.ts'
-import type { ConsumerRecord } from '../record.ts'
+import { type GroupOffset, readNext } from './read-next.ts'
 import { type RetryTopicsRun, replayTopicName } from './retry-topics.ts'
-
-export type GroupOffset = TopicPartition & { readonly offset: number }
 
 interface Watch {
   readonly cluster: Cluster
@@ -34,8 +29,6 @@ type Find = (watch: Watch, ignored: Set<string>, signal: AbortSignal) => Promise
 
 const CHECK_INTERVAL_MS = 30_000
 export const REPLAY_CHECK_INTERVAL_MS = 10_000
-/** The last version of Fetch that identifies topics by name. */
-const BY_NAME = 12
 
 /**
  * Checks immediately, then periodically until `running` settles, because the other run may be active at the same time.
@@ -91,13 +84,12 @@ async function findReplayTopics(watch: Watch, hidden: Set<string>, signal: Abort
   for (const origin of origins) {
     const described = values.get(replayTopicName(origin))
     if (described === undefined || described.authorizedOperations?.includes('READ') === false) continue
-    // The application has asked for such a topic, so its records must not be skipped as another group's replays.
+    // The application has asked for such a topic, and gets all its records.
     if (subscriber.matchesPattern(described.name)) {
       subscriber.refresh(described.name)
       continue
     }
-    retries.addFormer(described.name, { origin, attempt: 0 })
-    readable.add(described.name)
+    if (await retries.admitReplayTopic(origin, described.topicId, signal)) readable.add(described.name)
   }
   return readable
 }
@@ -127,31 +119,4 @@ async function findFormerTopics(watch: Watch, ordinary: Set<string>, signal: Abo
   }
 
   return former
-}
-
-/** Undefined if the group has read the partition to its end. */
-async function readNext(
-  cluster: Cluster,
-  groupOffset: GroupOffset,
-  signal: AbortSignal
-): Promise<ConsumerRecord | undefined> {
-  const { topic, partition, offset } = groupOffset
-  const starts = await listLogOffsets(cluster, [groupOffset], 'earliest', {
-    signal,
-    isolationLevel: 'read_uncommitted'
-  })
-  const fetchOffset = Math.max(offset, starts.get(partitionKey(topic, partition)) ?? 0)
-
-  const node = cluster.current.topics.get(topic)?.partitions[partition].leaderId ?? -1
-  const body = { topics: [{ topic, partitions: [{ partition, fetchOffset, partitionMaxBytes: 65_536 }] }] }
-  const { responses } = await cluster.attempt({ node }, FetchRequest, FetchResponse, body, {
-    signal,
-    maxVersion: BY_NAME
-  })
-
-  const records: ConsumerRecord[] = []
-  const settings = { checksCrc: true, isReadCommitted: false }
-  const state = new PartitionState(topic, partition)
-  new FetchedRecords(state, fetchOffset, responses[0].partitions[0], settings).take(1, {}, records)
-  return records[0]
 }

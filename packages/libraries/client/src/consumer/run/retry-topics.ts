@@ -4,6 +4,10 @@
 // the retry number. Any producer can write the headers, so they supply only the origin and the due time, and no record
 // waits longer than its topic's delay. A replay topic is the retry topic of attempt 0: it has no delay, and its records
 // start again with all their retries.
+//
+// A name alone never makes a run skip a record. A topic that the options do not name as a retry or replay topic is read
+// only if its records show that it is one, and a topic that the application subscribes to delivers its own records.
+import type { Uuid } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { rejectUnknownNames, type TimerHandle } from '@odradek/world'
 import { type ConfigEntry, describeConfigs } from '../../admin/configs.ts'
@@ -12,9 +16,10 @@ import { type DeadLetter, describeFailure } from '../../failures/copies.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { invalidConfig } from '../../options.ts'
 import type { CallOptions } from '../../types.ts'
-import type { PartitionState, ResetStrategy } from '../fetch/partition-state.ts'
+import type { PartitionState } from '../fetch/partition-state.ts'
 import { type SubscribeTo, topicNames } from '../group/subscriber.ts'
 import { type ConsumerRecord, overrideFields } from '../record.ts'
+import { readOldest } from './read-next.ts'
 import type { RetryTopics, RetryTopicsOptions, RunOptions } from './run-options.ts'
 
 type AnyRecord = ConsumerRecord<unknown, unknown>
@@ -24,6 +29,12 @@ type Origin = Pick<AnyRecord, 'topic' | 'partition' | 'offset' | 'timestamp'>
 export interface RetryStage {
   readonly origin: string
   readonly attempt: number
+}
+
+/** A topic that has the name of a replay topic. It is `empty` until its first record shows what it is. */
+interface ReplayCandidate {
+  readonly topicId: Uuid | undefined
+  kind: 'empty' | 'replay' | 'ordinary'
 }
 
 interface RetrySetup extends Pick<RunOptions, 'retry' | 'replayTopics' | 'signal'> {
@@ -91,6 +102,13 @@ export function createReplayCopy(
   return { ...content, topic, headers: [...content.headers, ...added] }
 }
 
+/** True if a run or a replay wrote the record to its topic. A handler may forward the same headers to any topic. */
+export function isRetryCopy(record: AnyRecord): boolean {
+  // Copies from earlier releases have no `retry.topic` header.
+  const writtenTo = record.header(header.retryTopic)?.toString() ?? record.topic
+  return record.header(header.attempt) !== undefined && writtenTo === record.topic
+}
+
 /** Creates the replay topic of `origin` with that topic's shape and settings, unless it exists. */
 export function createReplayTopic(cluster: Cluster, origin: string, signal: AbortSignal | undefined): Promise<void> {
   return new RetryTopicsRun(cluster, '', NO_RETRY_TOPICS, true).prepare(origin, false, signal)
@@ -128,8 +146,11 @@ export class RetryTopicsRun {
   readonly #readsReplays: boolean
   readonly #origins = new Map<string, RetryStage>()
   readonly #created = new Map<string, Promise<void>>()
-  /** Each topic's retry topics, followed by any that remain from an earlier run with more delays. */
-  readonly #withFormer = new Map<string, string[]>()
+  /** Each topic's retry topics that remain from an earlier run with more delays, with their attempts. */
+  readonly #former = new Map<string, (readonly [string, number])[]>()
+  readonly #replayCandidates = new Map<string, ReplayCandidate>()
+  /** What the application itself subscribes to, if the options name retry or replay topics. */
+  #requested: readonly string[] | RegExp = []
   /** Retry topics whose retention outlasts their delay. */
   readonly #checked = new Set<string>()
   readonly #waiting = new Map<PartitionState, TimerHandle>()
@@ -152,6 +173,7 @@ export class RetryTopicsRun {
         `The coordinator matches { regex: "${to.regex}" }, but run must know the topics of retries: pass a RegExp, which the client matches, such as new RegExp('^(?:${to.regex})$')`
       )
     const names = to instanceof RegExp ? [] : topicNames(to)
+    this.#requested = to instanceof RegExp ? to : names
     this.expand(names)
     try {
       if (this.#topics.create) await Promise.all(names.map((name) => this.#create(name, signal)))
@@ -173,10 +195,12 @@ export class RetryTopicsRun {
 
   /**
    * Finds additional retry topics from an earlier run, which may still contain records. Stops at the first one that is
-   * missing, or that this client may not read.
+   * missing, or that this client may not read. An empty one counts only if the pattern would otherwise take it for an
+   * original topic.
    */
   async #findFormerTopics(origin: string, options: CallOptions): Promise<void> {
     const names = this.#namesOfDelays(origin)
+    const former: [string, number][] = []
     for (let next = this.#nextName(origin, names); next !== undefined; next = this.#nextName(origin, names)) {
       const { topics } = await this.#cluster.metadata([next], { ...options, allowAutoTopicCreation: false })
       if (topics.get(next)?.errorCode !== ErrorCode.NONE) break
@@ -185,8 +209,40 @@ export class RetryTopicsRun {
       const described = (await describing.outcomes()).values.get(next)
       if (described === undefined || described.authorizedOperations?.includes('READ') === false) break
       names.push(next)
+
+      const oldest = await readOldest(this.#cluster, next, options)
+      const isMatched = this.#requested instanceof RegExp && this.#isRequested(next)
+      if (oldest === undefined ? isMatched : isRetryCopy(oldest)) former.push([next, names.length])
     }
-    this.#withFormer.set(origin, names)
+    this.#former.set(origin, former)
+  }
+
+  #isRequested(topic: string): boolean {
+    const requested = this.#requested
+    return requested instanceof RegExp ? topic.search(requested) >= 0 : requested.includes(topic)
+  }
+
+  /**
+   * Returns whether the run reads the existing topic that has the name of `origin`'s replay topic. An empty one is
+   * read, because a replay sends nothing until the group has it.
+   */
+  async admitReplayTopic(origin: string, topicId: Uuid | undefined, signal: AbortSignal): Promise<boolean> {
+    const topic = replayTopicName(origin)
+    let candidate = this.#replayCandidates.get(topic)
+    if (candidate === undefined || candidate.topicId !== topicId) {
+      candidate = { topicId, kind: toCandidateKind(await readOldest(this.#cluster, topic, { signal })) }
+      this.#replayCandidates.set(topic, candidate)
+    }
+
+    if (candidate.kind !== 'ordinary') this.#origins.set(topic, { origin, attempt: 0 })
+    return candidate.kind !== 'ordinary'
+  }
+
+  /** True if the record's topic was admitted while it was empty, and its first record was the application's own. */
+  #isMistaken(record: AnyRecord): boolean {
+    const candidate = this.#replayCandidates.get(record.topic)
+    if (candidate?.kind === 'empty') candidate.kind = toCandidateKind(record)
+    return candidate?.kind === 'ordinary'
   }
 
   /** Returns undefined if the application's `topic` function has no further name. */
@@ -214,7 +270,10 @@ export class RetryTopicsRun {
     return writtenTo === record.topic ? { origin, attempt } : undefined
   }
 
+  /** Adds a topic in which the group's next record is a copy, whatever the records before it are. */
   addFormer(topic: string, stage: RetryStage): void {
+    const candidate = this.#replayCandidates.get(topic)
+    if (candidate !== undefined) candidate.kind = 'replay'
     this.#origins.set(topic, stage)
   }
 
@@ -223,15 +282,10 @@ export class RetryTopicsRun {
     return this.#origins.get(topic)?.origin
   }
 
-  /** Starts at the earliest offset, so that records from before the first commit are not skipped. */
-  resetStrategyFor(topic: string): ResetStrategy | undefined {
-    return this.#origins.has(topic) ? { kind: 'earliest' } : undefined
-  }
-
   /** All retry topics that the run reads for a topic, each with its attempt. */
   #stagesFor(topic: string): (readonly [string, number])[] {
-    const names = this.#withFormer.get(topic) ?? this.#namesOfDelays(topic)
-    const stages = names.map((name, at) => [name, at + 1] as const)
+    const current = this.#namesOfDelays(topic).map((name, at) => [name, at + 1] as const)
+    const stages = [...current, ...(this.#former.get(topic) ?? [])]
     return this.#readsReplays ? [...stages, [replayTopicName(topic), 0]] : stages
   }
 
@@ -269,10 +323,12 @@ export class RetryTopicsRun {
     const known = this.#origins.get(record.topic)
     if (known === undefined) return false
 
-    // A replay topic or a former retry topic is identified only by its name, so its records must carry this group's id.
     const groupId = record.header(header.groupId)
-    if (groupId === undefined) return known.attempt === 0 || known.attempt > this.#topics.delaysMs.length
-    return String(groupId) !== this.#groupId
+    if (groupId !== undefined) return String(groupId) !== this.#groupId
+
+    // A stray record in a replay topic or a former retry topic is none of the application's, unless it subscribes there.
+    const isImplied = known.attempt === 0 || known.attempt > this.#topics.delaysMs.length
+    return isImplied && !this.#isRequested(record.topic)
   }
 
   /** The original topic, partition, offset and timestamp of the record. */
@@ -297,6 +353,8 @@ export class RetryTopicsRun {
   waitMs(record: AnyRecord): number {
     const known = this.#origins.get(record.topic)
     if (known === undefined) return 0
+    // The record stays unfinished until the run has left its topic to the members that subscribe to it.
+    if (this.#isMistaken(record)) return DELAY_MAX_MS
 
     const now = this.#cluster.world.clock.now()
     return this.#dueTime(record, now + (this.#topics.delaysMs[known.attempt - 1] ?? DELAY_MAX_MS)) - now
@@ -438,6 +496,11 @@ export class RetryTopicsRun {
     if (created.values().some(({ isNew }) => isNew)) await this.#cluster.metadata(names, { signal, refresh: true })
     return true
   }
+}
+
+function toCandidateKind(first: AnyRecord | undefined): ReplayCandidate['kind'] {
+  if (first === undefined) return 'empty'
+  return isRetryCopy(first) ? 'replay' : 'ordinary'
 }
 
 function parseHeaderNumber(value: Buffer | null | undefined): number | undefined {

@@ -228,6 +228,8 @@ test('a reset reports the lost offset, asks for its time, and outlasts a new lea
   brokers.topics.a.epoch = 2
   await consumer.listTopics()
   await brokers.expectRetry('ListOffsets')
+  // The log starts below the lost offset, so the strategy applies.
+  await brokers.respond('ListOffsets', { topics: about({ offset: 0 }) })
   const agoMs = brokers.clock.now() - brokers.last<ListOffsetsRequest>('ListOffsets').topics[0].partitions[0].timestamp
   assert.deepEqual(
     [resets, agoMs >= 1000 && agoMs < 1000 + BACKOFF_MS, consumer.consumedOffsets()],

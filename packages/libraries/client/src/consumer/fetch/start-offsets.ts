@@ -1,0 +1,180 @@
+// Decides where a partition without a committed offset starts, so that a reader gets every record that is sent after it
+// first started. `latest` and `by_duration` skip only history. A partition that appears after the first start has none,
+// and is read from its beginning.
+//
+// A reader knows which partitions existed from the first metadata after it subscribed. A group with auto-commit also
+// stores that count as the metadata of its offsets, for members that start later, and commits each start offset at once.
+// While the count is unknown, a partition is taken to have existed.
+import type { Uuid } from '@odradek/base'
+import { ErrorCode } from '@odradek/protocol'
+import type { Cluster } from '../../network/cluster.ts'
+import type { ClusterMetadata, TopicMetadata } from '../../network/metadata.ts'
+import type { TopicPartition } from '../../types.ts'
+import type { ResetStrategy } from './partition-state.ts'
+
+/** The property of a consumer through which the kafkajs adapter, Streams and Connect reach its `StartOffsets`. */
+export const START_OFFSETS = Symbol('startOffsets')
+
+/** A topic at the reader's first start. A missing topic has no partitions. */
+export interface FirstSeen {
+  readonly topicId: Uuid | undefined
+  readonly partitionCount: number
+}
+
+/** What a framework that reads through a consumer knows better than the consumer's settings. */
+interface FrameworkStart {
+  /** True if the framework commits for its user, although the consumer has no auto-commit. */
+  readonly commitsAutomatically?: boolean
+  /** The topics that the user subscribed to before this consumer existed. */
+  readonly firstSeen?: ReadonlyMap<string, FirstSeen>
+  readonly isFromBeginning?: (topic: string) => boolean
+}
+
+interface StartOffsetsOptions {
+  readonly cluster: Cluster
+  /** Undefined for `auto.offset.reset=none`. */
+  readonly strategy: ResetStrategy | undefined
+  readonly isAutoCommit: boolean
+  /** Retry topics have no history to skip. */
+  readonly isRetryTopic: (topic: string) => boolean
+}
+
+const EARLIEST: ResetStrategy = { kind: 'earliest' }
+const MISSING: FirstSeen = { topicId: undefined, partitionCount: 0 }
+const NOTE_PREFIX = 'odradek.first.partitions='
+/** Brokers report a topic that they are creating automatically with either error. */
+const missingCodes: ReadonlySet<number> = new Set([
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.LEADER_NOT_AVAILABLE
+])
+
+/** The partition count in an offset's metadata. Undefined if the metadata is the application's. */
+export function parseStartNote(metadata: string | null | undefined): number | undefined {
+  const count = metadata?.startsWith(NOTE_PREFIX) ? metadata.slice(NOTE_PREFIX.length) : ''
+  return /^\d+$/.test(count) ? Number(count) : undefined
+}
+
+export class StartOffsets {
+  framework: FrameworkStart = {}
+  readonly #options: StartOffsetsOptions
+  #firstSeen = new Map<string, FirstSeen>()
+  /** The topics whose first metadata is awaited, or all topics for a pattern. */
+  #awaited: Set<string> | 'all' = new Set()
+  /** True if `#firstSeen` has every topic that existed at the start. */
+  #hasAllTopics = false
+  #sinceMs = 0
+
+  constructor(options: StartOffsetsOptions) {
+    this.#options = options
+    options.cluster.onMetadata((metadata) => this.#onMetadata(metadata))
+  }
+
+  /** Returns undefined for `auto.offset.reset=none`. */
+  strategyFor(topic: string): ResetStrategy | undefined {
+    const { strategy, isRetryTopic } = this.#options
+    return isRetryTopic(topic) || this.framework.isFromBeginning?.(topic) ? EARLIEST : strategy
+  }
+
+  /** True if the topic's start offsets are committed, because the next reader would otherwise find later ones. */
+  isStored(topic: string): boolean {
+    const isAutomatic = this.#options.isAutoCommit || this.framework.commitsAutomatically === true
+    return isAutomatic && maySkip(this.strategyFor(topic))
+  }
+
+  /** True if the partition was created after the reader first started. */
+  hasAppeared({ topic, partition }: TopicPartition): boolean {
+    return partition >= (this.#firstCount(topic) ?? Infinity)
+  }
+
+  /** Begins a subscription. The topics that the consumer `held` until now keep their first start. */
+  subscribe(to: readonly string[] | 'pattern' | 'regex', held: Iterable<string>): void {
+    const { cluster, strategy } = this.#options
+    const kept = new Map(this.framework.firstSeen)
+    for (const topic of held) {
+      const first = this.#find(topic)
+      if (first !== undefined) kept.set(topic, first)
+    }
+
+    this.#firstSeen = kept
+    this.#awaited = typeof to === 'string' ? 'all' : new Set(to.filter((topic) => !kept.has(topic)))
+    this.#hasAllTopics = false
+    this.#sinceMs = cluster.world.clock.monotonicMs()
+
+    // The coordinator matches a regex, so nothing else lists the topics. The subscriber reports a lasting failure.
+    if (to === 'regex' && maySkip(strategy))
+      cluster.metadata(undefined, { refresh: true, isOnce: true, timeoutMs: Infinity }).catch(() => {})
+  }
+
+  /** An assignment requests no metadata that is cached, which is where its partitions usually come from. */
+  assign(partitions: readonly TopicPartition[], held: Iterable<string>): void {
+    const byTopic = Map.groupBy(partitions, ({ topic }) => topic)
+    this.subscribe([...byTopic.keys()], held)
+
+    for (const [topic, own] of byTopic) {
+      const cached = toFirstSeen(this.#options.cluster.current.topics.get(topic))
+      if (own.every(({ partition }) => partition < cached.partitionCount)) this.#firstSeen.getOrInsert(topic, cached)
+    }
+  }
+
+  /** The further partitions whose committed offsets to pass to `readNote`. Every topic has had partition 0. */
+  listNoted(partitions: readonly TopicPartition[]): TopicPartition[] {
+    return [...Map.groupBy(partitions, ({ topic }) => topic)]
+      .filter(([topic, own]) => this.isStored(topic) && own.every(({ partition }) => partition !== 0))
+      .map(([topic]) => ({ topic, partition: 0 }))
+  }
+
+  /** Learns from the metadata of a committed offset that the group started before this consumer. */
+  readNote(topic: string, metadata: string | undefined): void {
+    const partitionCount = parseStartNote(metadata)
+    if (partitionCount !== undefined && partitionCount < (this.#firstCount(topic) ?? Infinity))
+      this.#firstSeen.set(topic, { topicId: this.#options.cluster.topicId(topic), partitionCount })
+  }
+
+  /** The metadata of a committed offset for which the application gives none. */
+  writeNote(topic: string): string {
+    const count = this.isStored(topic) ? this.#firstCount(topic) : undefined
+    return count === undefined ? '' : `${NOTE_PREFIX}${count}`
+  }
+
+  #find(topic: string): FirstSeen | undefined {
+    return this.#firstSeen.get(topic) ?? (this.#hasAllTopics ? MISSING : undefined)
+  }
+
+  /** All partitions of a recreated topic are new. */
+  #firstCount(topic: string): number | undefined {
+    const first = this.#find(topic)
+    const topicId = this.#options.cluster.topicId(topic)
+    const isRecreated = first?.topicId !== undefined && topicId !== undefined && topicId !== first.topicId
+    return isRecreated ? 0 : first?.partitionCount
+  }
+
+  #onMetadata({ topics, allTopicsFetchedAtMs }: ClusterMetadata): void {
+    const awaited = this.#awaited
+    const note = (name: string): FirstSeen => this.#firstSeen.getOrInsert(name, toFirstSeen(topics.get(name)))
+
+    if (awaited === 'all') {
+      if (allTopicsFetchedAtMs < this.#sinceMs) return
+      for (const name of topics.keys()) note(name)
+      this.#hasAllTopics = true
+      this.#awaited = new Set()
+      return
+    }
+
+    for (const name of awaited) {
+      const topic = topics.get(name)
+      if (topic === undefined || topic.fetchedAtMs < this.#sinceMs) continue
+      if (topic.partitions.length === 0 && !missingCodes.has(topic.errorCode)) continue
+      note(name)
+      awaited.delete(name)
+    }
+  }
+}
+
+function maySkip(strategy: ResetStrategy | undefined): boolean {
+  return strategy !== undefined && strategy.kind !== 'earliest'
+}
+
+function toFirstSeen(topic: TopicMetadata | undefined): FirstSeen {
+  const last = topic?.partitions.at(-1)
+  return last === undefined ? MISSING : { topicId: topic?.topicId, partitionCount: last.partition + 1 }
+}
