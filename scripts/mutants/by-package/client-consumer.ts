@@ -26,7 +26,7 @@ export const clientConsumerMutants: readonly Mutant[] = [
     name: 'defaults: an overtaken consumer skips to the end',
     breaks: 'one deleted record costs no retained one',
     file: 'packages/libraries/client/src/consumer/fetch/positions.ts',
-    edits: [["strategy.kind === 'latest' && this.resumesAtLogStart", 'false']],
+    edits: [["strategy.kind === 'earliest' ? strategy", 'true ? strategy']],
     killedBy: {
       file: 'packages/libraries/client/test/consumer/defaults.sim.ts',
       title: 'without a group, the position'
@@ -68,6 +68,56 @@ export const clientConsumerMutants: readonly Mutant[] = [
     killedBy: {
       file: 'packages/libraries/client/test/consumer/defaults.sim.ts',
       title: 'matches is an ordinary one'
+    }
+  },
+  {
+    name: 'start offsets: a later topic starts at its end',
+    breaks: 'a reader gets every record that is sent after it first started',
+    file: 'packages/libraries/client/src/consumer/fetch/start-offsets.ts',
+    edits: [['partition >= (this.#firstCount(topic) ?? Infinity)', 'false']],
+    killedBy: {
+      file: 'packages/libraries/client/test/consumer/fetch/start-offsets.sim.ts',
+      title: 'a topic keeps its first start'
+    }
+  },
+  {
+    name: 'start offsets: they are not stored at once',
+    breaks: 'a reader gets every record that is sent after it first started',
+    file: 'packages/libraries/client/src/consumer/consumer.ts',
+    edits: [['this.#storeStart(started)', 'started']],
+    killedBy: {
+      file: 'packages/libraries/client/test/consumer/fetch/start-offsets.sim.ts',
+      title: 'ready() resolves when the start offsets are stored'
+    }
+  },
+  {
+    name: 'start offsets: a later member does not learn the first partition count',
+    breaks: 'a reader gets every record that is sent after it first started',
+    file: 'packages/libraries/client/src/consumer/fetch/start-offsets.ts',
+    edits: [['this.isStored(topic) ? this.#firstCount(topic) : undefined', 'undefined']],
+    killedBy: {
+      file: 'packages/libraries/client/test/consumer/fetch/start-offsets.sim.ts',
+      title: 'member that joins after a partition was added'
+    }
+  },
+  {
+    name: 'start offsets: a run skips the records of a topic that was empty',
+    breaks: 'a reader gets every record that is sent after it first started',
+    file: 'packages/libraries/client/src/consumer/run/retry-topics.ts',
+    edits: [['if (this.#isMistaken(record))', 'if (false)']],
+    killedBy: {
+      file: 'packages/libraries/client/test/consumer/run/topic-names.sim.ts',
+      title: 'another member gets all of'
+    }
+  },
+  {
+    name: 'start offsets: a run skips the records of a topic that it subscribes to',
+    breaks: 'a reader gets every record that is sent after it first started',
+    file: 'packages/libraries/client/src/consumer/run/retry-topics.ts',
+    edits: [[' && !this.#isRequested(record.topic)', '']],
+    killedBy: {
+      file: 'packages/libraries/client/test/consumer/run/topic-names.sim.ts',
+      title: 'a run that subscribes to'
     }
   },
   {
@@ -204,20 +254,10 @@ export const clientConsumerMutants: readonly Mutant[] = [
     name: 'offsets: a reset skips records silently',
     breaks: 'G2',
     file: 'packages/libraries/client/src/consumer/fetch/reset-warnings.ts',
-    edits: [['!topics.has(topic) && ', '']],
+    edits: [['(await history)?.has(reset.topic) === false', '(await history) !== undefined']],
     killedBy: {
       file: 'packages/libraries/client/test/consumer/offset-retention.sim.ts',
       title: 'the warning about a partition without an offset'
-    }
-  },
-  {
-    name: 'offsets: a new group skips an added partition silently',
-    breaks: 'G2',
-    file: 'packages/libraries/client/src/consumer/fetch/reset-warnings.ts',
-    edits: [[' && partition < partitionCount', '']],
-    killedBy: {
-      file: 'packages/libraries/client/test/consumer/offset-retention.sim.ts',
-      title: 'a group that has not committed yet warns'
     }
   },
   {

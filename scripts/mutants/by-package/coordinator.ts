@@ -96,7 +96,7 @@ export const coordinatorMutants: readonly Mutant[] = [
     name: 'replay: the progress outlives a recreated topic',
     breaks: 'X1',
     file: 'packages/node/coordinator/src/offsets/retention.ts',
-    edits: [[' && presentTopicFilter(state)(committed)', '']],
+    edits: [[' && presentTopicFilter(this.#state)(committed)', '']],
     killedBy: {
       file: 'packages/node/coordinator/test/offsets/offsets.test.ts',
       title: 'the progress of a replay expires only when its topic is gone'
@@ -108,8 +108,25 @@ export const coordinatorMutants: readonly Mutant[] = [
     file: 'packages/node/coordinator/src/offsets/retention.ts',
     edits: [['this.#state.config.offsetsRetentionMs', '3_600_000']],
     killedBy: {
-      file: 'test/client/faults/long-stops.sim.ts',
-      title: 'a consumer resumes unless its committed offsets have expired'
+      file: 'test/groups/offset-retention.sim.ts',
+      title: 'an offset lasts'
+    }
+  },
+  {
+    name: 'start offsets: those of a monthly job expire',
+    breaks: 'a reader gets every record that is sent after it first started',
+    file: 'packages/node/coordinator/src/offsets/retention.ts',
+    edits: [['Math.max(statedMs, Math.min(lifetimeMs, EXTENDED_PERIOD_MS_MAX))', 'statedMs']],
+    killedBy: { file: 'test/groups/offset-retention.sim.ts', title: 'an offset lasts' }
+  },
+  {
+    name: 'start offsets: a share group starts a later topic at its end',
+    breaks: 'a reader gets every record that is sent after it first started',
+    file: 'packages/node/coordinator/src/share/initialize.ts',
+    edits: [[' || hasAppeared(key)', '']],
+    killedBy: {
+      file: 'packages/libraries/client/test/consumer/fetch/start-offsets.sim.ts',
+      title: 'a share group reads a later topic'
     }
   },
   {
@@ -186,7 +203,7 @@ export const coordinatorMutants: readonly Mutant[] = [
     name: 'offsets: a share group skips an added partition',
     breaks: 'G2',
     file: 'packages/node/coordinator/src/share/initialize.ts',
-    edits: [['isAdded(key) ? 0', 'false ? 0']],
+    edits: [['isAdded(key) || ', '']],
     killedBy: {
       file: 'packages/libraries/client/test/share/added-partitions.sim.ts',
       title: 'a stopped share group reads an added partition'

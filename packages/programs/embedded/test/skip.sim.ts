@@ -86,7 +86,7 @@ test('a consumer rejoins a group that has expired during a skip', () =>
     consumer.run('a', ({ value }) => void seen.push(String(value))).catch((error) => seen.push(error.message))
     await sleep(3000)
     for (const value of ['first', 'second']) {
-      await skip(10 * DAY)
+      await skip(20 * DAY)
       await producer.send('a', { value })
       await sleep(20_000)
     }

@@ -1,4 +1,4 @@
-// MirrorMaker after long pauses. Both clusters keep Kafka's default retention of records, offsets and transactional ids.
+// MirrorMaker after long pauses. Both clusters keep records, offsets and transactional ids for seven days.
 import assert from 'node:assert/strict'
 import { EXACTLY_ONCE, type Flow, scenario } from './flow.ts'
 
@@ -6,6 +6,7 @@ const DAY_MS = 86_400_000
 const CLEANING = {
   'log.retention.check.interval.ms': '1000',
   'log.initial.task.delay.ms': '0',
+  'offsets.retention.minutes': '10080',
   'offsets.retention.check.interval.ms': '1000',
   'transaction.remove.expired.transaction.cleanup.interval.ms': '1000'
 }

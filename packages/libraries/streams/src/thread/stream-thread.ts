@@ -7,6 +7,7 @@ import { type CallOptions, type Consumer, KafkaError, type TopicPartition } from
 import {
   findReadTopicIds,
   HAS_LOST_PARTITIONS,
+  INSPECT,
   partitionKey,
   RenewalTimer,
   type WorkTracker,
@@ -352,6 +353,7 @@ export class StreamThread {
     )
     if (canCommit(this.#state) && this.#lockedTasks.some((id) => !folder.isInUse(id))) await this.#open()
     if (this.#sinks.isStale) await this.#sinks.refresh(this.#abandoning.signal)
+    if (canCommit(this.#state) && this.#takeStarted()) await this.#commit({ isRoutine: true, canPoll: true })
     if (!canCommit(this.#state)) return
 
     if (this.#mustLetOthersCommit()) await this.#letOthersCommit()
@@ -368,7 +370,7 @@ export class StreamThread {
     const isAsked =
       this.#collector.wantsCommit || this.#tasks.maintenance.wantsCommit || running.some(({ task }) => task.wantsCommit)
     const isFull = running.reduce((bytes, { storage }) => bytes + storage.unwrittenBytes, 0) > UNWRITTEN_BYTES_MAX
-    if (this.#takeStarted() || isAsked || isFull || this.#now() >= this.#nextCommitMs)
+    if (isAsked || isFull || this.#now() >= this.#nextCommitMs)
       await this.#commit({ isRoutine: !isFull, canPoll: true })
 
     if (world.clock.now() >= this.#assignment.nextRebalanceMs) {
@@ -422,6 +424,12 @@ export class StreamThread {
       const key = partitionKey(topic, partition)
       const [{ offset, topicId }] = own
       if (!this.#restartOffsets.has(key)) this.#restartOffsets.set(key, { offset, inTopicId: topicId })
+    }
+    // After a failed commit, the policy would find a later start in a partition that has had no record yet.
+    for (const { topic, partition, offset } of this.#starting.size > 0 ? this.#consumer.consumedOffsets() : []) {
+      const key = partitionKey(topic, partition)
+      const inTopicId = this.#consumer[INSPECT].cluster.topicId(topic)
+      if (this.#starting.has(key)) this.#restartOffsets.getOrInsert(key, { offset, inTopicId })
     }
     this.#tombstones.check()
     await this.#losses.check()

@@ -6,6 +6,7 @@ import { KafkaStreams, StreamsBuilder } from '../../src/index.ts'
 import { text } from '../simulated.ts'
 
 const settings = {
+  'offsets.retention.minutes': '10080',
   'offsets.retention.check.interval.ms': '500',
   'group.streams.initial.rebalance.delay.ms': '0'
 }

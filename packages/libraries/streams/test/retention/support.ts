@@ -25,6 +25,7 @@ const SETTINGS = {
   'log.cleaner.backoff.ms': String(CHECK_MS),
   'log.cleaner.min.cleanable.ratio': '0.01',
   'log.roll.ms': String(DAY),
+  'offsets.retention.minutes': '10080',
   'offsets.retention.check.interval.ms': String(CHECK_MS),
   'transaction.remove.expired.transaction.cleanup.interval.ms': String(CHECK_MS)
 }

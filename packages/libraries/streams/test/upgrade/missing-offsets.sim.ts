@@ -8,6 +8,7 @@ import { atLeastOnce, text } from '../simulated.ts'
 
 const DAY_MS = 86_400_000
 const settings = {
+  'offsets.retention.minutes': '10080',
   'offsets.retention.check.interval.ms': '500',
   'log.retention.ms': '-1',
   'group.streams.initial.rebalance.delay.ms': '0'

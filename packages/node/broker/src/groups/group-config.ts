@@ -1,9 +1,8 @@
-import { type BrokerConfig, resolveGroupConfig } from '@odradek/config'
+import { type BrokerConfig, resolveGroupConfig, resolveTopicConfig } from '@odradek/config'
 import type { GroupCoordinatorConfig } from '@odradek/coordinator'
-import type { MetadataImage } from '@odradek/metadata'
+import { CONFIG_RESOURCE_TOPIC, type MetadataImage } from '@odradek/metadata'
 import { COMPRESSION_TYPES } from '@odradek/protocol'
 import { logConfigFrom } from '@odradek/storage'
-import { topicConfigFrom } from '../lifecycle/partition-logs.ts'
 import { heapLimit } from '../request/heap-limit.ts'
 
 const MINUTE_MS = 60_000
@@ -76,7 +75,7 @@ export function groupConfigFrom(config: BrokerConfig): GroupCoordinatorConfig {
  * one, and ahead of the broker's clock.
  */
 function recordLifetimeMs(config: BrokerConfig, image: MetadataImage, topic: string): number {
-  const log = logConfigFrom(topicConfigFrom(config, image, topic), config)
+  const log = logConfigFrom(resolveTopicConfig(config, image.configs(CONFIG_RESOURCE_TOPIC, topic)), config)
   if (!log.isDelete || log.retentionMs < 0) return Number.POSITIVE_INFINITY
 
   const aheadMs = log.messageTimestampType === 'CreateTime' ? log.messageTimestampAfterMaxMs : 0

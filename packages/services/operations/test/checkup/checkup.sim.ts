@@ -65,8 +65,8 @@ scenario('a stopped group with unread records is reported before its offsets exp
     return findings.find(({ check }) => check === 'groups-offsets-expiring')?.examples
   }
 
-  assert.equal(await passDays(3), undefined)
-  assert.deepEqual(await passDays(2), ['billing (1 record), in 47 h', 'assigned (1 record), in 47 h'])
+  assert.equal(await passDays(6), undefined)
+  assert.deepEqual(await passDays(6), ['billing (1 record), in 49 h', 'assigned (1 record), in 49 h'])
 })
 
 scenario(

@@ -136,7 +136,7 @@ scenario('the remedies for groups and transactions', LAX, async (site) => {
   await follow(site, 'groups-behind-transaction', /ends with its producer/, () => producer.abortTransaction())
   await consumer.close()
   await site.fill(10)
-  site.cluster.sim.jumpWallClocks(4 * 86_400_000)
+  site.cluster.sim.jumpWallClocks(8 * 86_400_000)
   await follow(site, 'groups-offsets-expiring', /Start the consumers/, async () => {
     await using restarted = kafka.consumer({ groupId: 'billing' })
     restarted.subscribe([TOPIC])

@@ -120,3 +120,35 @@ scenario('a topic keeps its first start when the subscription gains another', as
   consumer.subscribe(['a', 'b'])
   assert.deepEqual(await read(app, consumer), ['v0'])
 })
+
+for (const isRunning of [true, false])
+  scenario(
+    `a share group reads a later topic from its beginning only if a member waits for it: ${isRunning}`,
+    async (app) => {
+      const values: string[] = []
+      const join = () => {
+        const consumer = app.kafka.shareConsumer({ groupId: 'g' })
+        consumer.subscribe(['b'])
+        return consumer
+      }
+      let consumer = join()
+      await consumer.poll(3000)
+      if (!isRunning) await consumer.close()
+      await app.cluster.createTopics({ b: 1 })
+      await app.fill(at(0, 'b'), 1)
+
+      if (!isRunning) consumer = join()
+      for (let polls = 0; polls < 20; polls++)
+        for (const { value } of await consumer.poll(1000)) values.push(String(value))
+      await app.fill(at(0, 'b'), 1, 'new')
+      for (const { value } of await consumer.poll(1000)) values.push(String(value))
+      assert.deepEqual(values, isRunning ? ['v0', 'new0'] : ['new0'])
+    },
+    {
+      settings: {
+        'share.coordinator.state.topic.num.partitions': '1',
+        'share.coordinator.state.topic.replication.factor': '1',
+        'share.coordinator.state.topic.min.isr': '1'
+      }
+    }
+  )
