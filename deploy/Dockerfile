@@ -1,12 +1,12 @@
 # docker build -t odradek -f deploy/Dockerfile .
 #
 # `npm run image` builds an equivalent image without Docker. It reads this file's instructions from ENV onwards.
-FROM node:26-bookworm-slim AS build
+FROM node:26-trixie-slim AS build
 WORKDIR /source
 COPY . .
 RUN node scripts/build/build.mjs --out /built --pack
 
-FROM node:26-bookworm-slim
+FROM node:26-trixie-slim
 RUN apt-get update && apt-get install -y --no-install-recommends libgssapi-krb5-2 procps && rm -r /var/lib/apt/lists/*
 COPY --from=build /built/packs /tmp/packs
 COPY deploy/image /

@@ -15,7 +15,7 @@ jobs:
       # Some tests create network and mount namespaces.
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The compatibility tests read earlier releases from the history.
           fetch-depth: 0

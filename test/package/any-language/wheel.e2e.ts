@@ -69,7 +69,7 @@ test("with an old Node on the PATH, pip alone sets up the guide's example, also 
   writeFileSync(join(old, 'node'), '#!/bin/sh\necho v20.19.0\n', { mode: 0o755 })
   const environment = temporaryDir('environment')
   shell(`'${python}' -m venv '${environment}'`, {})
-  const pins = 'pytest==9.0.0 confluent-kafka==2.16.2 aiokafka==0.15.0'
+  const pins = 'pytest==9.0.0 confluent-kafka==2.17.0 aiokafka==0.15.0'
   shell(`'${environment}/bin/pip' install --quiet '${builtWheel()}[node,pytest]' ${pins}`, {})
   followGuide('pytest', { ODRADEK_NODE: '' }, `PATH='${old}' '${environment}/bin/python' -m `)
 })
