@@ -12,7 +12,7 @@ let left = row === 'four-runs' ? 4 * load.records : load.records
 function handle({ value }: { readonly value: Buffer | null }): void {
   JSON.parse(String(value))
   if (workUs > 0) {
-    for (const untilMs = performance.now() + workUs / 1000; performance.now() < untilMs; );
+    for (const untilMs = performance.now() + workUs / 1000; performance.now() < untilMs;);
   }
   if (--left === 0) done.resolve()
 }

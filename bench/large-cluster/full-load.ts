@@ -18,7 +18,7 @@ export async function openCountingSocket(port: number): Promise<Socket> {
   const socket = connect({ port, host: '127.0.0.1', noDelay: true })
   let [size, sizeBytes, missingBytes] = [0, 0, 0]
   socket.on('data', (chunk: Buffer) => {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (sizeBytes < SIZE_BYTES) {
         size = size * 256 + chunk[at++]
         sizeBytes++

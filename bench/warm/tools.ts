@@ -70,7 +70,7 @@ export class Tools implements Disposable {
   touchMemory(bytes: number): void {
     const file = openSync(this.path('pages'), 'w')
     const megabyte = Buffer.alloc(1 << 20)
-    for (let written = 0; written < 1.2 * bytes; ) written += writeSync(file, megabyte)
+    for (let written = 0; written < 1.2 * bytes;) written += writeSync(file, megabyte)
     rmSync(this.path('pages'))
     closeSync(file)
   }

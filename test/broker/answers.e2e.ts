@@ -84,7 +84,7 @@ async function answerOf(kind: BrokerKind, { api, body }: ResponseCase, version: 
   const info = [...apiKeys.values()].find(({ name }) => name === api)
   assert.ok(info, api)
   if (side.client.isClosed) side.client = await RawClient.connect(side.broker.port, { answerTimeoutMs: WAIT_MS })
-  for (const deadline = performance.now() + WAIT_MS; ; ) {
+  for (const deadline = performance.now() + WAIT_MS; ;) {
     const response = await side.client.call(
       info.request as MessageCodec<object>,
       info.response as MessageCodec<object>,

@@ -144,7 +144,7 @@ class Subject implements AsyncDisposable {
     const start = await this.#offset(topic, -2)
     const end = await this.#offset(topic, -1)
     const words: (string | number | bigint)[] = []
-    for (let fetchOffset = start; fetchOffset < end; ) {
+    for (let fetchOffset = start; fetchOffset < end;) {
       const topics = [{ topic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 10 << 20 }] }]
       const { responses } = await this.#client.call(FetchRequest, FetchResponse, 12, {
         maxWaitMs: 0,

@@ -113,7 +113,7 @@ test(`${records} records are copied exactly once by processes that are killed, a
     }
     let count = 0
     // Each kill waits for progress since the last one; otherwise a busy machine would restart copiers forever.
-    for (let killedAt = -1, quietSince = performance.now(); count < records; ) {
+    for (let killedAt = -1, quietSince = performance.now(); count < records;) {
       await sleep(random.below(100))
       copiers.assertAlive()
       const now = await copied()

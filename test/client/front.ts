@@ -63,7 +63,7 @@ export async function startBehindFront({ versionsMax = {}, authenticate }: Front
 function onFrames(socket: Socket, handle: (frame: Buffer) => void): void {
   let bytes = Buffer.alloc(0)
   socket.on('data', (chunk: Buffer) => {
-    for (bytes = Buffer.concat([bytes, chunk]); bytes.length >= 4 && bytes.length >= 4 + bytes.readInt32BE(); ) {
+    for (bytes = Buffer.concat([bytes, chunk]); bytes.length >= 4 && bytes.length >= 4 + bytes.readInt32BE();) {
       const frame = bytes.subarray(0, 4 + bytes.readInt32BE())
       bytes = bytes.subarray(frame.length)
       handle(frame)

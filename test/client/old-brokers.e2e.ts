@@ -205,7 +205,7 @@ for (const [release, classPath] of [
         clientRack: 'a'
       })
       consumer.subscribe('orders')
-      for (let copied = 0; copied < 3; )
+      for (let copied = 0; copied < 3;)
         copied += await kafka.transaction(consumer, ({ records, sendBatch }) =>
           sendBatch(
             'copies',

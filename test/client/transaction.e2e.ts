@@ -126,7 +126,7 @@ async function readCommitted(brokers: string, topic: string): Promise<string[]> 
 }
 
 async function allCopied(brokers: string): Promise<string[]> {
-  for (const deadline = Date.now() + 120_000; ; ) {
+  for (const deadline = Date.now() + 120_000; ;) {
     const values = await readCommitted(brokers, 'out')
     if (new Set(values).size === COUNT || Date.now() > deadline) return values
     await new Promise((resolve) => setTimeout(resolve, 200))

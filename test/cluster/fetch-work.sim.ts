@@ -57,7 +57,7 @@ incident(
     const consumer = kafka.consumer({ autoOffsetReset: 'earliest' })
     consumer.assign(leaders.map(({ partition }) => ({ topic: ORDERS, partition })))
     const poll = async (count: number): Promise<void> => {
-      for (let left = count; left > 0; ) left -= [...(await sim.complete(consumer.poll({ timeoutMs: 1000 })))].length
+      for (let left = count; left > 0;) left -= [...(await sim.complete(consumer.poll({ timeoutMs: 1000 })))].length
       await sim.complete(consumer.poll({ timeoutMs: 20 }))
     }
     await poll(PARTITIONS)

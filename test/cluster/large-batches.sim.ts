@@ -64,7 +64,7 @@ sweepSeeds(
     const readAll = async (): Promise<void> => {
       await using consumer = kafka.consumer({ autoOffsetReset: 'earliest' })
       consumer.assign([{ topic: ORDERS, partition: 0 }])
-      for (let index = 0; index < RECORD_COUNT; )
+      for (let index = 0; index < RECORD_COUNT;)
         for (const { value } of await consumer.poll({ timeoutMs: 100 }))
           assert.ok(value?.equals(recordValue(index++)), `the bytes of record ${index - 1}`)
     }

@@ -76,7 +76,7 @@ class LogView {
     const bytes = findSegmentBytes(this.#storage, log, source)
     if (bytes === undefined) return
     const header = Buffer.alloc(HEADER_BYTES)
-    for (let position = start; position + HEADER_BYTES <= Math.min(bytes.size, size); ) {
+    for (let position = start; position + HEADER_BYTES <= Math.min(bytes.size, size);) {
       bytes.read(position, header, 0, HEADER_BYTES)
       const batch = readBatchHeader(header, 0)
       if (batch.nextOffset > log.state.writtenOffset || batch.sizeInBytes <= 12) return

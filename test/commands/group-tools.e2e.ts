@@ -89,7 +89,7 @@ async function prepare(kafka: Kafka, admin: Admin): Promise<void> {
 }
 
 async function until(holds: () => Promise<boolean>): Promise<void> {
-  for (const deadline = Date.now() + 60_000; Date.now() < deadline; ) {
+  for (const deadline = Date.now() + 60_000; Date.now() < deadline;) {
     if (await holds()) return
     await new Promise((resolve) => setTimeout(resolve, 50))
   }

@@ -19,7 +19,7 @@ const counters: SourceConnector = {
   async *read({ settings, signal, offsetOf }) {
     const partition = { id: settings.id }
     if (settings.fail === settings.id) throw new Error('it was to fail')
-    for (let last = Number((await offsetOf(partition))?.last ?? 0); !signal.aborted; ) {
+    for (let last = Number((await offsetOf(partition))?.last ?? 0); !signal.aborted;) {
       last++
       yield { key: settings.id, value: last, partition, offset: { last } }
       await new Promise((resolve) => setTimeout(resolve, 5))

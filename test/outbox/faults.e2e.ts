@@ -236,7 +236,7 @@ postgresTest(
     const startLog = service.log.join('')
 
     const faults = listFaults(service, cluster, database)
-    for (let state = SEED; faults.length > 0; ) {
+    for (let state = SEED; faults.length > 0;) {
       state = (state * 48_271) % 2_147_483_647
       const [[name, run]] = faults.splice(state % faults.length, 1)
       await run()

@@ -93,7 +93,7 @@ async function contentOf(kafka: Kafka, topicPartition: { topic: string; partitio
   let [byTime] = (await consumer.offsetsForTimes([{ ...topicPartition, timestamp: SOUGHT_MS }])).values()
   consumer.assign([topicPartition])
   const hash = createHash('sha256')
-  for (let next = start; next < end; )
+  for (let next = start; next < end;)
     for (const { offset, timestamp, key, value, headers } of await consumer.poll()) {
       assert.equal(offset, next++)
 

@@ -162,7 +162,7 @@ function bindingOf({ operation, type, name }: Need) {
 /** Commits an offset, so that the group appears in listings. */
 async function commitOffset(connection: ClientConnection): Promise<void> {
   const topics = [{ name: 'topic', partitions: [{ partitionIndex: 0, committedOffset: 1 }] }]
-  for (const until = performance.now() + 30_000; performance.now() < until; ) {
+  for (const until = performance.now() + 30_000; performance.now() < until;) {
     await connection.send(
       FindCoordinatorRequest,
       FindCoordinatorResponse,

@@ -59,7 +59,7 @@ describe('a killed application', { skip: withoutKafka(), timeout: 300_000 }, () 
       const consumer = own.kafka.consumer({ isolationLevel: 'read_committed' })
       consumer.assign([0, 1].map((partition) => ({ topic: 'counts', partition })))
       consumer.seekToBeginning()
-      for (let left = RECORDS, idle = 0; left > 0 || idle < 3; ) {
+      for (let left = RECORDS, idle = 0; left > 0 || idle < 3;) {
         const records = await consumer.poll({ timeoutMs: 500 })
         idle = records.isEmpty ? idle + 1 : 0
         assert.ok(idle < 180, `${left} of ${RECORDS} counts are missing`)

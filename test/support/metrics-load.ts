@@ -187,7 +187,7 @@ export class MetricsLoad implements AsyncDisposable {
       } as const
       await using consumer = this.#kafka.consumer(options)
       consumer.subscribe(['plain'])
-      for (let count = 0; count < 6; ) count += [...(await consumer.poll({ timeoutMs: 100 }))].length
+      for (let count = 0; count < 6;) count += [...(await consumer.poll({ timeoutMs: 100 }))].length
       await consumer.commitSync()
     }
     await this.#kafka.admin().deleteConsumerGroupOffsets('classic', [{ topic: 'plain', partition: 0 }])
@@ -200,7 +200,7 @@ export class MetricsLoad implements AsyncDisposable {
     await using consumer = this.#kafka.shareConsumer({ groupId: 'workers', shareAcknowledgementMode: 'explicit' })
     consumer.subscribe(['plain'])
     const verdicts = ['accept', 'accept', 'accept', 'reject', 'reject', 'release', 'accept'] as const
-    for (let count = 0; count < verdicts.length; ) {
+    for (let count = 0; count < verdicts.length;) {
       for (const record of await consumer.poll({ timeoutMs: 100 })) consumer.acknowledge(record, verdicts[count++])
       await consumer.commitSync()
     }

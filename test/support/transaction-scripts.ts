@@ -75,7 +75,7 @@ export class TransactionSession {
 
   /** Retries for a minute while the response is transient. */
   async #until<T>(call: () => Promise<T>, isSettled: (response: T) => boolean): Promise<T> {
-    for (const end = performance.now() + WAIT_MS_MAX; ; ) {
+    for (const end = performance.now() + WAIT_MS_MAX; ;) {
       const response = await call()
       if (isSettled(response)) return response
       if (performance.now() > end) throw new Error(`after ${this.transcript.at(-1)}: ${JSON.stringify(response)}`)

@@ -53,7 +53,7 @@ export class CompactedTopic extends Incident {
     const committed = written.filter((batch) => ['plain', 'transactional'].includes(batch.kind) && !aborted.has(batch))
     const expected = new Map(committed.map(({ baseOffset }) => [keyAt(baseOffset), baseOffset]))
     const found = new Map<string, number>()
-    for (let offset = 0; offset < log.logEndOffset; ) {
+    for (let offset = 0; offset < log.logEndOffset;) {
       const txns = await log.abortedTransactions(offset, log.logEndOffset)
       const read = await log.read(offset, { maxBytes: 1 << 20, minOneBatch: true })
       assert.ok(read.nextOffset > offset, `D4: ${log.name} cannot be read at ${offset}`)

@@ -78,7 +78,7 @@ export async function fetchAll(
   endOffset: number
 ) {
   const all = new Map<WrittenBatch, boolean>()
-  for (let { fetchOffset } = wanted, emptyCount = 0; fetchOffset < endOffset; ) {
+  for (let { fetchOffset } = wanted, emptyCount = 0; fetchOffset < endOffset;) {
     const { errorCode, batches } = await fetchBatches(client, history, { ...wanted, fetchOffset, isCommitted: true })
     // A read that failed earlier is reported once.
     assert.ok(errorCode === ErrorCode.NONE || errorCode === ErrorCode.KAFKA_STORAGE_ERROR, `error ${errorCode}`)

@@ -18,7 +18,7 @@ const BROKERS = [1, 2, 3]
 /** Reads as a read_committed consumer does. There is only one transactional producer. */
 async function readTable(client: SimClient, startOffset: number, endOffset: number): Promise<Map<string, string>> {
   const table = new Map<string, string>()
-  for (let fetchOffset = startOffset, emptyCount = 0; fetchOffset < endOffset; ) {
+  for (let fetchOffset = startOffset, emptyCount = 0; fetchOffset < endOffset;) {
     const topics = [{ topic: ORDERS, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1_000 }] }]
     const request = { maxWaitMs: 200, minBytes: 1, isolationLevel: 1, topics }
     const [fetched] = (await client.request(FetchRequest, FetchResponse, 12, request)).responses[0].partitions

@@ -15,7 +15,7 @@ async function read(kafka: Kafka, topic: string, count: number) {
   const consumer = kafka.consumer({ autoOffsetReset: 'earliest' })
   consumer.assign([{ topic, partition: 0 }])
   const found = []
-  for (const deadline = performance.now() + 60_000; found.length < count && performance.now() < deadline; )
+  for (const deadline = performance.now() + 60_000; found.length < count && performance.now() < deadline;)
     for (const { value, headers } of await consumer.poll({ timeoutMs: 100 }))
       found.push({
         value,
@@ -53,7 +53,7 @@ test('records that a share group gives up go to its dead letter topic, with or w
   const consume = async (groupId: string): Promise<void> => {
     await using consumer = kafka.shareConsumer<string, string>({ groupId, shareAcknowledgementMode: 'explicit' })
     consumer.subscribe('orders')
-    for (let seen = 0; seen < 4; ) {
+    for (let seen = 0; seen < 4;) {
       for (const record of await consumer.poll({ timeoutMs: 200 })) {
         consumer.acknowledge(record, (['reject', 'release', 'accept'] as const)[record.offset])
         seen++

@@ -57,7 +57,7 @@ export async function readCommitted(log: PartitionLog): Promise<Written[] | unde
   const { generation } = log.state
   const found: Written[] = []
   log.tail.forgetBelow(log.state.activeSegment.baseOffset)
-  for (let offset = 0; offset < log.logEndOffset; ) {
+  for (let offset = 0; offset < log.logEndOffset;) {
     const { errorCode, buffers, nextOffset } = await log.read(offset, {
       maxBytes: 1000,
       minOneBatch: true,

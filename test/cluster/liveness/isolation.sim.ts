@@ -82,7 +82,7 @@ sweepSeeds('a cut-off broker turns away only what it cannot serve', ONCE, async 
   consumer.assign([{ topic: ORDERS, partition: 0 }])
   consumer.seekToBeginning([{ topic: ORDERS, partition: 0 }])
   const read = async (): Promise<void> => {
-    for (let count = 0; count < 3; ) count += (await consumer.poll({ timeoutMs: 500 })).toArray().length
+    for (let count = 0; count < 3;) count += (await consumer.poll({ timeoutMs: 500 })).toArray().length
   }
   await sim.complete(read(), { maxVirtualMs: 6000 })
 

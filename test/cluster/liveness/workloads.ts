@@ -58,7 +58,7 @@ async function group({ kafka, id }: Environment, groupProtocol: 'classic' | 'con
   consumer.subscribe([TOPIC])
   const round = async (value: string): Promise<void> => {
     await producer.sendBatch(TOPIC, recordsFor(value))
-    for (const missing = new Set(PARTITIONS); missing.size > 0; ) {
+    for (const missing = new Set(PARTITIONS); missing.size > 0;) {
       for (const record of await consumer.poll({ timeoutMs: 1000 })) {
         if (String(record.value) === value) missing.delete(record.partition)
       }

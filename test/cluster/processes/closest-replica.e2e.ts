@@ -15,7 +15,7 @@ describe('a consumer with client.rack', { timeout: 120_000 }, () => {
       await using kafka = new Kafka({ brokers: bootstrap })
       await using consumer = kafka.consumer({ clientRack: 'rack-3', autoOffsetReset: 'earliest' })
       consumer.assign([{ topic: 'near', partition: 0 }])
-      for (let count = 0; count < COUNT; ) count += (await consumer.poll()).count
+      for (let count = 0; count < COUNT;) count += (await consumer.poll()).count
     })
   })
 

@@ -26,8 +26,7 @@ export interface ConfigRefusal {
 
 /** The settings of a resource after the change, or a refusal. */
 export type AlterResult =
-  | { readonly ok: true; readonly texts: Map<string, string> }
-  | { readonly ok: false; readonly refusal: ConfigRefusal }
+  { readonly ok: true; readonly texts: Map<string, string> } | { readonly ok: false; readonly refusal: ConfigRefusal }
 
 function refuse(error: ConfigRefusal['error'], message: string): AlterResult {
   return { ok: false, refusal: { error, message } }

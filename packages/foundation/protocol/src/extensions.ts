@@ -685,7 +685,7 @@ export function readUnreadQuery(partition: Extensible): UnreadQuery | undefined 
   if (data === undefined) return undefined
 
   const readers: PartitionReader[] = []
-  for (let at = 1; at + READER_HEADER_BYTES <= data.length && readers.length < READERS_MAX; ) {
+  for (let at = 1; at + READER_HEADER_BYTES <= data.length && readers.length < READERS_MAX;) {
     const offset = data.readDoubleBE(at)
     const end = at + READER_HEADER_BYTES + data.readUInt32BE(at + 8)
     if (end > data.length || !Number.isInteger(offset)) break

@@ -6,13 +6,7 @@ import { type Bytes, bytesLength } from './writer.ts'
 
 /** int64 beyond 2^53 is a bigint: print it as digits. */
 export type JsonValue =
-  | null
-  | boolean
-  | number
-  | bigint
-  | string
-  | readonly JsonValue[]
-  | { readonly [key: string]: JsonValue }
+  null | boolean | number | bigint | string | readonly JsonValue[] | { readonly [key: string]: JsonValue }
 
 type Fields = Record<string, unknown>
 

@@ -19,7 +19,7 @@ const noise = (size: number): Buffer => prng.bytes(size)
 /** Runs of patterns of one to seven bytes: copies that overlap themselves in every way. */
 function runs(size: number): Buffer {
   const bytes = Buffer.alloc(size)
-  for (let p = 0; p < size; ) {
+  for (let p = 0; p < size;) {
     const pattern = noise(1 + prng.below(7))
     const end = Math.min(size, p + 1 + prng.below(200))
     for (let i = p; i < end; i++) bytes[i] = pattern[(i - p) % pattern.length]

@@ -46,7 +46,7 @@ function decodeLz4(block: Buffer): number[] | undefined {
 
 function decodeSnappy(block: Buffer): number[] | undefined {
   const out: number[] = []
-  for (let p = 0; p < block.length; ) {
+  for (let p = 0; p < block.length;) {
     const tag = block[p++]
     const kind = tag & 3
     const size = kind === 0 ? Math.max(0, (tag >>> 2) - 59) : kind === 3 ? 4 : kind

@@ -124,7 +124,7 @@ function compareWalks(bytes: Buffer, prng: Prng): void {
 
 export function checkBytes(bytes: Buffer, prng: Prng): void {
   outcome(() => {
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const batch = nextBatch(bytes, position)
       if (batch === undefined) break
       position = batch.end
@@ -158,7 +158,7 @@ export function checkCodec(prng: Prng, type: CompressionType, compressed: Buffer
   let source: ByteSource | undefined
   outcome(() => {
     source = openDecompressor(type, cut, { outputBytesMax: OUTPUT_BYTES_MAX, magic: prng.below(3) })
-    for (let total = 0; total < OUTPUT_BYTES_MAX; ) {
+    for (let total = 0; total < OUTPUT_BYTES_MAX;) {
       const n = source.read(room, 0, room.length)
       assert.ok(n >= 0 && n <= room.length)
       if (n === 0) break

@@ -55,7 +55,7 @@ function read(bytes: Buffer): Partial<Outcome> {
     validBytes = 'error'
   }
   try {
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const batch = nextBatch(bytes, position)
       if (batch === undefined) return { result: 'ok', batchesRead, recordsRead, validBytes }
       batch.ensureValid()

@@ -16,7 +16,7 @@ const RULE = /\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\/([LU]?)
 export function principalMapper(text: string): (distinguishedName: string) => string | undefined {
   const rules: (Rule | 'DEFAULT')[] = []
   const all = text.trim()
-  for (RULE.lastIndex = 0; RULE.lastIndex < all.length; ) {
+  for (RULE.lastIndex = 0; RULE.lastIndex < all.length;) {
     const at = RULE.lastIndex
     const match = RULE.exec(all)
     if (match === null) throw invalid(`"${all.slice(at)}" is neither DEFAULT nor RULE:pattern/replacement/[LU]`)

@@ -72,7 +72,7 @@ export class FakeSocket implements Socket {
   get answers(): string[] {
     const all = Buffer.concat(this.written)
     const responses: string[] = []
-    for (let position = 0; position < all.length; ) {
+    for (let position = 0; position < all.length;) {
       const size = all.readInt32BE(position)
       responses.push(all.toString('latin1', position + 4, position + 4 + size))
       position += 4 + size

@@ -25,7 +25,7 @@ class EndOfTurn {
     let next = 0
     try {
       for (let round = 0; round < ROUNDS_MAX; round++) {
-        for (const end = steps.length; next < end; ) steps[next++]()
+        for (const end = steps.length; next < end;) steps[next++]()
       }
     } finally {
       this.#isScheduled = next < steps.length

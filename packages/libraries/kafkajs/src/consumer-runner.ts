@@ -205,7 +205,7 @@ export class ConsumerRunner {
   async #run(): Promise<void> {
     const { native, retries } = this.#init
     const { signal } = this.#stopping
-    for (let failures = 0; this.isRunning; ) {
+    for (let failures = 0; this.isRunning;) {
       try {
         if (this.#heartbeats.isExpired) await this.#leaveUntilIdle()
         else await this.#poll(native, signal)

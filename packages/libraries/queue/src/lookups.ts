@@ -55,7 +55,7 @@ export async function listSchedules<V>(
   if (limit !== undefined || !first.hasMore) return first
 
   let schedules = after === undefined ? [] : first.schedules
-  for (let hasMore = true; hasMore; ) {
+  for (let hasMore = true; hasMore;) {
     const page = await readPage(schedules.at(-1)?.id ?? after ?? '')
     schedules = schedules.concat(page.schedules)
     hasMore = page.hasMore && page.schedules.length > 0

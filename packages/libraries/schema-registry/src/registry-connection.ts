@@ -17,8 +17,7 @@ import { configInvalid, isAbsence, messageOf, RegistryError, registryUnreachable
 import type { RequestOptions } from './types.ts'
 
 export type RegistryAuth =
-  | { readonly username: string; readonly password: string }
-  | { readonly bearer: string | (() => Promise<string>) }
+  { readonly username: string; readonly password: string } | { readonly bearer: string | (() => Promise<string>) }
 
 export interface ConnectionOptions {
   /**

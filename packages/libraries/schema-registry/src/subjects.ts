@@ -12,10 +12,7 @@ export interface SubjectContext {
 
 /** Selects the subject of a schema. A function may return undefined; then nothing can be written. */
 export type SubjectNameStrategy =
-  | 'TopicName'
-  | 'RecordName'
-  | 'TopicRecordName'
-  | ((context: SubjectContext) => string | undefined)
+  'TopicName' | 'RecordName' | 'TopicRecordName' | ((context: SubjectContext) => string | undefined)
 
 /** undefined when the strategy needs a topic and there is none. */
 export function subjectName(strategy: SubjectNameStrategy, context: SubjectContext): string | undefined {

@@ -357,7 +357,7 @@ async function formatDirectory(world: World, format: DirectoryFormat): Promise<v
 async function makeDirectory(disk: Disk, path: string): Promise<void> {
   // An existing folder keeps the permissions that its operator gave it.
   if (await disk.mkdir(path)) await disk.makePrivate?.(path)
-  for (let folder = path; folder.lastIndexOf('/') >= 0 && folder !== '/'; ) {
+  for (let folder = path; folder.lastIndexOf('/') >= 0 && folder !== '/';) {
     folder = folder.slice(0, folder.lastIndexOf('/')) || '/'
     await disk.syncDir(folder).catch((error: unknown) => {
       // Ignores folders without permission, and file systems without fsync for folders: they were not created here.

@@ -175,7 +175,7 @@ async function newestSnapshot(
  * a release created still needs them.
  */
 async function lacksBootstrapRecords(log: RaftLog): Promise<boolean> {
-  for (let offset = log.logStartOffset; offset < log.logEndOffset; ) {
+  for (let offset = log.logStartOffset; offset < log.logEndOffset;) {
     const batches = (await log.read(offset, READ_BYTES)).flatMap((buffer) => iterateBatches(buffer))
     for (const batch of batches) {
       const type = decodeMetadataBatch(batch).records.at(0)?.type

@@ -40,7 +40,7 @@ export class CommittedOffsetWriter {
     const { node, path, directory } = this.#log
     try {
       this.#file ??= await node.world.disk.open(`${path}/${COMMITTED_OFFSET_FILE}`, 'create')
-      for (let written = 0; written < this.#offset; ) {
+      for (let written = 0; written < this.#offset;) {
         written = this.#offset
         // The offset is written twice, so that a corrupt digit is detected.
         await this.#file.write(0, [Buffer.from(`${offsetName(written)}\n`.repeat(2))])

@@ -611,7 +611,7 @@ export class RaftNode {
         const writer = await snapshots.create(id)
         try {
           const parts: Buffer[] = []
-          for (let position = 0, size = 1; position < size; ) {
+          for (let position = 0, size = 1; position < size;) {
             const part = await this.#peers.fetchSnapshot(from, epoch, id, position)
             if (part.position !== position || part.bytes.length === 0)
               throw new Error(`the leader returned no bytes at ${position}`)

@@ -173,7 +173,7 @@ async function compareRecords(log: PartitionLog, expected: ExpectedPartition, is
   const wanted = expected.records ?? []
   const read: { record: KafkaRecord; leaderEpoch: number; isAborted: boolean; isLogAppendTime: boolean }[] = []
   const aborted = await log.abortedTransactions(log.logStartOffset, log.logEndOffset)
-  for (let offset = log.logStartOffset; offset < log.logEndOffset; ) {
+  for (let offset = log.logStartOffset; offset < log.logEndOffset;) {
     const result = await log.read(offset, { maxBytes: 3000, minOneBatch: true, endOffset: log.highWatermark })
     assert.equal(result.errorCode, 0, `${name} read of ${offset}`)
     if (result.sizeInBytes === 0) break

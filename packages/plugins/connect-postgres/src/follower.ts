@@ -61,7 +61,7 @@ export class Follower {
     const { snapshot, gate } = this.#options
     const stream = await this.#open()
     try {
-      for (let isDone = false; !isDone; ) {
+      for (let isDone = false; !isDone;) {
         if (snapshot === undefined) await this.#pollIfDue()
         const messages = await stream.take({ waits: !this.#hasWork() })
         // These messages may be later than a snapshot that was exported meanwhile. The next stream repeats them.

@@ -86,7 +86,7 @@ test('the index has the last record of each key through crashes, rewinds and top
         assert.ok(runs < 200, `seed ${seed}: the offsets are never committed`)
         const run = await open({ 'batch.size': String(1 + below(6)) }, index.respond)
         run.endOffset = log.length
-        for (let at = below(6) === 0 ? 0 : committed; at < log.length; ) {
+        for (let at = below(6) === 0 ? 0 : committed; at < log.length;) {
           const records = log.slice(at, at + 1 + below(5))
           at += records.length
           await run.write(records)

@@ -43,7 +43,7 @@ export async function openDirectory({ world, directory, nodeId }: DirectoryOptio
   }
   // Sync the parent directories even if an earlier process created them, because a power loss could remove a directory
   // whose entry is not durable. Ancestors that this process cannot open are their owner's responsibility.
-  for (let above = directory; above !== ''; ) {
+  for (let above = directory; above !== '';) {
     above = above.slice(0, above.lastIndexOf('/'))
     await disk.syncDir(above || '/').catch(() => undefined)
   }

@@ -298,7 +298,7 @@ export class TransactionLog {
 
   async #load(): Promise<void> {
     const { world } = this.#options
-    for (let failures = 0; !this.#isClosed; ) {
+    for (let failures = 0; !this.#isClosed;) {
       const truncations = this.#truncations
       let loaded: LoadedTree | undefined
       try {

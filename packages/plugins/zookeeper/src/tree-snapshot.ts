@@ -38,7 +38,7 @@ export class TreeCapture implements Capture {
   /** The next records, of about `count` znodes; undefined at the end. */
   next(count: number): Buffer[] | undefined {
     // Skip znodes that a change has already captured without counting them, because an empty result means the end.
-    for (let bytes = 0; this.#ready.length < count && bytes < SLICE_BYTES; ) {
+    for (let bytes = 0; this.#ready.length < count && bytes < SLICE_BYTES;) {
       const step = this.#walk.next()
       if (step.done === true) break
       const [path, node] = step.value

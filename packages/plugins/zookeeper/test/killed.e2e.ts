@@ -29,7 +29,7 @@ function modeOf(port: number): Promise<string | undefined> {
 }
 
 async function eventually<T>(find: () => Promise<T | undefined>, what: string): Promise<T> {
-  for (const deadline = performance.now() + 90_000; performance.now() < deadline; ) {
+  for (const deadline = performance.now() + 90_000; performance.now() < deadline;) {
     const found = await find()
     if (found !== undefined) return found
     await new Promise((resolve) => setTimeout(resolve, 50))

@@ -107,7 +107,7 @@ test('the lag of a share group omits the records that it has accepted', { timeou
   assert.deepEqual(await shown(), [`lag${labels} 2`, 'sharesessionscount 0', 'sharepartitionscount 0'])
   await using consumer = client.shareConsumer({ groupId: 'workers' })
   consumer.subscribe(['jobs'])
-  for (let count = 0; count < 2; ) count += [...(await consumer.poll({ timeoutMs: 100 }))].length
+  for (let count = 0; count < 2;) count += [...(await consumer.poll({ timeoutMs: 100 }))].length
   await consumer.commitSync()
   await send(5)
   assert.deepEqual(await shown(), [`lag${labels} 5`, 'sharesessionscount 1', 'sharepartitionscount 1'])

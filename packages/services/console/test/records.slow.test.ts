@@ -37,7 +37,7 @@ const read = async (
 
 async function pagesOf(topic: string, query: Record<string, string>): Promise<string[][]> {
   const pages: string[][] = []
-  for (let after: string | undefined = ''; after !== undefined; ) {
+  for (let after: string | undefined = ''; after !== undefined;) {
     const { records, nextId }: Awaited<ReturnType<typeof read>> = await read(topic, { ...query, after })
     pages.push(records.map(({ key }) => key.text))
     after = nextId

@@ -50,7 +50,7 @@ test('the pages of a read or a search have every matching record once, in the or
       ['value.n > 0', 130]
     ] as const) {
       const pages: { partition: number; offset: number }[] = []
-      for (let after: string | undefined = ''; after !== undefined; ) {
+      for (let after: string | undefined = ''; after !== undefined;) {
         const page = await readRecords(
           clients,
           { topic: 'orders', from, search, limit, after },

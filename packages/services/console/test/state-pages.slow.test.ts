@@ -153,7 +153,7 @@ test('the events of a range are paged without a gap, and the page reports where 
   await using late = await startConsole(kafka, { replayMetadataLog })
 
   const listed: string[] = []
-  for (let query: string | undefined = '?from=2026-11-21+10:00%2B09:00&to=2026-11-21T04:00Z'; query !== undefined; ) {
+  for (let query: string | undefined = '?from=2026-11-21+10:00%2B09:00&to=2026-11-21T04:00Z'; query !== undefined;) {
     const page: string = await late.page(`/events${query}`)
     assert.doesNotMatch(page, /note warning/)
     listed.push(...rowsOf(page).map((row) => row.split(' ')[1]))

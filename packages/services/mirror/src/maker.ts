@@ -212,7 +212,7 @@ export class MirrorMaker {
 
   async #retryRoute(route: Route, firstError: Error | undefined): Promise<void> {
     const { signal } = this.#stopping
-    for (let error = firstError; error !== undefined && !signal.aborted; ) {
+    for (let error = firstError; error !== undefined && !signal.aborted;) {
       const message = `${route.source}->${route.target} could not start, and will be retried: ${error.message}`
       this.#world.logger.log('WARN', LOGGER, message)
       await sleep(this.#world, START_RETRY_MS, signal)

@@ -177,7 +177,7 @@ export class ClusterPair {
   /** The aliases of the clusters that a topic was copied from, according to its name. The latest is first. */
   #listOrigins(topic: string): string[] {
     const origins: string[] = []
-    for (let name: string | undefined = topic; name !== undefined; ) {
+    for (let name: string | undefined = topic; name !== undefined;) {
       const source = this.policy.topicSource(name)
       if (source === undefined) break
       origins.push(source)

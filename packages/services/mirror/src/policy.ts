@@ -48,7 +48,7 @@ export class DefaultPolicy implements ReplicationPolicy {
   }
 
   originalTopic(topic: string): string {
-    for (let name = topic; ; ) {
+    for (let name = topic; ;) {
       const upstream = this.upstreamTopic(name)
       if (upstream === undefined || upstream === name) return name
       name = upstream

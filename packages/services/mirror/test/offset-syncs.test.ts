@@ -39,7 +39,7 @@ test('a translated group misses no record, and repeats few near the end, through
     let plan = new SyncPlan(LAG_MAX, undefined)
     const add = (upstreamOffset: number, downstreamOffset: number) =>
       syncs.add({ ...orders, upstreamOffset, downstreamOffset })
-    for (let next = 0; next < source.length; ) {
+    for (let next = 0; next < source.length;) {
       if (below(120) === 0) copy = []
       else if (below(60) === 0) {
         next = Math.max(0, next - below(20))

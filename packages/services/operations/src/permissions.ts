@@ -6,15 +6,7 @@ import { ErrorCode } from '@odradek/protocol'
 import type { Task, TaskClients } from './tasks/task.ts'
 
 type Operation =
-  | 'Describe'
-  | 'Read'
-  | 'Write'
-  | 'Create'
-  | 'Delete'
-  | 'Alter'
-  | 'DescribeConfigs'
-  | 'AlterConfigs'
-  | 'ClusterAction'
+  'Describe' | 'Read' | 'Write' | 'Create' | 'Delete' | 'Alter' | 'DescribeConfigs' | 'AlterConfigs' | 'ClusterAction'
 type Resource = 'topic' | 'group' | 'transactional id' | 'cluster'
 
 export type RoutePermission =

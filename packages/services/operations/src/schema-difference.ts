@@ -62,7 +62,7 @@ export function differenceLines(old: readonly string[], next: readonly string[])
     }
   }
   const lines: DifferenceLine[] = next.slice(0, start).map((text) => ({ mark: ' ', text }))
-  for (let [row, column] = [0, 0]; row < rows || column < columns; ) {
+  for (let [row, column] = [0, 0]; row < rows || column < columns;) {
     const hasBoth = row < rows && column < columns
     if (hasBoth && a[start + row] === b[start + column]) {
       lines.push({ mark: ' ', text: next[start + column++] })

@@ -24,7 +24,7 @@ test('paging through a small memory yields the latest value of every key, in any
     }
 
     const listed: string[] = []
-    for (let after: string | undefined = ''; after !== undefined; ) {
+    for (let after: string | undefined = ''; after !== undefined;) {
       const latest: LatestRecords = new LatestRecords({ after, isVersioned, keysMax: 8 })
       for (const one of random.shuffle([...log])) latest.add(Buffer.from(one.key), one)
       assert.ok(latest.list().length <= 8)

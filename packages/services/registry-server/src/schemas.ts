@@ -54,7 +54,7 @@ export class Schemas {
   /** The methods below may be called only within `decision`, which may run several times. */
   async decide<T>(decision: () => T | Promise<T>): Promise<T> {
     const { clock } = this.#options.world
-    for (const deadlineMs = clock.monotonicMs() + DECISION_MS; clock.monotonicMs() < deadlineMs; ) {
+    for (const deadlineMs = clock.monotonicMs() + DECISION_MS; clock.monotonicMs() < deadlineMs;) {
       try {
         return await decision()
       } catch (error) {

@@ -362,7 +362,7 @@ scenario('unread responses have a budget, within which small events still flow',
   const http = new Instance(cluster)
   await http.client().sendBatch('news', [{ value: 'x'.repeat(1_000_000) }, { key: 'small', value: 'tea' }])
   const stalled: ReadableStreamDefaultReader[] = []
-  for (let text = ''; !text.includes('Slow readers'); ) {
+  for (let text = ''; !text.includes('Slow readers');) {
     const reader = (await http.fetch(`${EVENTS}?from=earliest`)).body?.getReader() ?? assert.fail()
     await reader.read()
     text = Buffer.from((await reader.read()).value.subarray(0, 200)).toString()

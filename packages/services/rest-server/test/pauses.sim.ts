@@ -33,7 +33,7 @@ class Page {
 
   async visit(): Promise<string[]> {
     const seen: string[] = []
-    for (let isAtEnd = false; !isAtEnd; ) {
+    for (let isAtEnd = false; !isAtEnd;) {
       const read = await this.#instance.client().read(this.#topic, { cursor: this.#cursor, from: 'earliest' })
       seen.push(...read.events.map(summarize))
       this.#cursor = read.cursor

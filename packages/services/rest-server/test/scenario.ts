@@ -18,7 +18,7 @@ export function scenario(
 /** The next events that are not positions, each in a few words. */
 export async function take(events: AsyncIterator<FollowEvent>, count: number): Promise<string[]> {
   const taken: string[] = []
-  for (let positions = 0; taken.length < count; ) {
+  for (let positions = 0; taken.length < count;) {
     const { value } = await events.next()
     if (value.type === 'position') assert.ok(++positions < 20, `only ${taken} have come`)
     else taken.push(summarize(value))

@@ -73,7 +73,7 @@ export class ZstdSource implements ByteSource {
 
   #nextFrame(): boolean {
     const input = this.#input
-    for (let position = this.#frameEnd; position < input.length; ) {
+    for (let position = this.#frameEnd; position < input.length;) {
       if (++this.#frames > FRAMES_MAX) throw undecodable(`more than ${FRAMES_MAX} zstd frames`)
       const frame = frameAt(input, position)
       this.#frameEnd = frame.end
@@ -160,7 +160,7 @@ function contentSize(input: Buffer, position: number, bytes: number): number {
 
 /** The byte after the last block. A block is a 3-byte header and its bytes (one byte for a repeated one). */
 function blocksEnd(input: Buffer, position: number): number {
-  for (let p = position; ; ) {
+  for (let p = position; ;) {
     if (input.length - p < 3) throw undecodable('a zstd frame ended early')
     const header = input.readUIntLE(p, 3)
     const kind = (header >>> 1) & 3

@@ -93,7 +93,7 @@ export function decodeLegacyRecords(batch: RecordBatch, outputBytesMax: number):
 
 function innerRecords(outer: LegacyRecord, bytes: Buffer): LegacyRecord[] {
   const records: LegacyRecord[] = []
-  for (let p = 0; bytes.length - p >= LOG_OVERHEAD; ) {
+  for (let p = 0; bytes.length - p >= LOG_OVERHEAD;) {
     const size = readInt32(bytes, p + 8)
     if (size < SIZE_MIN_V0) throw corrupt(`Record size is less than the minimum record overhead (${SIZE_MIN_V0})`)
     const end = p + LOG_OVERHEAD + size

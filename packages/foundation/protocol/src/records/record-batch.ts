@@ -245,7 +245,7 @@ export function nextBatch(buffer: Buffer, position = 0, end = buffer.length): Re
  */
 export function iterateBatches(buffer: Buffer, start = 0, end = buffer.length): RecordBatch[] {
   const batches: RecordBatch[] = []
-  for (let position = start; ; ) {
+  for (let position = start; ;) {
     const batch = nextBatch(buffer, position, end)
     if (batch === undefined) return batches
     batches.push(batch)

@@ -37,7 +37,7 @@ export function parseJaasConfig(text: string): JaasEntry {
 /** The supported modules of a section in a JAAS file, which has one for each mechanism. Throws SASL_CONFIG_INVALID. */
 export function parseJaasSection(text: string): JaasEntry[] {
   const entries: JaasEntry[] = []
-  for (const tokens = tokenize(text); tokens.length > 0; ) {
+  for (const tokens = tokenize(text); tokens.length > 0;) {
     if (!tokens.includes(END)) throw invalid('each login module must end with a semicolon')
     const [className, ...rest] = tokens.splice(0, tokens.indexOf(END) + 1).slice(0, -1)
     const module = loginModule(className)

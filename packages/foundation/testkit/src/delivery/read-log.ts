@@ -95,7 +95,7 @@ async function visitPartition(
   const { topic } = options
   const isolationLevel = options.isReadCommitted === true ? 1 : 0
   const end = await listOffset(connection, options, partition, -1)
-  for (let fetchOffset = await listOffset(connection, options, partition, -2); fetchOffset < end; ) {
+  for (let fetchOffset = await listOffset(connection, options, partition, -2); fetchOffset < end;) {
     const partitions = [{ partition, fetchOffset, partitionMaxBytes: 1 << 20 }]
     const body = {
       replicaId: -1,

@@ -122,7 +122,7 @@ async function createTopic(client: SimClient): Promise<void> {
 async function readAll(world: World): Promise<string[]> {
   const client = await SimClient.connect(world, 'broker', PORT)
   const values: string[] = []
-  for (let fetchOffset = 0; ; ) {
+  for (let fetchOffset = 0; ;) {
     const response = await client.request(FetchRequest, FetchResponse, 11, {
       replicaId: -1,
       maxWaitMs: 100,

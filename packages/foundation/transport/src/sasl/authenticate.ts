@@ -50,7 +50,7 @@ export async function authenticate(channel: SaslChannel, mechanism: ClientMechan
   }
   const exchange = await mechanism.begin(host)
   await shakeHands(channel, name)
-  for (let message = exchange.step(undefined); message !== undefined; ) message = exchange.step(await send(message))
+  for (let message = exchange.step(undefined); message !== undefined;) message = exchange.step(await send(message))
   if (!exchange.isComplete) throw protocolViolation(address, `its exchange for ${name} does not end`)
   return lifetimeMs
 }

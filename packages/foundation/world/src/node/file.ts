@@ -247,7 +247,7 @@ export const blockingDisk: BlockingDisk = {
     withDescriptor(path, fs.constants.O_RDWR | fs.constants.O_CREAT, (fd) => {
       let start = position
       for (const buffer of buffers) {
-        for (let done = 0; done < buffer.length; ) {
+        for (let done = 0; done < buffer.length;) {
           const bytes = fs.writeSync(fd, buffer, done, buffer.length - done, start + done)
           if (bytes === 0) throw createDiskError('EIO', 'the kernel wrote nothing', path)
           done += bytes

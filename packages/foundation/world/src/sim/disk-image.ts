@@ -17,8 +17,7 @@ import type { OpenMode } from '../ports.ts'
 import type { DiskRules } from './disk-rules.ts'
 
 type FileOperation =
-  | { kind: 'write'; atMs: number; position: number; data: Buffer }
-  | { kind: 'truncate'; atMs: number; size: number }
+  { kind: 'write'; atMs: number; position: number; data: Buffer } | { kind: 'truncate'; atMs: number; size: number }
 
 /** One file, independent of its names. */
 export class Inode {
@@ -348,7 +347,7 @@ function keepSectors(
   sectorBytes: number
 ): void {
   const { position, data } = operation
-  for (let at = position; at < position + data.length; ) {
+  for (let at = position; at < position + data.length;) {
     const next = Math.min(position + data.length, (Math.floor(at / sectorBytes) + 1) * sectorBytes)
     if (random.chance(keepChance)) bytes.write(at, data.subarray(at - position, next - position))
     at = next

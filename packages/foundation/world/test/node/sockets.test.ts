@@ -168,7 +168,7 @@ test('one read takes five requests of 16 KB, but the reads of a backlog stay sma
   const reads = new ReadBuffers(Buffer.alloc(SCRATCH_BYTES))
   const drain = (waitingBytes: number): number[] => {
     const sizes: number[] = []
-    for (let left = waitingBytes; left > 0; ) {
+    for (let left = waitingBytes; left > 0;) {
       const buffer = reads.buffer()
       const bytes = Math.min(left, buffer.length)
       reads.callback(bytes, buffer)

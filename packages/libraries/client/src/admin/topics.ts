@@ -472,7 +472,7 @@ async function readPages(
   let cursor: DescribeTopicPartitionsResponse['nextCursor'] = null
   let count = PAGE_NAMES.max
 
-  for (let start = 0; start < names.length; ) {
+  for (let start = 0; start < names.length;) {
     const asked = names.slice(start, start + count)
     const page = await send({ topics: asked.map((name) => ({ name })), cursor })
     for (const topic of page.topics) addPage(pages, topic)

@@ -315,7 +315,7 @@ class Replay {
   /** Resolves to false if the group has no members, or if none of them gets the topic in time. */
   async #awaitReader(topic: string): Promise<boolean> {
     const { world } = this.#consumer[INSPECT].cluster
-    for (const endMs = world.clock.monotonicMs() + READER_WAIT_MS; ; ) {
+    for (const endMs = world.clock.monotonicMs() + READER_WAIT_MS; ;) {
       const members = await listMembers(this.#clients.admin, this.#options)
       if (members.some(({ assignment }) => assignment.some((each) => each.topic === topic))) return true
       if (members.length === 0 || world.clock.monotonicMs() >= endMs) return false

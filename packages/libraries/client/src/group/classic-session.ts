@@ -135,7 +135,7 @@ export class ClassicSession {
 
   async #join<T>(steps: JoinSteps<T>, signal: AbortSignal): Promise<T | undefined> {
     const { cluster } = this.#options
-    for (let failures = 0, prompt = 0; ; ) {
+    for (let failures = 0, prompt = 0; ;) {
       signal.throwIfAborted()
       if (steps.hasLostWork()) return undefined
       try {

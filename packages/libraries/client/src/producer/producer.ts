@@ -810,7 +810,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       const done = Promise.all([this.#control?.close(), this.#flush()]).catch(() => {})
 
       // Without a time limit the wait continues as long as brokers acknowledge batches.
-      for (let before = -1; before !== this.#sender.acknowledged; ) {
+      for (let before = -1; before !== this.#sender.acknowledged;) {
         before = this.#sender.acknowledged
         const isDone = await endsWithin(this.#world, done, idleTimeoutMs)
         if (isDone || timeoutMs !== Infinity) break

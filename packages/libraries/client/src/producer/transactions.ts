@@ -39,14 +39,7 @@ import type { SenderTransactions } from './sender.ts'
 import type { GroupMetadata } from './types.ts'
 
 type State =
-  | 'uninitialized'
-  | 'ready'
-  | 'inTransaction'
-  | 'committing'
-  | 'undecided'
-  | 'aborting'
-  | 'abortable'
-  | 'fatal'
+  'uninitialized' | 'ready' | 'inTransaction' | 'committing' | 'undecided' | 'aborting' | 'abortable' | 'fatal'
 
 export interface TransactionOptions {
   readonly cluster: Cluster

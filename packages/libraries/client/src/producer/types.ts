@@ -65,9 +65,7 @@ export type RecordFor<T> = T extends { readonly key: Serializer<infer K>; readon
 
 /** A topic, or a record that contains its topic. */
 export type SendTarget =
-  | string
-  | TypedTopic
-  | (ProducerRecord<unknown, unknown> & { readonly topic: string | TypedTopic })
+  string | TypedTopic | (ProducerRecord<unknown, unknown> & { readonly topic: string | TypedTopic })
 
 /** Checks that a record with a `topic` field has that topic's key and value types. */
 export type Fitting<T> = T extends { readonly topic: infer Own } ? RecordFor<Own> : unknown

@@ -28,8 +28,7 @@ function follow(kafka: Kafka, { now }: SimulatedKafka) {
   consumer.assign([PARTITION])
   const values: string[] = []
   const readFor = async (ms: number): Promise<void> => {
-    for (const endMs = now() + ms; now() < endMs; )
-      values.push(...texts([...(await consumer.poll({ timeoutMs: 500 }))]))
+    for (const endMs = now() + ms; now() < endMs;) values.push(...texts([...(await consumer.poll({ timeoutMs: 500 }))]))
   }
   return { consumer, values, readFor }
 }

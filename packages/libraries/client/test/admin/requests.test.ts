@@ -454,7 +454,7 @@ test('a description of many topics sends each name a few times, however many pag
     const names = Array.from({ length: size }, (_, index) => `topic-${index}`)
     const result = watch(admin.describeTopics(names))
     let sent = 0
-    for (await brokers.advance(0); result.state === 'pending'; ) {
+    for (await brokers.advance(0); result.state === 'pending';) {
       const request = brokers.last<DescribeTopicPartitionsRequest>('DescribeTopicPartitions')
       sent += request.topics.length
       // Each topic has two partitions, and every other page ends within a topic.

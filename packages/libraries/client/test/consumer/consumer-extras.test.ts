@@ -207,7 +207,7 @@ test('the transactions of a consumer share a producer, which is closed with the 
     const { cluster, kafka, consumer, committed, machine } = reader
     consumer.subscribe('a')
 
-    for (let handled = 0; handled < 2; ) handled += await kafka.transaction(consumer, async () => {})
+    for (let handled = 0; handled < 2;) handled += await kafka.transaction(consumer, async () => {})
     assert.equal((await cluster.admin.listTransactions()).length, 1)
 
     await consumer.close()

@@ -38,7 +38,7 @@ const takeValues = async (consumer: Consumer, count: number) =>
   (await take(consumer, count)).map(({ value }) => String(value))
 
 async function pollFor({ cluster }: Application, consumer: Consumer, durationMs: number): Promise<void> {
-  for (const endMs = cluster.sim.nowMs + durationMs; cluster.sim.nowMs < endMs; ) await consumer.poll(500)
+  for (const endMs = cluster.sim.nowMs + durationMs; cluster.sim.nowMs < endMs;) await consumer.poll(500)
 }
 
 function assigned({ kafka }: Application, options: ConsumerOptions = {}): Consumer {

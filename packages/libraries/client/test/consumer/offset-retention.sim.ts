@@ -19,7 +19,7 @@ const scenario = scenariosOn({ topics: { a: 2 }, settings })
 
 async function read({ cluster }: Application, consumer: Consumer, ms = 1500): Promise<string[]> {
   const values: string[] = []
-  for (const endMs = cluster.sim.nowMs + ms; cluster.sim.nowMs < endMs; )
+  for (const endMs = cluster.sim.nowMs + ms; cluster.sim.nowMs < endMs;)
     for (const { value } of await consumer.poll(250)) values.push(String(value))
   return values
 }

@@ -30,7 +30,7 @@ const polls =
     })
     consumer.subscribe('t')
     const errors: unknown[] = []
-    for (const endMs = sim.nowMs + 10_000; sim.nowMs < endMs; ) {
+    for (const endMs = sim.nowMs + 10_000; sim.nowMs < endMs;) {
       const startMs = sim.nowMs
       await consumer.poll(500).catch((error) => errors.push(error))
       assert.ok(sim.nowMs - startMs < 600, 'a poll keeps to its time')

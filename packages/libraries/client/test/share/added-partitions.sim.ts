@@ -12,7 +12,7 @@ async function consume({ kafka, cluster }: Application): Promise<string[]> {
   await using consumer = kafka.shareConsumer({ groupId: 'g' })
   consumer.subscribe('a')
   const values: string[] = []
-  for (const endMs = cluster.sim.nowMs + 12_000; cluster.sim.nowMs < endMs; )
+  for (const endMs = cluster.sim.nowMs + 12_000; cluster.sim.nowMs < endMs;)
     for (const { value } of await consumer.poll(500)) values.push(String(value))
   return values.sort()
 }

@@ -27,6 +27,6 @@ scenario('a share consumer resumes within a heartbeat after a Metadata response 
   await app.cluster.sleep(1000)
 
   await app.fill({ topic: 'a', partition: 0 }, 1)
-  for (const endMs = app.nowMs + 6000; app.nowMs < endMs; ) await poll()
+  for (const endMs = app.nowMs + 6000; app.nowMs < endMs;) await poll()
   assert.deepEqual(values, ['v0'])
 })

@@ -434,7 +434,7 @@ export class ResultReader {
     const { signal } = this.#stop
     const listWaits = () => this.#listWatches().filter(({ wait }) => wait !== undefined)
     this.#isChecking = true
-    for (let tookMs = 0; !signal.aborted && this.#watches.size > 0; ) {
+    for (let tookMs = 0; !signal.aborted && this.#watches.size > 0;) {
       await sleep(world, Math.max(CHECK_INTERVAL_MS, CHECK_PAUSE_FACTOR * tookMs), signal).catch(() => {})
       const startMs = world.clock.monotonicMs()
       const lookingUp = new Set(this.#lookups.map(({ watch }) => watch))

@@ -68,7 +68,7 @@ export function decodeFile(schema: string): { file: File; readOptions(declaratio
     const decode = (message: string, given: Uint8Array, depth: number): Option[] => {
       if (depth > DEPTH_MAX) throw new Error(`an option is nested deeper than ${DEPTH_MAX} levels`)
       const options: Option[] = []
-      for (const reader = protobufjs.Reader.create(given); reader.pos < reader.len; ) {
+      for (const reader = protobufjs.Reader.create(given); reader.pos < reader.len;) {
         const tag = reader.uint32()
         const field = declarations.findField(message, tag >>> 3)
         if (field === undefined || wireType(field) !== (tag & 7)) {

@@ -50,7 +50,7 @@ function findNegativeCycle(
 ): Move[] | undefined {
   const distances = lists.map(() => 0)
   const arrivals: (Move | undefined)[] = []
-  for (let hasChanged = true; hasChanged; ) {
+  for (let hasChanged = true; hasChanged;) {
     hasChanged = false
     for (const [from, list] of lists.entries()) {
       for (const task of list) {

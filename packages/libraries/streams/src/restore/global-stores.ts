@@ -433,7 +433,7 @@ export class GlobalStores {
   async #run(first: Reading, listener: StateRestoreListener | undefined): Promise<void> {
     const { consumer } = first
     try {
-      for (let reading = first; !this.#isClosing; ) {
+      for (let reading = first; !this.#isClosing;) {
         if (this.#world.clock.monotonicMs() >= this.#nextRenewalMs) void this.#renewCheckpoints(consumer)
         await this.#read(reading.reader)
         if (reading.reader.stale.length > 0) reading = await this.#rebuild(reading, listener)

@@ -57,13 +57,7 @@ const NEW_TOPIC_MS = 2000
 
 /** As in Java: RUNNING when every task runs, REBALANCING while some are being assigned or restored. */
 export type StreamsState =
-  | 'CREATED'
-  | 'REBALANCING'
-  | 'RUNNING'
-  | 'PENDING_SHUTDOWN'
-  | 'NOT_RUNNING'
-  | 'PENDING_ERROR'
-  | 'ERROR'
+  'CREATED' | 'REBALANCING' | 'RUNNING' | 'PENDING_SHUTDOWN' | 'NOT_RUNNING' | 'PENDING_ERROR' | 'ERROR'
 
 export interface StreamsCloseOptions {
   /**
@@ -568,7 +562,7 @@ export class KafkaStreams implements AsyncDisposable {
    */
   async #awaitSources(probe: Consumer): Promise<ReadonlyMap<string, number>> {
     const { clock, timers } = this.#world
-    for (const endMs = clock.monotonicMs() + NEW_TOPIC_MS; ; ) {
+    for (const endMs = clock.monotonicMs() + NEW_TOPIC_MS; ;) {
       const topics = await probe.listTopics()
       const counts = new Map([...topics].map(([topic, partitions]) => [topic, partitions.length]))
       const { missing } = this.#internalTopics.plan(counts)

@@ -171,7 +171,7 @@ export class ChangeList {
 
   #replay<V>(visit: Visit<V>, keys: Source<Buffer>, values: Source<V>): void {
     for (const { buffer, end } of this.#chunks) {
-      for (let at = 0; at < end; ) {
+      for (let at = 0; at < end;) {
         const keyLength = buffer.readInt32LE(at)
         const valueLength = buffer.readInt32LE(at + 4)
         const valueStart = at + 8 + keyLength

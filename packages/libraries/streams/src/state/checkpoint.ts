@@ -43,12 +43,7 @@ export interface ReuseEvidence {
 
 /** `unlogged` deletes the only copy of some entries, so it needs the user's consent. */
 export type RebuildReason =
-  | 'unlogged'
-  | 'no-checkpoint'
-  | 'unreadable'
-  | 'layout-changed'
-  | 'topic-changed'
-  | StaleReason
+  'unlogged' | 'no-checkpoint' | 'unreadable' | 'layout-changed' | 'topic-changed' | StaleReason
 
 export function decideReuse(evidence: ReuseEvidence): 'reuse' | RebuildReason {
   const { partitions = [], isTransactional } = evidence

@@ -120,7 +120,7 @@ function decodeList(bytes: Buffer | undefined): Buffer[] {
   if (bytes === undefined) return []
   if (bytes[0] !== VARIABLE_SIZE) throw new DecodeError(`a list of unmatched records begins with ${bytes[0]}`)
   const entries: Buffer[] = []
-  for (let at = 5; at + 4 <= bytes.length; ) {
+  for (let at = 5; at + 4 <= bytes.length;) {
     const length = bytes.readInt32BE(at)
     entries.push(bytes.subarray(at + 4, at + 4 + length))
     at += 4 + length

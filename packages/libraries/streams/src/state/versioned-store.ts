@@ -105,7 +105,7 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
     { from, to, isAscending }: { readonly from: number; readonly to: number; readonly isAscending: boolean }
   ): IterableIterator<VersionedRecord<V>> {
     const found: VersionedRecord<V>[] = []
-    for (let asOf = to; asOf >= 0; ) {
+    for (let asOf = to; asOf >= 0;) {
       const version = this.#find(toLatin1(this.keyBytes(key)), asOf)
       if (version === undefined || (version.validTo !== undefined && version.validTo <= Math.max(from, this.#begin)))
         break

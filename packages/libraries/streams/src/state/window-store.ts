@@ -42,8 +42,7 @@ export interface WindowStoreOptions {
 }
 
 type WindowRange<K> =
-  | [key: K, from: number, to: number]
-  | [firstKey: K | undefined, lastKey: K | undefined, from: number, to: number]
+  [key: K, from: number, to: number] | [firstKey: K | undefined, lastKey: K | undefined, from: number, to: number]
 
 const SEQUENCE_MAX = 0x7fffffff
 const noBytes = Buffer.alloc(0)

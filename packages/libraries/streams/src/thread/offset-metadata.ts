@@ -36,7 +36,7 @@ export function decodeOffsetMetadata(text: string | undefined): OffsetMetadata {
   const bytes = Buffer.from(text ?? '', 'base64')
   const processors = new Map<string, number>()
   if (bytes.length < 9 || (bytes[0] !== FORMAT && bytes[0] !== ONLY_TIME)) return { partitionTime: -1, processors }
-  for (let at = 13; bytes[0] === FORMAT && at + 4 <= bytes.length; ) {
+  for (let at = 13; bytes[0] === FORMAT && at + 4 <= bytes.length;) {
     const end = at + 4 + bytes.readInt32BE(at)
     if (end < at + 4 || end + 8 > bytes.length) break
     processors.set(bytes.toString('utf8', at + 4, end), readLong(bytes, end))

@@ -528,7 +528,7 @@ export class StreamThread {
   async #finishRecords(canPoll: boolean): Promise<TaskSlot[]> {
     const flushed = new Set<StreamTask>()
     let isEvicted = false
-    for (let pollMs = this.#now() + COMMIT_POLL_MS; canCommit(this.#state); ) {
+    for (let pollMs = this.#now() + COMMIT_POLL_MS; canCommit(this.#state);) {
       const running = this.#tasks.running()
       for (const { task } of running) {
         if (flushed.has(task) || (flushed.size > 0 && this.#slices.isSliceOver())) continue

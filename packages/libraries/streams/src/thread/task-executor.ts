@@ -58,7 +58,7 @@ export class TaskExecutor {
     const beginMs = slices.monotonicMs()
 
     // `unproductive` counts the consecutive tasks that had nothing to do.
-    for (let unproductive = 0; running.length > 0; ) {
+    for (let unproductive = 0; running.length > 0;) {
       const slot = running[this.#nextTaskIndex++ % running.length]
       const isAdvanced = slot.task.agenda.isReady && slices.measure(() => slot.task.runDueSteps())
       const count = takesRecords ? slices.measure(() => this.#runRecords(slot)) : 0

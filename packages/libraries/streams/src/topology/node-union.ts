@@ -15,7 +15,7 @@ export class NodeUnion {
       parent = this.#parents.get(root)
     )
       root = parent
-    for (let at = name; at !== root; ) {
+    for (let at = name; at !== root;) {
       const next = this.#parents.get(at) as string
       this.#parents.set(at, root)
       at = next

@@ -15,15 +15,7 @@ import type { ProcessorNode, TopologyBuilder, TopologyNode } from './topology-bu
  * without side effects, and `none` has no past.
  */
 export type FillMethod =
-  | 'compute'
-  | 'regroup'
-  | 'subscribe'
-  | 'unmatched'
-  | 'buffer'
-  | 'input'
-  | 'stream'
-  | 'transformer'
-  | 'none'
+  'compute' | 'regroup' | 'subscribe' | 'unmatched' | 'buffer' | 'input' | 'stream' | 'transformer' | 'none'
 
 export interface Derivation {
   readonly method: FillMethod

@@ -49,7 +49,7 @@ scenario('each record is counted once, whichever request is refused', async (clu
   const results = cluster.follow('out')
   const refused = new Set<unknown>()
   let count = 0
-  for (let isArmed = false; !isArmed; ) {
+  for (let isArmed = false; !isArmed;) {
     await cluster.send('in', ONE)
     count++
     isArmed = true

@@ -37,7 +37,7 @@ export class RequestBatches<Entry, Response> {
 
   async #drain(nodeId: number, first: Waiting<Entry, Response>[]): Promise<void> {
     const { key, send } = this.#options
-    for (let queue = first; queue.length > 0; ) {
+    for (let queue = first; queue.length > 0;) {
       const batch = new Map<unknown, Waiting<Entry, Response>>()
       const later: Waiting<Entry, Response>[] = []
       for (const waiting of queue) {

@@ -90,7 +90,7 @@ function* wantedNames({ image }: BrokerContext, { topics, cursor }: DescribeTopi
   const names = topics.length > 0 ? [...new Set(topics.map(({ name }) => name))].sort() : allNames(image)
   const start = cursor?.topicName ?? ''
   let low = 0
-  for (let high = names.length; low < high; ) {
+  for (let high = names.length; low < high;) {
     const middle = (low + high) >>> 1
     if (names[middle] < start) low = middle + 1
     else high = middle

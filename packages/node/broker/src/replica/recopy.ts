@@ -51,8 +51,7 @@ interface Running extends FetchTarget {
  * runs a step and drops the response, and `wait` drops it and fetches again later.
  */
 export type CopyStep =
-  | { readonly action: 'append' | 'wait' }
-  | { readonly action: 'prepare' | 'run'; readonly step: () => Promise<void> }
+  { readonly action: 'append' | 'wait' } | { readonly action: 'prepare' | 'run'; readonly step: () => Promise<void> }
 
 const CAUSES: Record<CopyCause, string> = {
   missedRemovals:

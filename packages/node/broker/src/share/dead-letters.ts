@@ -208,7 +208,7 @@ async function* buildDeadLetters(
   { hasContent, batchBytesMax, readAt }: LetterOptions
 ): AsyncGenerator<readonly Letter[]> {
   const headersBytes = HEADERS_BYTES + Buffer.byteLength(groupId)
-  for (let offset = Math.max(letter.firstOffset, from.log.logStartOffset); offset <= letter.lastOffset; ) {
+  for (let offset = Math.max(letter.firstOffset, from.log.logStartOffset); offset <= letter.lastOffset;) {
     const read = await readAt(offset)
     if (read.nextOffset === offset) return
     const batches = read.buffers.flatMap((buffer) => [...iterateBatches(buffer)]).filter(({ isControl }) => !isControl)

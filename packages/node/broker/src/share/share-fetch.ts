@@ -528,7 +528,7 @@ function splitBatches(records: PartitionRead['records']): RecordBatch[] {
   const batches: RecordBatch[] = []
   for (const buffer of Buffer.isBuffer(records) ? [records] : records) {
     assert(Buffer.isBuffer(buffer), 'a share fetch takes no regions')
-    for (let position = 0; position + BatchLayout.records <= buffer.length; ) {
+    for (let position = 0; position + BatchLayout.records <= buffer.length;) {
       const batch = readBatchHeader(buffer, position)
       batches.push(batch)
       position += batch.sizeInBytes

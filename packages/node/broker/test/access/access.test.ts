@@ -101,8 +101,7 @@ const contextOf = (apiKey: number, apiVersion: number, name: string): RequestCon
   })
 
 type AnyHandler =
-  | Handler<never>
-  | NonNullable<ReturnType<ReturnType<typeof brokerHandlers | typeof controllerHandlers>['get']>>
+  Handler<never> | NonNullable<ReturnType<ReturnType<typeof brokerHandlers | typeof controllerHandlers>['get']>>
 
 /** The response of the handler, decoded from its bytes, so that it has all fields. */
 async function respond(

@@ -172,7 +172,7 @@ async function loginPlain(client: RawClient, user: string, password: string): Pr
 async function login(client: RawClient, mechanism: 'SCRAM-SHA-512'): Promise<void> {
   await client.call(SaslHandshakeRequest, SaslHandshakeResponse, 1, { mechanism })
   const exchange = await scram(mechanism, 'alice', secret).begin()
-  for (let bytes = exchange.step(undefined); bytes !== undefined; ) {
+  for (let bytes = exchange.step(undefined); bytes !== undefined;) {
     const response = await client.call(SaslAuthenticateRequest, SaslAuthenticateResponse, 2, { authBytes: bytes })
     assert.equal(response.errorCode, ErrorCode.NONE, response.errorMessage ?? '')
     bytes = exchange.step(response.authBytes)

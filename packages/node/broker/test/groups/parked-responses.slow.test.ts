@@ -24,7 +24,7 @@ const MIB = 1024 * 1024
 const SYNC_BYTES = 8 * MIB
 
 async function until(what: string, isSo: () => boolean | Promise<boolean>): Promise<void> {
-  for (const end = Date.now() + 60_000; Date.now() < end; ) {
+  for (const end = Date.now() + 60_000; Date.now() < end;) {
     if (await isSo()) return
     await new Promise((resolve) => setImmediate(resolve))
   }

@@ -94,7 +94,7 @@ export class SecuredNode {
       const { errorCode } = session.handshake(mechanism.name, 1)
       if (errorCode !== 0) return errorCode
       const exchange = await mechanism.begin()
-      for (let challenge: Buffer | undefined; ; ) {
+      for (let challenge: Buffer | undefined; ;) {
         const outcome = await session.authenticate(exchange.step(challenge) as Buffer)
         if (outcome.errorCode !== 0 || outcome.isComplete)
           return outcome.errorCode || connection.identity?.principal.name

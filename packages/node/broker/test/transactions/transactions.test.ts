@@ -296,7 +296,7 @@ describe('a batch whose transaction is being verified', () => {
 })
 
 async function eventually<T>(look: () => Promise<T>, isThere: (found: T) => boolean): Promise<T> {
-  for (const deadlineMs = performance.now() + 30_000; ; ) {
+  for (const deadlineMs = performance.now() + 30_000; ;) {
     const found = await look()
     if (isThere(found)) return found
     assert.ok(performance.now() < deadlineMs, `${isThere} stays false for ${JSON.stringify(found)}`)

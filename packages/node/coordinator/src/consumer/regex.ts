@@ -25,7 +25,7 @@ export class RegexMatch {
 
   /** Matches the next slice of topics. Returns true when all topics have been matched. */
   advance(): boolean {
-    for (let steps = 0; steps < SLICE_STEPS; ) {
+    for (let steps = 0; steps < SLICE_STEPS;) {
       const next = this.#names.next()
       if (next.done) {
         this.topics.sort()

@@ -32,11 +32,7 @@ export interface GroupMetadataRecord {
 }
 
 export type GroupRecord =
-  | OffsetCommitRecord
-  | GroupMetadataRecord
-  | ConsumerGroupRecord
-  | ShareGroupRecord
-  | StreamsGroupRecord
+  OffsetCommitRecord | GroupMetadataRecord | ConsumerGroupRecord | ShareGroupRecord | StreamsGroupRecord
 
 /** Only version 1 of the record can hold a commit's own expiration time (OffsetCommit requests up to version 4). */
 const OFFSET_COMMIT_VERSION = 4

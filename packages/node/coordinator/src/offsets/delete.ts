@@ -87,7 +87,7 @@ export function findOffsetsOfTopics(state: GroupState, topics: readonly DeletedT
  */
 export function deleteOffsetsOfTopics(state: GroupState, remaining: OffsetsOfTopic[]): GroupRecord[] {
   const records: GroupRecord[] = []
-  for (let visited = 0; visited < SLICE_OFFSETS; ) {
+  for (let visited = 0; visited < SLICE_OFFSETS;) {
     const next = remaining.pop()
     if (next === undefined) break
     const { groupId, name, topicId } = next

@@ -53,7 +53,7 @@ function checkSlice(state: GroupState, cursor: Cursor): GroupStep {
   const { timer, groupIds } = cursor
   const records: GroupRecord[] = []
   let expiredCount = 0
-  for (let room = SLICE_OFFSETS; room > 0 && cursor.groupIndex < groupIds.length; ) {
+  for (let room = SLICE_OFFSETS; room > 0 && cursor.groupIndex < groupIds.length;) {
     const groupId = groupIds[cursor.groupIndex]
     cursor.keys ??= [...(state.offsets.ofGroup(groupId)?.keys() ?? [])]
     const keys = cursor.keys.slice(cursor.keyIndex, cursor.keyIndex + room)

@@ -39,7 +39,7 @@ function isOrdered(batches: readonly StateBatch[]): boolean {
 function overlay(lower: readonly StateBatch[], upper: readonly StateBatch[]): StateBatch[] {
   const combined: StateBatch[] = []
   let from = 0
-  for (let low = 0, up = 0; low < lower.length || up < upper.length; ) {
+  for (let low = 0, up = 0; low < lower.length || up < upper.length;) {
     const a = lower.at(low)
     const b = upper.at(up)
     const aFirst = a === undefined ? Number.POSITIVE_INFINITY : Math.max(a.firstOffset, from)

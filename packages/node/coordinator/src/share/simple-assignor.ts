@@ -90,7 +90,7 @@ function distribute(
   const open = assignees.filter(({ count, size }) => count < size)
   let next = 0
   for (const partition of ordered) {
-    for (let refused = 0; partition.readers.length < readersMax && refused < open.length; ) {
+    for (let refused = 0; partition.readers.length < readersMax && refused < open.length;) {
       if (next >= open.length) next = 0
       const assignee = open[next]
       if (partition.readers.length > 0 && assignee.part.get(partition.topicId)?.has(partition.partition)) {

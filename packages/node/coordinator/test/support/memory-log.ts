@@ -98,7 +98,7 @@ export class MemoryLog implements CoordinatorLog {
   /** Bytes from elsewhere, as whole batches with their offsets. */
   put(index: number, bytes: Buffer): void {
     const partition = this.partition(index)
-    for (let position = 0; position < bytes.length; ) {
+    for (let position = 0; position < bytes.length;) {
       const batch = readBatchHeader(bytes, position)
       const nextOffset = batch.lastOffset + 1
       partition.batches.push({

@@ -46,7 +46,7 @@ export function encodeLogEnds(logEnds: readonly LogEnd[]): UnknownTaggedField[] 
 export function decodeLogEnds({ unknownTaggedFields }: BrokerHeartbeatRequest): LogEnd[] {
   const data = unknownTaggedFields?.find(({ tag }) => tag === ExtensionTag.LOG_ENDS)?.data
   const logEnds: LogEnd[] = []
-  for (let position = 0; data !== undefined && position < data.length; ) {
+  for (let position = 0; data !== undefined && position < data.length;) {
     const first = position + HEAD_BYTES
     if (first > data.length) return []
     const length = data.readUInt8(first - 1)

@@ -31,7 +31,7 @@ export class CheckedLog implements RaftLog {
     const checked = new CheckedLog(id, log, oracle)
     if (snapshot !== undefined && isReplacedBy(log, snapshot)) await log.restartAt(snapshot.offset)
     assert.ok(log.logStartOffset <= (snapshot?.offset ?? 0), 'a snapshot holds the records before the start of the log')
-    for (let offset = log.logStartOffset; offset < log.logEndOffset; ) {
+    for (let offset = log.logStartOffset; offset < log.logEndOffset;) {
       for (const batch of (await log.read(offset, 1 << 20)).flatMap((bytes) => iterateBatches(bytes))) {
         checked.#record(batch)
         if (batch.baseOffset >= (snapshot?.offset ?? 0)) onBatch(batch)

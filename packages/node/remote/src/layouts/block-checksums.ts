@@ -17,7 +17,7 @@ export async function* withChecksums(
 ): AsyncGenerator<Buffer> {
   let position = 0
   for await (const piece of pieces) {
-    for (let start = 0; start < piece.length; ) {
+    for (let start = 0; start < piece.length;) {
       const end = Math.min(piece.length, start + BLOCK_BYTES - (position % BLOCK_BYTES))
       const at = 4 * Math.floor(position / BLOCK_BYTES)
       blocks.writeUInt32BE(crc32c(piece, start, end, blocks.readUInt32BE(at)), at)

@@ -92,7 +92,7 @@ export class FilesLayout implements RemoteStorage {
     const hasOpenRecords = new Map<number, boolean>()
     const startingWithAbort: number[] = []
     try {
-      for (let position = 0, length = SCAN_BYTES; position < segment.sizeInBytes; ) {
+      for (let position = 0, length = SCAN_BYTES; position < segment.sizeInBytes;) {
         const bytes = await this.fetchSegment(segment, { position, length }, signal)
         const batches = iterateBatches(bytes)
         if (batches.length === 0 && (bytes.length < length || length > WHOLE_BYTES_MAX)) break

@@ -176,7 +176,7 @@ async function* splitIntoParts(content: ObjectContent, partBytes: number, timers
   let md5 = createHash('md5')
   let filled = 0
   for await (const piece of isWhole ? [content] : content) {
-    for (let position = 0; position < piece.length; ) {
+    for (let position = 0; position < piece.length;) {
       if (filled === body.length) {
         yield { body, md5: md5.digest('base64'), isLast: false }
         body = Buffer.allocUnsafe(partBytes)

@@ -184,7 +184,7 @@ function multiplierPowers(multiplier: number): Float64Array {
  */
 function hashKey(source: DataView, start: number, end: number, powers: Float64Array): number {
   let sum = end - start
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const blockEnd = Math.min(at + BLOCK_BYTES, end)
     let index = 2
     sum = (sum & 0xffff) * powers[0] + (sum >>> 16) * powers[1]

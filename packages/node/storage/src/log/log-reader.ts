@@ -454,7 +454,7 @@ function bytesToRead({ segment, position, batchBytes }: ReadPosition, room: numb
 function neededBytes(bytes: Buffer, room: number, minOneBatch: boolean): number {
   const first = batchSize(bytes, 0)
   if (first > room) return minOneBatch && first > bytes.length ? first + WALK_BYTES : 0
-  for (let at = 0; bytes.length < room && at + WALK_BYTES <= bytes.length; ) {
+  for (let at = 0; bytes.length < room && at + WALK_BYTES <= bytes.length;) {
     const size = batchSize(bytes, at)
     if (size < WALK_BYTES || at + size > room) return at
     at += size
@@ -472,7 +472,7 @@ function hasBadCrc(bytes: Buffer): boolean {
 
 /** No CRC covers the base offset, so a reader would believe a wrong one, and skip records. */
 function checkOrder(bytes: Buffer, baseOffset: number, endOffset: number): void {
-  for (let at = 0, offset = baseOffset; at + WALK_BYTES <= bytes.length && bytes[at + 16] === 2; ) {
+  for (let at = 0, offset = baseOffset; at + WALK_BYTES <= bytes.length && bytes[at + 16] === 2;) {
     const size = batchSize(bytes, at)
     if (size < WALK_BYTES) return
     const nextOffset = batchNextOffset(bytes, at)

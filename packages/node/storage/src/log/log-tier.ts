@@ -52,7 +52,7 @@ export async function recoverLocalEpochs(log: OpenLog): Promise<void> {
   const earlier = await settled(log, async () => {
     const epochs: EpochEntry[] = []
     const endOffset = log.leaderEpochs.at(0)?.startOffset ?? log.logEndOffset
-    for (let offset = log.localLogStartOffset; offset < endOffset; ) {
+    for (let offset = log.localLogStartOffset; offset < endOffset;) {
       const read = await log.read(offset, { maxBytes: READ_BYTES, minOneBatch: true })
       if (read.sizeInBytes === 0) throw new Error(`${log.path} cannot be read at offset ${offset}`)
       for (const batch of read.buffers.flatMap((bytes) => iterateBatches(bytes))) {

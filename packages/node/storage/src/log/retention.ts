@@ -157,7 +157,7 @@ function isDeletable(state: LogStateView, index: number): boolean {
 
 async function deleteFirst(log: PartitionLog, countIn: (state: LogStateView) => number): Promise<number> {
   const countMax = log.config.tier === undefined ? Infinity : TIERED_SEGMENTS_AT_ONCE
-  for (let deleted = 0; ; ) {
+  for (let deleted = 0; ;) {
     const count = await deleteInTask(log, (state) => Math.min(countIn(state), countMax))
     deleted += count
     if (count < countMax) return deleted

@@ -21,7 +21,7 @@ export async function findStoredBatch(log: SearchedLog, wanted: ForgottenBatch):
   let bytesLeft = SEARCH_BYTES_MAX
 
   for (let to = wanted.lastOffsetMax + 1, span = 1; to > startOffset; to -= span, span *= 2) {
-    for (let offset = Math.max(startOffset, to - span); offset < to; ) {
+    for (let offset = Math.max(startOffset, to - span); offset < to;) {
       const read = await log.read(offset, {
         maxBytes: READ_BYTES,
         minOneBatch: true,

@@ -102,7 +102,7 @@ async function compareReads(model: Model): Promise<void> {
   const { log } = replica
   const from = random.between(startOffset, log.logEndOffset - 1)
   const [endOffset, maxBytes] = [random.between(from + 1, log.logEndOffset), random.between(60, 300)]
-  for (let offset = from; ; ) {
+  for (let offset = from; ;) {
     const wanted = model.batches.filter(({ nextOffset }) => offset < nextOffset && nextOffset <= endOffset)
     const read = await log.read(offset, { maxBytes, endOffset, minOneBatch: true })
     const got = wanted.filter(({ nextOffset }, index) => index === 0 || nextOffset <= read.nextOffset)

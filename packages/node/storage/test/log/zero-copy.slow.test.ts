@@ -105,7 +105,7 @@ describe('zero copy', { skip }, () => {
     const isCached = t.mock.method(calls, 'isCached')
     t.mock.method(performance, 'now', () => 1)
     let regions = 0
-    for (let offset = 0; offset < log.logEndOffset; ) {
+    for (let offset = 0; offset < log.logEndOffset;) {
       const { region, buffers, nextOffset } = await log.read(offset, { maxBytes: 300 * KB, takesRegion: true })
       write(...(region === undefined ? buffers : [region]))
       if (region !== undefined) assert.equal(isCached.mock.callCount(), ++regions)
@@ -147,7 +147,7 @@ describe('zero copy', { skip }, () => {
     const log = again.get({ topic: 'topic', partition: 0 })!
     log.updateHighWatermark(log.logEndOffset)
     const kinds = []
-    for (let offset = 0; kinds.length < 4; ) {
+    for (let offset = 0; kinds.length < 4;) {
       const read = await log.read(offset, { maxBytes: 256 * KB, takesRegion: true })
       kinds.push(read.region === undefined ? 'copy' : 'region')
       offset = read.nextOffset

@@ -180,7 +180,7 @@ async function checkContent(log: PartitionLog, model: Model): Promise<void> {
   const aborted: number[] = []
   const result = await log.read(0, { maxBytes: 1 << 20, minOneBatch: true })
   let at = 0
-  for (let { buffers, nextOffset } = result; nextOffset <= log.logEndOffset && buffers.length > 0; ) {
+  for (let { buffers, nextOffset } = result; nextOffset <= log.logEndOffset && buffers.length > 0;) {
     for (const batch of iterateBatches(Buffer.concat(buffers))) {
       const known = model.batches[at++]
       assert.equal(batch.baseOffset, known.baseOffset)

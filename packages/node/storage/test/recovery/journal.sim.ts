@@ -68,7 +68,7 @@ sweepSeeds(
     node.storage.conditions.staleChance = random.pick([0.1, 1])
 
     let manager = await sim.complete(openManager(node.world, options))
-    for (let cuts = 0; cuts < POWER_CUTS_PER_SEED; ) {
+    for (let cuts = 0; cuts < POWER_CUTS_PER_SEED;) {
       const kind = random.chance(0.2) ? 'kill' : 'power-loss'
       if (kind === 'power-loss') cuts++
       node.crashAtEffect(random.between(20, 700), kind)

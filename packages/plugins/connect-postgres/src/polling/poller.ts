@@ -159,7 +159,7 @@ export class Poller {
   async *#fetch(database: Connection, { text, values }: Query): AsyncGenerator<Text[][]> {
     const { batchRows } = this.#options.settings
     await database.query(`DECLARE polled_rows NO SCROLL CURSOR FOR ${text}`, values)
-    for (let count = batchRows; count === batchRows; ) {
+    for (let count = batchRows; count === batchRows;) {
       const rows = await database.query(`FETCH ${batchRows} FROM polled_rows`)
       count = rows.length
       if (count > 0) yield rows

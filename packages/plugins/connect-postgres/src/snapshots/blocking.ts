@@ -312,7 +312,7 @@ export class Snapshot {
     let origin = this.#origin(position)
     let last: Text[] | undefined
     let records: SourceRecord[] = []
-    for (let count = Math.min(16, settings.batchSize); ; ) {
+    for (let count = Math.min(16, settings.batchSize); ;) {
       const rows = await database.query(`FETCH ${count} FROM copied`)
       // The initial snapshot can resume once its rows are sorted.
       if (table.request === undefined) this.#session.guard.losesProgress = false

@@ -95,7 +95,7 @@ async function readRange(
   const { rows } = range
   const bounds = { order, end }
   let last = end
-  for (let count = Math.min(16, limit), bytes = 1; count > 0; ) {
+  for (let count = Math.min(16, limit), bytes = 1; count > 0;) {
     const fetched = await database.query(`FETCH ${count} FROM chunk`)
     for (const row of fetched) {
       last = row.slice(columns.length)

@@ -181,7 +181,7 @@ for (const [kind, key] of [
           offset
         )
         const goal = events.length + (key ? 25 : 50) * Math.ceil(round / 2)
-        for (let isAtEnd = false; !(isAtEnd && events.length >= goal) && events.at(-1)?.source.table !== 'last'; ) {
+        for (let isAtEnd = false; !(isAtEnd && events.length >= goal) && events.at(-1)?.source.table !== 'last';) {
           const record = await reader.next()
           isAtEnd = record.isOffsetOnly === true
           if (!isAtEnd) events.push(eventOf(record))

@@ -79,7 +79,7 @@ export class Content implements Readable {
   }
 
   async *#storedChunks(start: number, end: number, chunkBytes: number): AsyncGenerator<Buffer> {
-    for (let position = start; position < end; ) {
+    for (let position = start; position < end;) {
       const chunk = Buffer.allocUnsafe(Math.min(chunkBytes, end - position))
       const read = await this.#file.read(position, chunk, 0, chunk.length)
       if (read > 0) yield chunk.subarray(0, read)

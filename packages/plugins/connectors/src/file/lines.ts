@@ -93,7 +93,7 @@ function split(bytes: Buffer, position: number, encoding: Encoding): Line[] {
   }
   let newline = -1
   let carriage = -1
-  for (let start = 0; ; ) {
+  for (let start = 0; ;) {
     if (newline < start) newline = find(NEWLINE, start)
     if (carriage < start) carriage = find(RETURN, start)
     const at = Math.min(newline, carriage)

@@ -69,7 +69,7 @@ function snappyBlock(block: Buffer): Buffer {
     length.push(rest > 127 ? (rest & 127) | 128 : rest)
   const parts: Buffer[] = [Buffer.from(length)]
   const framed = compress('snappy', block)
-  for (let at = XERIAL_HEADER_BYTES; at < framed.length; ) {
+  for (let at = XERIAL_HEADER_BYTES; at < framed.length;) {
     const chunk = framed.subarray(at + 4, at + 4 + framed.readInt32BE(at))
     parts.push(chunk.subarray(chunk.findIndex((byte) => byte < 128) + 1))
     at += 4 + chunk.length

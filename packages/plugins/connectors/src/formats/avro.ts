@@ -67,7 +67,7 @@ export function avroFormat(settings: Settings): Format {
 
 /** Each row is a Latin-1 string of its bytes. */
 function* splitIntoBlocks(rows: readonly string[]): Generator<AvroBlock> {
-  for (let at = 0; at < rows.length; ) {
+  for (let at = 0; at < rows.length;) {
     const first = at
     let text = ''
     while (at < rows.length && text.length < BLOCK_BYTES) text += rows[at++]

@@ -70,7 +70,7 @@ sweepSeeds('every current snapshot is complete and readable', { seeds: 3 }, asyn
     return random.chance(0.2) ? reply(503) : response
   }
 
-  for (let stopsLeft = 3; task.offset < log.length; ) {
+  for (let stopsLeft = 3; task.offset < log.length;) {
     if (random.chance(0.1) && stopsLeft-- > 0) {
       if (random.chance(0.5)) await task.commit()
       const offset = task.sink.heldFrom(PARTITION) ?? task.offset

@@ -104,14 +104,7 @@ export async function describedOptions(): Promise<readonly OptionSpec[]> {
 // ---- entities
 
 export type EntityType =
-  | 'topics'
-  | 'clients'
-  | 'users'
-  | 'brokers'
-  | 'ips'
-  | 'client-metrics'
-  | 'groups'
-  | 'broker-loggers'
+  'topics' | 'clients' | 'users' | 'brokers' | 'ips' | 'client-metrics' | 'groups' | 'broker-loggers'
 const entityTypes: readonly string[] = [
   'topics',
   'clients',

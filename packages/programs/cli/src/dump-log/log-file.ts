@@ -58,7 +58,7 @@ export class LogFile {
 
   #read(position: number, size: number): Buffer {
     const bytes = Buffer.allocUnsafe(size)
-    for (let read = 0; read < size; ) {
+    for (let read = 0; read < size;) {
       const count = readSync(this.#fd, bytes, read, size - read, position + read)
       if (count === 0) throw new Error('the file became shorter while it was read')
       read += count

@@ -76,7 +76,7 @@ export async function executeMoves(
 ): Promise<void> {
   const { replicaKey } = await import('@odradek/client/internal')
   const deadline = Date.now() + timeoutMs
-  for (let pending = moves.toSorted(byReplica); pending.length > 0; ) {
+  for (let pending = moves.toSorted(byReplica); pending.length > 0;) {
     const { values, errors } = await admin.alterReplicaLogDirs(pending).outcomes()
     for (const move of pending) {
       const error = errors.get(replicaKey(move))

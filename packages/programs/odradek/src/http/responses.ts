@@ -32,7 +32,7 @@ export async function* readEvents(
   const reader = response.body.getReader()
   const decoder = new TextDecoder()
 
-  for (let rest = ''; ; ) {
+  for (let rest = ''; ;) {
     const { done, value } = await withTimeout(
       reader.read().catch((cause) => Promise.reject(noResponse('The stream was interrupted', cause)))
     )

@@ -45,7 +45,7 @@ function* replayBatches(history: ClusterHistory, batches: Iterable<RecordBatch>)
 function* readSegment(path: string): Iterable<RecordBatch> {
   const file = openSync(path, 'r')
   try {
-    for (let position = 0, size = FETCH_BYTES; ; ) {
+    for (let position = 0, size = FETCH_BYTES; ;) {
       const buffer = Buffer.allocUnsafe(size)
       const length = readSync(file, buffer, 0, size, position)
       const batches = iterateBatches(buffer, 0, length)
@@ -168,7 +168,7 @@ class MetadataLogReader {
 
   async #snapshot({ offset, epoch }: SnapshotId): Promise<Buffer | undefined> {
     const chunks: Buffer[] = []
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const snapshotId = { endOffset: offset, epoch }
       const partitions = [{ partition: 0, currentLeaderEpoch: this.#currentLeaderEpoch, snapshotId, position }]
       const body = { maxBytes: FETCH_BYTES, topics: [{ name: METADATA_TOPIC, partitions }] }

@@ -47,7 +47,7 @@ export async function backUp(job: Job, options: BackupOptions = {}): Promise<Bac
   const { keep, topics } = options
   if (keep !== undefined) checkKeep(keep)
 
-  for (let pruned: readonly number[] = []; ; ) {
+  for (let pruned: readonly number[] = []; ;) {
     try {
       const result = await attempt(job, options)
       return { ...result, pruned: [...pruned, ...result.pruned] }

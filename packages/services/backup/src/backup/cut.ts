@@ -91,7 +91,7 @@ async function awaitCommits(job: Job, transactionLogs: Copies, otherLogs: Copies
 async function followCommits({ cluster: { world } }: Job, { source, continued }: PartitionCopy, deadlineMs: number) {
   const committing = new Map<string, TransactionLogValue>()
   let range = { startOffset: Math.max(source.listed.start, continued?.cutOffset ?? 0), endOffset: source.listed.end }
-  for (let isLastPoll = false; ; ) {
+  for (let isLastPoll = false; ;) {
     for await (const { batches } of source.read(range)) {
       for (const { key, offset, commit } of transactionChanges(batches)) {
         if (commit === undefined) committing.delete(key)
@@ -130,7 +130,7 @@ async function awaitOpenTransactions(job: Job, copies: Copies): Promise<void> {
   await updateListed(job, copies, 'end')
 
   const deadlineMs = world.clock.monotonicMs() + UNAVAILABLE_MS
-  for (let open = copies; world.clock.monotonicMs() < deadlineMs; ) {
+  for (let open = copies; world.clock.monotonicMs() < deadlineMs;) {
     const stable = await listOffsetsOrFail(job, open, 'latest', { isolationLevel: 'read_committed' })
     open = [...stable].filter(([{ source }, offset]) => offset < source.listed.end).map(([copy]) => copy)
     if (open.length === 0) return

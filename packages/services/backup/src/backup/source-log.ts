@@ -70,7 +70,7 @@ export class SourceLog {
       onBorrowed
     }
 
-    for (let { startOffset } = range; startOffset < range.endOffset; ) {
+    for (let { startOffset } = range; startOffset < range.endOffset;) {
       const fetched = await fetchBatches(this.#job.cluster, this.name, startOffset, fetchOptions)
       const batches = fetched.filter(({ nextOffset }) => nextOffset <= range.endOffset)
       const endOffset = batches.at(-1)?.nextOffset ?? range.endOffset

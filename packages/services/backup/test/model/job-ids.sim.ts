@@ -38,7 +38,7 @@ async function drain(site: Fixture, queue: Queue<number>, handle: (value: number
   }
   const backoff = { initialMs: YEAR_MS, maxMs: YEAR_MS }
   const working = queue.work(handler, { attempts: 2, backoff, signal: stop.signal })
-  for (let left = 1; left > 0; ) {
+  for (let left = 1; left > 0;) {
     await site.sleep(1000)
     // A kept retry counts as active, and blocks the waiting job of its id.
     const jobs = await queue.listWaiting()

@@ -518,7 +518,7 @@ async function work(site: Fixture, { unfinished }: { unfinished?: string } = {})
   consumer.subscribe(['orders'])
 
   const taken: string[] = []
-  for (const endMs = site.now + 15_000; site.now < endMs; ) {
+  for (const endMs = site.now + 15_000; site.now < endMs;) {
     for (const record of await consumer.poll(1000)) {
       taken.push(String(record.value))
       consumer.acknowledge(record, String(record.value) === unfinished ? 'release' : 'accept')

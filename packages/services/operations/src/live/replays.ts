@@ -102,7 +102,7 @@ export class Replays {
   ): Promise<Position | undefined> {
     const { topic, world } = this.#source
     const target = { topic, partition }
-    for (const endMs = world.clock.monotonicMs() + SILENCE_MS; world.clock.monotonicMs() < endMs; ) {
+    for (const endMs = world.clock.monotonicMs() + SILENCE_MS; world.clock.monotonicMs() < endMs;) {
       const entries = Array.from(await consumer.poll(POLL_MS), toEntry)
       const [reached] = consumer.consumedOffsets()
       const hasAdvanced = reached !== undefined && reached.offset > position.offset

@@ -29,7 +29,7 @@ export class SharedPartition {
 
   /** Advances without I/O: to the next record that passes the filter, or else as far as the cached data reaches. */
   scan(start: Position, filter: KeyFilter | undefined): { position: Position; record?: ConsumerRecord } {
-    for (let position = start; ; ) {
+    for (let position = start; ;) {
       const span = this.#findSpan(position.offset)
       const record = span && findRecord(span, position.offset, filter)
       if (record !== undefined) return { position, record }

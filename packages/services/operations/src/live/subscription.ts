@@ -30,8 +30,7 @@ export interface SubscriptionOptions extends ReadPolicy {
 }
 
 export type Taken =
-  | { readonly record: ConsumerRecord; readonly gap?: undefined }
-  | { readonly gap: Gap; readonly record?: undefined }
+  { readonly record: ConsumerRecord; readonly gap?: undefined } | { readonly gap: Gap; readonly record?: undefined }
 
 /** The delay before confirming a different topic id, because a broker may still describe the deleted topic. */
 const CONFIRM_MS = 1000

@@ -68,7 +68,7 @@ scenario('pages count each undecoded record once, and a live stream reports them
   const query = { ...PAY, search: 'value.id = 1', limit: 3 }
   for (const from of ['oldest', 'newest'] as const) {
     let count = 0
-    for (let after: string | undefined = ''; after !== undefined; ) {
+    for (let after: string | undefined = ''; after !== undefined;) {
       const page = await readRecords(clients, { ...query, from, after }, signal)
       count += page.undecoded?.count ?? 0
       after = page.nextId

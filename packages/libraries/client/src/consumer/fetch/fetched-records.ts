@@ -319,7 +319,7 @@ function hasGap(batch: RecordBatch, nextOffset: number): boolean {
 function nextFetchOffset(bytes: Buffer, fetchOffset: number): number {
   let end = fetchOffset
   try {
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const batch = nextBatch(bytes, position, bytes.length)
       if (batch === undefined) return end
       end = Math.max(end, batch.nextOffset)

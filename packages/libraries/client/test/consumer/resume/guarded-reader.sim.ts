@@ -357,7 +357,7 @@ test('a reader stops waiting for an end offset that the log does not have', () =
   withCluster({ settings, topics: { t: 1 } }, async (cluster) => {
     const { reader, read } = await openReader(cluster)
     const readFor = async (ms: number): Promise<void> => {
-      for (const endMs = cluster.sim.nowMs + ms; cluster.sim.nowMs < endMs && reader.stale.length === 0; ) await read()
+      for (const endMs = cluster.sim.nowMs + ms; cluster.sim.nowMs < endMs && reader.stale.length === 0;) await read()
     }
     reader.expect(partition, 1)
     await readFor(15_000)

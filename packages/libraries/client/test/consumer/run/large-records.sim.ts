@@ -37,7 +37,7 @@ const readers: Record<string, (consumer: Consumer, handle: Handle) => Promise<vo
   },
   async poll(consumer, handle) {
     consumer.subscribe('a')
-    for (let count = 0; count < 2 * RECORDS; ) {
+    for (let count = 0; count < 2 * RECORDS;) {
       for (const record of await consumer.poll()) {
         count++
         await handle(record)

@@ -130,7 +130,7 @@ export class Workplace {
     consumer.assign([{ topic: name, partition: 0 }])
 
     const letters = []
-    for (const deadlineMs = this.env.now() + WAIT_MS; letters.length < count; ) {
+    for (const deadlineMs = this.env.now() + WAIT_MS; letters.length < count;) {
       assert.ok(this.env.now() < deadlineMs, `${name} has ${letters.length} of ${count} records`)
       letters.push(...(await consumer.poll(200)))
     }

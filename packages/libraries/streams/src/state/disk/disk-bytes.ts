@@ -192,7 +192,7 @@ export class DiskBytes implements SortedBytes {
 
   *#frontKeys(): Generator<string> {
     const { to } = this.#front
-    for (let from = ''; from < to; ) {
+    for (let from = ''; from < to;) {
       const page = this.#disk.read({ from, to }, PAGE_ENTRIES_MAX)
       for (const [key] of page) yield key
       from = page.length === 0 ? to : `${page[page.length - 1][0]}\0`
@@ -240,7 +240,7 @@ export class DiskBytes implements SortedBytes {
       }
       run = []
     }
-    for (let hasMore = true; hasMore && found.length < limit; ) {
+    for (let hasMore = true; hasMore && found.length < limit;) {
       const size = Math.min(PAGE_ENTRIES_MAX, Math.max(limit, run.length))
       const page = this.#disk.read({ from, to, reverse }, size)
       hasMore = page.length === size

@@ -77,7 +77,7 @@ export class JoinFile {
 
   #loadOpenIndex(): OpenIndex {
     const commits: Buffer[] = []
-    for (let end = this.size; end > 0; ) {
+    for (let end = this.size; end > 0;) {
       const trailer = this.#read(end - TRAILER_BYTES, TRAILER_BYTES)
       const [previousEnd, length] = [trailer.readUInt32BE(0), trailer.readUInt32BE(4)]
       const start = end - TRAILER_BYTES - length

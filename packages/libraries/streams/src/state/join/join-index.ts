@@ -232,7 +232,7 @@ function toView({ buffer, byteOffset, length }: Buffer): DataView {
 /** A binary search for the number of leading indexes that pass the test. */
 export function countWhile(length: number, test: (index: number) => boolean): number {
   let low = 0
-  for (let high = length; low < high; ) {
+  for (let high = length; low < high;) {
     const middle = (low + high) >>> 1
     if (test(middle)) low = middle + 1
     else high = middle

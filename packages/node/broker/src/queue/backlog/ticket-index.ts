@@ -187,7 +187,7 @@ function intersects(a: Uint32Array, b: Uint32Array): boolean {
 
   return a.some((hash) => {
     let low = 0
-    for (let high = b.length; low < high; ) {
+    for (let high = b.length; low < high;) {
       const middle = (low + high) >>> 1
       if (b[middle] < hash) low = middle + 1
       else high = middle

@@ -54,7 +54,7 @@ export async function countUnfinished(
 function splitAtBlocks(range: OffsetRange): OffsetRange[] {
   const parts: OffsetRange[] = []
   // Offsets beyond the cacheable number of blocks form a single part.
-  for (let { firstOffset } = range; firstOffset <= range.lastOffset; ) {
+  for (let { firstOffset } = range; firstOffset <= range.lastOffset;) {
     const blockEnd = firstOffset - (firstOffset % BLOCK_OFFSETS) + BLOCK_OFFSETS
     const lastOffset = parts.length < BLOCKS_MAX ? Math.min(range.lastOffset, blockEnd - 1) : range.lastOffset
     parts.push({ firstOffset, lastOffset })

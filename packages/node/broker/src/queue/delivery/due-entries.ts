@@ -55,7 +55,7 @@ export class DueEntries {
     this.#nowMs = nowMs
     if (nowMs < this.#latestDueMs) this.#rebuild()
 
-    for (let first = this.#findFirst(this.#upcoming); first && first.dueMs <= nowMs; ) {
+    for (let first = this.#findFirst(this.#upcoming); first && first.dueMs <= nowMs;) {
       this.#take(this.#upcoming)
       this.#place(first)
       first = this.#findFirst(this.#upcoming)
@@ -138,7 +138,7 @@ export class DueEntries {
 
   /** Yields the lanes of a ring, round after round. The caller takes an entry from each. */
   *#listTurns(priority: number, hasPlace: (lane: Lane) => boolean): Generator<Lane, undefined> {
-    for (let round: Iterable<Lane> = this.#listLanes(priority); ; ) {
+    for (let round: Iterable<Lane> = this.#listLanes(priority); ;) {
       const served: Lane[] = []
       for (const lane of round) {
         if (!hasPlace(lane) || this.#findFirst(lane.heap) === undefined) continue

@@ -234,7 +234,7 @@ export class JobTable {
 /** A binary search, because `retryFailed` can add every occurrence of a schedule to one id. */
 function countBefore(sorted: readonly JobEntry[], { id }: JobEntry): number {
   let low = 0
-  for (let high = sorted.length; low < high; ) {
+  for (let high = sorted.length; low < high;) {
     const middle = (low + high) >>> 1
     if (sorted[middle].id < id) low = middle + 1
     else high = middle

@@ -119,7 +119,7 @@ async function walk(
   pause: Pause,
   visit: (batch: RecordBatch) => unknown
 ): Promise<void> {
-  for (let offset = startOffset; offset < endOffset; ) {
+  for (let offset = startOffset; offset < endOffset;) {
     const read = await readAnyTier(log, offset, { maxBytes: READ_BYTES, endOffset, minOneBatch: true })
     if (read.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE && log.logStartOffset > offset) {
       offset = log.logStartOffset

@@ -84,7 +84,7 @@ export class RecentStarts {
   summarize({ nowMs, originMs }: Record<'nowMs' | 'originMs', number>, { perMs }: Pick<QueueRate, 'perMs'>): Starts[] {
     const partMs = perMs / WINDOW_PARTS
     const groups: Starts[] = []
-    for (let left = this.countAfter(nowMs - perMs); left > 0; ) {
+    for (let left = this.countAfter(nowMs - perMs); left > 0;) {
       const firstMs = this.findLatest(left)
       const after = this.countAfter(firstMs + (partMs - ((originMs + firstMs) % partMs)))
       groups.push({ timeMs: this.findLatest(after + 1), count: left - after })

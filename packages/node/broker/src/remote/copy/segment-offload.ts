@@ -143,7 +143,7 @@ export class SegmentOffload {
     const { state } = log
     for (const { segment } of checks.faults) {
       const claimed = spanIn(segment, state, state.localLogStartOffset)
-      for (let offset = claimed?.startOffset ?? 0; claimed !== undefined; ) {
+      for (let offset = claimed?.startOffset ?? 0; claimed !== undefined;) {
         const [bare] = subtract({ ...claimed, startOffset: offset }, checks.soundSpans(claimed))
         const local = bare && state.segments[state.segmentIndexFor(bare.startOffset)]
         if (local === undefined || this.#span(local).endOffset <= offset) break

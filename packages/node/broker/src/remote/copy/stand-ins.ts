@@ -90,7 +90,7 @@ function abortOpen(snapshot: Buffer, { startOffset, endOffset }: OffsetSpan): Ab
 /** Without its marker, a consumer would also drop the later transactions of an aborted producer. */
 function encodeBatches({ state: { epochs } }: PartitionLog, span: OffsetSpan, aborted: readonly AbortedTxn[]): Buffer {
   const batches: Buffer[] = []
-  for (let baseOffset = span.startOffset, index = 0; baseOffset < span.endOffset; ) {
+  for (let baseOffset = span.startOffset, index = 0; baseOffset < span.endOffset;) {
     const header = { baseOffset, partitionLeaderEpoch: epochs.epochForOffset(baseOffset) }
     const txn = aborted.at(index)
     if (txn?.lastOffset === baseOffset) {

@@ -50,7 +50,7 @@ export function chooseCopies(segments: RemoteSegments, state: LogState, startOff
   const lastChoices = new Map<string, number>()
   const rank = ({ segment }: RemoteSpan): number => lastChoices.get(sourceOf(segment)) ?? 0
 
-  for (let open: RemoteSpan[] = []; open.length + earlier.length > 0; ) {
+  for (let open: RemoteSpan[] = []; open.length + earlier.length > 0;) {
     if (open.length === 0) endOffset = Math.min(endOffset, earlier[earlier.length - 1].endOffset)
     open.push(...earlier.splice(earlier.findLastIndex((span) => span.endOffset < endOffset) + 1))
     const [best] = open.sort((a, b) => rank(b) - rank(a) || latestFirst(a.segment, b.segment))

@@ -59,7 +59,7 @@ export function* spansFrom(
   log: Lineage,
   offset: number
 ): Generator<RemoteSpan, void> {
-  for (let next = offset; ; ) {
+  for (let next = offset; ;) {
     let span = spanAt(segments, log, next)
     if (span === undefined) {
       const later = segments.firstSegmentFrom(next, (segment) => spanIn(segment, log, next) !== undefined)
@@ -106,7 +106,7 @@ export function subtract(span: OffsetSpan, others: readonly OffsetSpan[]): Offse
  * because a new replica starts at such an end.
  */
 export function copiedEndOffset(segments: RemoteLogMetadataCache, log: Lineage): number {
-  for (let offset = log.localLogStartOffset; ; ) {
+  for (let offset = log.localLogStartOffset; ;) {
     const next = segments.firstSegmentFrom(offset, (segment) => matchingEnd(segment, log, offset) > segment.endOffset)
     if (next === undefined) return offset
     offset = next.endOffset + 1

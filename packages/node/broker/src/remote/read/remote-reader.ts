@@ -197,7 +197,7 @@ export class RemoteReader implements RemoteRecords {
       return emptyRead(wanted, ErrorCode.OFFSET_OUT_OF_RANGE)
     const { segments } = this.#source
     // Compaction before the topic was tiered leaves gaps, which the loop skips.
-    for (let offset = wanted; ; ) {
+    for (let offset = wanted; ;) {
       if (offset >= log.localLogStartOffset) return emptyRead(offset)
       const span = segments && this.#source.checks.bestSpan(segments, offset)
       if (span === undefined) return mayLoad ? this.#findSpan(offset) : undefined
@@ -247,7 +247,7 @@ export class RemoteReader implements RemoteRecords {
     const access = { mayLoad, isNarrow: this.#source.checks.isDoubted(segment) }
     const layout = chunks.layout(segment, access)
     if (layout === undefined || layout instanceof Promise) return layout && this.#watch(span, layout)
-    for (let unit = unitAt(layout, this.#source.checks.lookupOffset(segment, startOffset)); ; ) {
+    for (let unit = unitAt(layout, this.#source.checks.lookupOffset(segment, startOffset)); ;) {
       const extent = chunks.extent(segment, layout, unit, access)
       const chunk = chunks.chunk(segment, layout, extent, access)
       if (chunk === undefined || chunk instanceof Promise)
@@ -324,7 +324,7 @@ export class RemoteReader implements RemoteRecords {
       if (this.#source.checks.isDoubted(segment)) return
       const layout = chunks.layout(segment, AHEAD)
       if (layout === undefined || layout instanceof Promise) return
-      for (let unit = unitAt(layout, startOffset); unit < layout.offsets.length; ) {
+      for (let unit = unitAt(layout, startOffset); unit < layout.offsets.length;) {
         const extent = chunks.extent(segment, layout, unit, AHEAD)
         if (!chunks.readAhead(segment, layout, extent) || left-- === 0) return
         unit = extent.end
@@ -336,7 +336,7 @@ export class RemoteReader implements RemoteRecords {
   async abortedTransactions(from: number, to: number): Promise<AbortedTxn[]> {
     const log = this.#log
     const found: AbortedTxn[] = []
-    for (let offset = from; ; ) {
+    for (let offset = from; ;) {
       offset = Math.max(offset, log.logStartOffset)
       if (offset >= log.localLogStartOffset) {
         const local = await log.abortedTransactions(offset, to)
@@ -365,7 +365,7 @@ export class RemoteReader implements RemoteRecords {
     const segments = this.#source.segments ?? (await this.#source.refresh())
     const beginsBelow = Math.min(offset, to)
     const found: AbortedTxn[] = []
-    for (let span = this.#source.checks.bestSpan(segments, offset); span !== undefined; ) {
+    for (let span = this.#source.checks.bestSpan(segments, offset); span !== undefined;) {
       for (const txn of await this.#abortedInSpan(span)) {
         if (txn.firstOffset < beginsBelow && txn.lastOffset >= span.startOffset) found.push(txn)
       }
@@ -411,7 +411,7 @@ export class RemoteReader implements RemoteRecords {
   async #searchTimestamp(timestamp: number): Promise<TimestampAndOffset | undefined> {
     const log = this.#log
     // Local segments may be deleted during the search, which then goes on in their copies.
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       offset = Math.max(offset, log.logStartOffset)
       if (offset >= log.localLogStartOffset) {
         const local = await log.offsetForTimestamp(timestamp)
@@ -448,7 +448,7 @@ export class RemoteReader implements RemoteRecords {
   /** In each batch, the records below the yielded `offset` are deleted or were not requested. */
   async *#batches(from: number, endOffset: number): AsyncGenerator<{ batch: RecordBatch; offset: number }> {
     const log = this.#log
-    for (let offset = from; offset < endOffset; ) {
+    for (let offset = from; offset < endOffset;) {
       offset = Math.max(offset, log.logStartOffset)
       const read = await this.read(offset, { maxBytes: SEARCH_BYTES, minOneBatch: true })
       if (offset < log.logStartOffset) continue

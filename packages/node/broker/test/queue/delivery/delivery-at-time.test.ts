@@ -47,7 +47,7 @@ const batchWith = (records: readonly RecordInput[], options: BatchOptions = {}) 
 /** The records that a consumer sees from the start of the topic. It skips control batches, as clients do. */
 async function consume(client: RawClient, topic: string, options: Input<FetchRequest> = {}): Promise<KafkaRecord[]> {
   const found: KafkaRecord[] = []
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const { errorCode, records } = await fetchOne(client, topic, offset, options)
     assert.equal(errorCode, 0)
     const batches = iterateBatches(records ?? Buffer.alloc(0))

@@ -34,7 +34,7 @@ async function serve(replica: Replica): Promise<{ offsets: number[]; aborted: st
   const tiered = replica.start('follower')
   const remote = replica.log.remote ?? assert.fail()
   const offsets: number[] = []
-  for (let offset = 0; offset < replica.log.localLogStartOffset; ) {
+  for (let offset = 0; offset < replica.log.localLogStartOffset;) {
     const read = await remote.read(offset, { maxBytes: 1, minOneBatch: true })
     offsets.push(...offsetsIn(read))
     offset = read.nextOffset

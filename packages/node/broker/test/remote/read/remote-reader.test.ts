@@ -34,7 +34,7 @@ function openReader(replica: Replica) {
   }
   const readAll = async (): Promise<number[]> => {
     const offsets: number[] = []
-    for (let offset = 0; offset < replica.log.logEndOffset; ) {
+    for (let offset = 0; offset < replica.log.logEndOffset;) {
       const read = await reader.read(offset, ALL)
       assert.ok(read.nextOffset > offset)
       offsets.push(...offsetsIn(read))

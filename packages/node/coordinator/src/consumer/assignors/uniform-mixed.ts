@@ -129,7 +129,7 @@ function* byLoad(
   const levels = members.map((member) => loads[member] * direction)
   const admitted: number[] = []
   let nextLevel = levels.reduce((least, level) => Math.min(least, level))
-  for (let level = nextLevel; ; ) {
+  for (let level = nextLevel; ;) {
     if (level === nextLevel) nextLevel = admitLevel(members, levels, level, admitted)
     let turns = 0
     for (const member of admitted) {

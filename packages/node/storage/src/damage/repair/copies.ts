@@ -34,7 +34,7 @@ export async function* copiedBatches(
   span: OffsetSpan,
   options: CopyOptions
 ): AsyncGenerator<RecordBatch> {
-  for (let { startOffset } = span; Math.max(startOffset, log.logStartOffset) < span.endOffset; ) {
+  for (let { startOffset } = span; Math.max(startOffset, log.logStartOffset) < span.endOffset;) {
     const rest = { startOffset, endOffset: span.endOffset }
     let batches: RecordBatch[] = []
     for (const read of options.copies) {

@@ -60,7 +60,7 @@ export class Layout {
 
   /** Moves the values of the block into the columns. */
   split(block: Bytes): void {
-    for (let at = 0; at < block.length; ) at = splitFields(this.#nodes, block, at, 0)
+    for (let at = 0; at < block.length;) at = splitFields(this.#nodes, block, at, 0)
     block.length = 0
   }
 

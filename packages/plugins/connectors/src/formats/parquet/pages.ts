@@ -191,7 +191,7 @@ function writeRuns(to: Bytes, values: Uint8Array | Int32Array, { width, runBitsM
     packBits(to, values.subarray(written, end), width)
   }
 
-  for (let start = 0; start < values.length; ) {
+  for (let start = 0; start < values.length;) {
     let end = start + 1
     while (end < values.length && values[end] === values[start]) end++
 

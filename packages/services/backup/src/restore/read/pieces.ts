@@ -49,7 +49,7 @@ export async function scanPieces(
   const intact: SavedLog[] = []
 
   for (const piece of pieces) {
-    for (let offset = piece.startOffset; offset < piece.endOffset; ) {
+    for (let offset = piece.startOffset; offset < piece.endOffset;) {
       const rest = { ...piece, startOffset: offset }
       const lastEndOffset = intact.at(-1)?.endOffset ?? offset
       if (lastEndOffset < offset) visitor.interrupt?.(lastEndOffset)

@@ -41,7 +41,7 @@ export async function readLiveRegistry({ admin, cluster }: Job): Promise<Registr
   const [end] = (await admin.listOffsets([{ ...PARTITION, spec: 'latest' }])).values()
   const options = { buffers: new BufferPool(0), onBorrowed: () => {} }
   const chunks: RecordBatch[][] = []
-  for (let { offset } = start; offset < end.offset; ) {
+  for (let { offset } = start; offset < end.offset;) {
     const batches = await fetchBatches(cluster, log, offset, options)
     for (const batch of batches) selection.add(batch)
     chunks.push(batches)

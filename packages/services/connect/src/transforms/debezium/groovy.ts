@@ -134,7 +134,7 @@ class Parser {
     }
     let expression = this.#primary()
     // After `?.`, a null short-circuits the rest of the chain.
-    for (let isSafe = false; this.#tokens[0] === '.' || this.#tokens[0] === '?.'; ) {
+    for (let isSafe = false; this.#tokens[0] === '.' || this.#tokens[0] === '?.';) {
       isSafe = this.#tokens.shift() === '?.' || isSafe
       expression = this.#member(expression, isSafe)
     }

@@ -169,7 +169,7 @@ class GeneralAssignment {
 
   #reassign(partitions: readonly TopicPartition[]): boolean {
     let hasMoved = false
-    for (let isModified = true; isModified; ) {
+    for (let isModified = true; isModified;) {
       isModified = false
       for (const each of partitions) {
         this.#wasBalanced ??= this.#isBalanced()
