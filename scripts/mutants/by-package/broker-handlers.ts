@@ -203,7 +203,7 @@ export const brokerHandlersMutants: readonly Mutant[] = [
     name: 'queue limits: a reader may pause a queue',
     breaks: 'only a worker may request a pause',
     file: 'packages/node/broker/src/handlers/44-incremental-alter-configs.ts',
-    edits: [[' && gate.shows(WRITE, TOPIC, resourceName)', '']],
+    edits: [['READ, TOPIC, resourceName) && gate.shows(WRITE, TOPIC, resourceName)', 'READ, TOPIC, resourceName)']],
     killedBy: {
       file: 'packages/libraries/queue/test/limits/worker-pause.sim.ts',
       title: 'only a worker may request a pause'

@@ -15,7 +15,7 @@ export const clientMutants: readonly Mutant[] = [
   {
     name: 'apply: longs are compared as doubles',
     breaks: 'AP1',
-    file: 'packages/libraries/client/src/admin/differences.ts',
+    file: 'packages/foundation/protocol/src/declarations/plan.ts',
     edits: [['String(BigInt(plain))', 'String(Number(plain))']],
     killedBy: { file: 'test/apply/rules.sim.ts', title: 'numbers keep their digits, and a wrong name gets its line' },
     simulation: 'test/apply/model/model.sim.ts'
@@ -41,13 +41,13 @@ export const clientMutants: readonly Mutant[] = [
     }
   },
   {
-    name: 'sends: an inherited retention is accepted',
-    breaks: 'ifNotExists rejects a topic that deletes more than declared',
-    file: 'packages/libraries/client/src/admin/declared-retention.ts',
-    edits: [['limitOf(name) < toLimit(value)', 'false']],
+    name: 'declarations: a send leaves an existing topic as it is',
+    breaks: 'a topic has the settings that its writers declare',
+    file: 'packages/libraries/client/src/producer/topic-loader.ts',
+    edits: [['declaration === undefined || partitionCount === 0', 'true']],
     killedBy: {
       file: 'packages/libraries/client/test/producer/topic-settings.slow.test.ts',
-      title: 'ifNotExists rejects a topic whose inherited retention'
+      title: 'a producer applies a declaration to a topic that it already knows'
     }
   },
   {

@@ -99,7 +99,7 @@ const deadLetters: Program = {
   grants: [
     { role: 'dead-letter-consumer', names: { topic: ['posts'], group: ['search'], deadLetterTopic: ['failed'] } }
   ],
-  topics: { posts: ONE, failed: ONE },
+  topics: { posts: ONE, failed: { ...ONE, config: { 'retention.ms': 1_209_600_000 } } },
   ownTopics: { 'posts.retry.1': ONE, 'posts.replay': ONE },
   unreported: {
     'DESCRIBE_CONFIGS TOPIC posts.retry.': 'the check of retention is skipped',

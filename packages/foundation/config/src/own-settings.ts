@@ -40,7 +40,7 @@ const ofBrokers = {
   },
   'odradek.apply.fewer.replicas.enable': flag(
     false,
-    'At startup, caps the replication factor of a declared topic at the number of nodes, so that production files work on a smaller cluster. Otherwise the topic waits for enough brokers.'
+    'Caps the replication factor of a topic that a startup file or a program declares at the number of nodes, so that production declarations work on a smaller cluster. It is true on a development node.'
   ),
   'odradek.apply.files': list(
     'Files and directories that declare topics, users and schemas, as for odradek apply. At startup, the node creates missing resources and reports other differences.'

@@ -211,7 +211,15 @@ export const ExtensionTag = {
    * Writer: a producer asks, and the leader responds. Reader: the leader and the producer.
    * Without it: a queue reads the leader's setting and clock before each batch with delayed jobs.
    */
-  DELAY_CONDITION: 20_370
+  DELAY_CONDITION: 20_370,
+  /**
+   * A topic of a CreateTopics request, or a resource without operations of an IncrementalAlterConfigs request: the
+   * settings that a program declares (JSON). In the latter's response: what has been applied. ApiVersions response to
+   * Odradek's client, empty: the broker knows this field.
+   * Writer: a client asks, and the controller responds. Reader: the controller and the client.
+   * Without it: no declaration is recorded, so the client changes only the settings that the topic inherits.
+   */
+  DECLARATION: 20_390
 } as const
 
 export type ExtensionTag = (typeof ExtensionTag)[keyof typeof ExtensionTag]

@@ -14,16 +14,23 @@ export class BrokerApiVersions {
   /** -1 when the broker has no finalized features. */
   readonly finalizedFeaturesEpoch: number
   readonly #address: string
+  readonly #tags: readonly number[]
   readonly #best = new Map<number, number>()
 
   constructor(address: string, response: ApiVersionsResponse) {
     this.#address = address
+    this.#tags = response.unknownTaggedFields?.map(({ tag }) => tag) ?? []
     this.ranges = new Map(
       response.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, { min: minVersion, max: maxVersion }])
     )
     this.supportedFeatures = response.supportedFeatures
     this.finalizedFeatures = response.finalizedFeatures
     this.finalizedFeaturesEpoch = response.finalizedFeaturesEpoch
+  }
+
+  /** True if the broker has announced that it knows this tagged field. */
+  hasExtension(tag: number): boolean {
+    return this.#tags.includes(tag)
   }
 
   supports(apiKey: number): boolean {

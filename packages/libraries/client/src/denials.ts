@@ -91,6 +91,17 @@ export function nameWritePermission(error: KafkaError, topic: string): KafkaErro
   return namePermission(error, { topic: ['Write', topic], 'transactional id': ['Write'] }, resourceType)
 }
 
+/** The error for a writer whose topic is missing. Without a `cause`, the broker has denied its auto-creation. */
+export function missingTopicError(topic: string, cause?: KafkaError): KafkaError {
+  const errorCode = cause?.errorCode ?? ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  if (errorCode !== ErrorCode.TOPIC_AUTHORIZATION_FAILED) {
+    const message = `Topic ${topic} is missing, and cannot be created with the config of its topic(): ${cause?.message}`
+    return new KafkaError(errorCode, { message, cause })
+  }
+  const message = `Topic ${topic} is missing, and this user may not create it. Create the topic, or grant the user the permission Create on it`
+  return withReason(new KafkaError(errorCode, { message, cause }), { topic: ['Create', topic] })
+}
+
 /** For a member of the group, or the producer with the transactional id, whose coordinator has denied it. */
 export function nameCoordinatorPermission(error: KafkaError, key: string): KafkaError {
   return namePermission(error, { group: ['Read', key], 'transactional id': ['Write', key] })

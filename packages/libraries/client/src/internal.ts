@@ -15,7 +15,6 @@ export {
   findDelayObstacle,
   incrementalAlterConfigs
 } from './admin/configs.ts'
-export { ACCEPT_EXISTING } from './admin/declared-retention.ts'
 export { findDifferences, findLackingAcls, ownSettings, toPresent } from './admin/differences.ts'
 export { drive, leaderRetries, toLeaders } from './admin/driver.ts'
 export { alterConfigOps, configResourceTypes } from './admin/names.ts'
@@ -25,7 +24,7 @@ export { awaitConfigPropagation } from './admin/propagation.ts'
 export { quotaEntityKey } from './admin/quotas.ts'
 export { replicaKey } from './admin/replicas.ts'
 export { listShareGroupOffsets } from './admin/share-groups.ts'
-export { createTopics, describeTopics } from './admin/topics.ts'
+export { describeTopics } from './admin/topics.ts'
 export { type NamesOf, requireNames, withTimeouts } from './call-checks.ts'
 export { WATCH_RESET } from './consumer/fetch/reset-warnings.ts'
 export { type FirstSeen, parseStartNote, START_OFFSETS } from './consumer/fetch/start-offsets.ts'
@@ -52,6 +51,16 @@ export {
   watchRemovals
 } from './consumer/resume/inspection.ts'
 export { RebuildHistory } from './consumer/resume/rebuild-history.ts'
+export { Declarations } from './declarations/declarations.ts'
+export {
+  ACCEPT_EXISTING,
+  DECLARE,
+  deadLetterTopic,
+  ensureTopics,
+  rawTopic,
+  TRAITS
+} from './declarations/ensure-topics.ts'
+export { missingTopicError } from './denials.ts'
 export {
   closedError,
   errorForCode,

@@ -1,10 +1,11 @@
 // The lease, and every statement that needs it. Each script first locks the relay's row, and changes nothing unless the
 // epoch is still its own. Clocks only decide when another relay may take over.
+
 import { type Database, literal, lockedTransaction, randomId, runScript, transaction } from './database.ts'
 import { type Floor, moveFloor, NO_FLOOR, searchStart } from './floor.ts'
 import type { History } from './history.ts'
 import { decodeBytes, type Encoded, KEY_AND_VALUE, SCAN_MS, scanPauseMs } from './scans.ts'
-import { SCHEMA_VERSION, schemaError } from './schema.ts'
+import { SCHEMA_VERSION, schemaError, TOPIC_CONFIG_HEADER } from './schema.ts'
 
 export interface Row {
   readonly positionText: string
@@ -36,7 +37,10 @@ export interface Refusal {
   readonly message: string
 }
 
-export interface BlockedTopic extends Refusal, Pick<Row, 'topic' | 'queue'> {}
+export interface BlockedTopic extends Refusal, Pick<Row, 'topic' | 'queue'> {
+  /** The stored headers of a row that has the config of its `topic()`, if there is one. */
+  readonly headers: string | null
+}
 
 /** The code of rows whose topic is missing or denied. The relay retries them by itself. */
 export const TOPIC_UNAVAILABLE = 'TOPIC_UNAVAILABLE'
@@ -131,7 +135,8 @@ export class Lease {
       lockedTransaction(
         `DELETE FROM odradek_outbox WHERE NOT is_parked AND batch::text = ${literal(batchId ?? '')} AND ${this.#isMine}`,
         `SELECT ${this.#isMine} AS result, EXISTS (SELECT FROM odradek_outbox WHERE is_parked) AS "hasParked"`,
-        `SELECT 1 AS result, topic, min(queue) AS queue, error_code AS code, min(error) AS message FROM odradek_outbox
+        `SELECT 1 AS result, topic, min(queue) AS queue, error_code AS code, min(error) AS message,
+           min(headers) FILTER (WHERE starts_with(headers, '[["${TOPIC_CONFIG_HEADER}",')) AS headers FROM odradek_outbox
          WHERE is_parked AND error_code = '${TOPIC_UNAVAILABLE}' GROUP BY topic, error_code`
       )
     )

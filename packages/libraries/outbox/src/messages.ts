@@ -8,6 +8,7 @@ import {
   type ProducerOptions,
   type ProducerRecord,
   type RecordMetadata,
+  type TopicCreation,
   type TopicLike,
   topic
 } from '@odradek/client'
@@ -35,7 +36,7 @@ import type { World } from '@odradek/world'
 import { type Transaction, toQuery } from './adapters.ts'
 import { type Database, randomId } from './database.ts'
 import { Inserter, type NewRow } from './inserts.ts'
-import { MESSAGE_ID_HEADER } from './schema.ts'
+import { MESSAGE_ID_HEADER, TOPIC_CONFIG_HEADER } from './schema.ts'
 
 export type OutboxJobOptions = Pick<JobOptions, 'key' | 'headers' | 'delayMs' | 'at' | 'priority' | 'group'>
 
@@ -156,11 +157,15 @@ export class MessageWriter {
   #prepare(to: AnyTopic, given: AnyRecord, job?: JobColumns): Message {
     const id = randomId(this.#world)
     // A forwarded record has the id of the message that it came from.
-    const own = toHeaders(given.headers)?.filter(({ key }) => key !== MESSAGE_ID_HEADER) ?? []
+    const own =
+      toHeaders(given.headers)?.filter(({ key }) => key !== MESSAGE_ID_HEADER && key !== TOPIC_CONFIG_HEADER) ?? []
     const record = this.#preparer.prepare(to, { ...given, headers: [...own, { key: MESSAGE_ID_HEADER, value: id }] })
     const { name } = topic(record.topic)
-    const { partition, timestamp, whenFinal } = record
-    const headers = JSON.stringify(own.map(({ key, value }) => [key, toBuffer(value)?.toString('base64') ?? null]))
+    const { partition, timestamp, whenFinal, topicConfig = {} } = record
+    const declared = Object.keys(topicConfig).length === 0 ? [] : [encodeTopicConfig(topicConfig)]
+    const headers = JSON.stringify(
+      [...declared, ...own].map(({ key, value }) => [key, toBuffer(value)?.toString('base64') ?? null])
+    )
     // The caller may reuse its buffers while the statement waits.
     const [key, value] = [record.key, record.value]
       .map((part) => copyBytes(part))
@@ -202,7 +207,24 @@ function toBuffer(bytes: Bytes): Buffer | null {
   return bytes === null ? null : Buffer.from(bytes)
 }
 
+function encodeTopicConfig(config: TopicCreation): { key: string; value: string } {
+  const toPlain = (_: string, value: unknown) =>
+    typeof value === 'bigint' ? String(value) : value instanceof Map ? Object.fromEntries(value) : value
+  return { key: TOPIC_CONFIG_HEADER, value: JSON.stringify(config, toPlain) }
+}
+
+/** Returns the config of the `topic()` with which the message was stored, if that had one. */
+export function decodeTopicConfig(headers: string | null): TopicCreation | undefined {
+  if (!headers?.startsWith(`[["${TOPIC_CONFIG_HEADER}",`)) return undefined
+  return JSON.parse(String(decodeStoredHeaders(headers)[0].value))
+}
+
+/** Returns the headers of the message itself. */
 export function decodeHeaders(text: string): { key: string; value: Buffer | null }[] {
+  return decodeStoredHeaders(text).filter(({ key }) => key !== TOPIC_CONFIG_HEADER)
+}
+
+function decodeStoredHeaders(text: string): { key: string; value: Buffer | null }[] {
   const pairs: [string, string | null][] = JSON.parse(text)
   return pairs.map(([key, value]) => ({ key, value: value === null ? null : Buffer.from(value, 'base64') }))
 }

@@ -13,11 +13,11 @@ import { ErrorCode, OUTBOX_TOPIC, parseJobRefusal } from '@odradek/protocol'
 import type { Kafka, Queue } from '@odradek/queue'
 import { hasErrorCode } from '@odradek/queue/internal'
 import { type Batch, type BlockedTopic, QUEUE_FULL, type Refusal, type Row, TOPIC_UNAVAILABLE } from './lease.ts'
-import { decodeHeaders, decodeOrder, decodeQueue } from './messages.ts'
+import { decodeHeaders, decodeOrder, decodeQueue, decodeTopicConfig } from './messages.ts'
 import { MESSAGE_ID_HEADER } from './schema.ts'
 import type { Rejection } from './screening.ts'
 
-type Target = Pick<Row, 'topic' | 'queue'>
+type Target = Pick<BlockedTopic, 'topic' | 'queue' | 'headers'>
 
 /** A relay that cannot reach the brokers gives up its lease after this time. A missing topic delays the others as long. */
 export const CALL_TIMEOUT_MS = 5000
@@ -113,15 +113,16 @@ export class Publisher {
 
   /** Finds the topics that are missing, or that the user may not write to. */
   async findBlocked(targets: readonly Target[]): Promise<BlockedTopic[]> {
-    const queues = new Map(targets.map((target) => [target.topic, target.queue]))
-    const names = [...queues.keys()]
+    const byTopic = Map.groupBy(targets, (target) => target.topic)
+    const names = [...byTopic.keys()]
     const denied = await listDeniedTopics(this.#admin, 'WRITE', names)
     const { errors } = await this.#admin.describeTopics(names).outcomes()
-    return [...queues].flatMap(([name, queue]) => {
+    return [...byTopic].flatMap(([name, ofTopic]) => {
       const isDenied = denied.includes(name)
       if (!isDenied && !hasErrorCode(errors.get(name), ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) return []
       const message = isDenied ? `The relay needs Write on the topic ${name}` : `The topic ${name} does not exist`
-      return [{ topic: name, queue, code: TOPIC_UNAVAILABLE, message }]
+      const { queue, headers } = findDeclaring(ofTopic)
+      return [{ topic: name, queue, headers, code: TOPIC_UNAVAILABLE, message }]
     })
   }
 
@@ -133,11 +134,12 @@ export class Publisher {
     return placed.filter((row) => Number(row.partition) >= (topics.get(row.topic)?.partitions.length ?? Infinity))
   }
 
-  /** Creates the topic if a write would: always that of a queue, and others if the brokers create topics. */
-  async tryToCreate({ topic: name, queue }: Target): Promise<void> {
+  /** Creates the topic if a write would: always that of a queue or a declaration, and others if the brokers create topics. */
+  async tryToCreate(target: Target): Promise<void> {
+    const { queue } = target
     const creating =
       queue === null
-        ? this.#producer.partitionsFor(name, { timeoutMs: 500 })
+        ? this.#producer.partitionsFor(toTopic(target), { timeoutMs: 500 })
         : this.#queue(queue).addMany([], { timeoutMs: CALL_TIMEOUT_MS })
     await creating.catch(() => {})
   }
@@ -213,7 +215,7 @@ export class Publisher {
   }
 
   #write(transaction: Transaction, rows: readonly Row[]): Promise<unknown> {
-    const [{ topic: name, queue }] = rows
+    const [{ queue }] = rows
     const headers = (row: Row) => [...decodeHeaders(row.headers), { key: MESSAGE_ID_HEADER, value: row.id }]
     const toMs = (text: string | null) => (text === null ? undefined : Number(text))
     if (queue === null) {
@@ -224,7 +226,7 @@ export class Publisher {
         partition: row.partition ?? undefined,
         timestamp: toMs(row.timeMs)
       }))
-      return transaction.sendBatch(topic(name), records)
+      return transaction.sendBatch(toTopic(findDeclaring(rows)), records)
     }
 
     const jobs = rows.map((row) => ({
@@ -252,6 +254,15 @@ export class Publisher {
     this.#queues.clear()
     await Promise.all(queues.map((queue) => queue.close({ timeoutMs: 0 })))
   }
+}
+
+/** Returns the last of a topic's rows that has a declaration, or else the last one. */
+function findDeclaring(targets: readonly Target[]): Target {
+  return targets.findLast(({ headers }) => decodeTopicConfig(headers) !== undefined) ?? targets[targets.length - 1]
+}
+
+function toTopic({ topic: name, headers }: Target) {
+  return topic(name, { config: decodeTopicConfig(headers) })
 }
 
 function isNoSmaller(row: Row, other: Row): boolean {

@@ -3,6 +3,12 @@ import { OdradekError } from '@odradek/base'
 
 export { MESSAGE_ID_HEADER } from '@odradek/client/internal'
 
+/**
+ * The first stored header of a message has the config of its `topic()`, because the relay may run in a process that lacks
+ * it. The relay does not send this header. A column would need a migration by the owner of the tables.
+ */
+export const TOPIC_CONFIG_HEADER = 'odradek.topic.config'
+
 /** Instances of 0.11 require this version, so a step must not change it. */
 export const SCHEMA_VERSION = 1
 export const CHANNEL = 'odradek_outbox'

@@ -18,8 +18,7 @@ export interface QueueOptions<V = unknown, In = V> {
   /** The serde for job values. Default: `json()`. */
   readonly value?: Serde<V, In>
   /**
-   * The partition count of a new queue. Any number of workers can share one partition. Default: the broker's
-   * `num.partitions`.
+   * The partition count of a new queue. Any number of workers can share one partition. Default 1.
    */
   readonly partitions?: number
   /** The replication factor of a new queue. Default: the broker's `default.replication.factor`. */
@@ -30,8 +29,8 @@ export interface QueueOptions<V = unknown, In = V> {
    */
   readonly failedRetentionMs?: number
   /**
-   * The queue's limits, as for `setLimits()`. `work()` sets those that the queue never had, and `setUp()` and
-   * `odradek apply` set all. Default: the queue's current limits.
+   * The queue's limits, as for `setLimits()`. `work()` applies them unless an operator has changed them, and
+   * `setUp()` and `odradek apply` always do. Default: the queue's current limits.
    */
   readonly limits?: LimitChanges
   /** Producer interceptors for the jobs that `add` and `addMany` send, such as `traceSends()`. */

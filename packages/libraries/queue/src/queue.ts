@@ -270,7 +270,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
 
   /**
    * Creates the queue's topics and share group, or corrects their settings. `add` and `work` also do this if they have
-   * the required permissions. Only this call replaces a stored limit with that of the option `limits`.
+   * the required permissions. Only this call replaces an operator's limit with that of the option `limits`.
    */
   async setUp(options: CallOptions = {}): Promise<void> {
     await this.#within('setUp()', options, async (signal) => {
@@ -521,7 +521,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
         await changeLimits(this.#context, changes, signal)
       } catch (error) {
         if (what !== 'setLimits()' || !hasErrorCode(error, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) throw error
-        await unlessAborted(this.#setup.setUp(changes), signal)
+        await unlessAborted(this.#setup.setUp(), signal)
         await changeLimits(this.#context, changes, signal)
       }
     })

@@ -6,6 +6,9 @@ import { isRestoreMark } from '@odradek/protocol'
 /** The settings of the jobs topic, which are also the defaults of the failed-jobs topic. */
 export const KEEP_RECORDS = { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '-1' }
 
+/** The key of an option of `queue()`. If it is true, the limits of a new queue are an operator's, and no declaration. */
+export const IS_OPERATOR = Symbol.for('odradek.isOperator')
+
 /** The settings of the share group. */
 export const READ_ALL_JOBS = { 'share.auto.offset.reset': 'earliest', 'share.isolation.level': 'read_committed' }
 

@@ -3,32 +3,36 @@
 import { setAsideTopic } from '@odradek/base'
 import { type ConfigEntry, type ConfigResource, KafkaError } from '@odradek/client'
 import {
+  ACCEPT_EXISTING,
   awaitConfigPropagation,
-  createTopics,
   DELAY_SETTING,
+  Declarations,
   type DelayCondition,
   describeConfigs,
   describeTopics,
+  ensureTopics,
   findDifferences,
   illegalState,
   incrementalAlterConfigs,
   ownSettings,
-  readPermissions
+  readPermissions,
+  TRAITS
 } from '@odradek/client/internal'
 import { DELAY_CLOCK_TOLERANCE_MS, ErrorCode, isRestoreMark, REMOVED_LIMIT, resultsTopic } from '@odradek/protocol'
+import { onAbort } from '@odradek/world'
 import { type ClockReading, describeWithClock, readClockOriginMs, readLeaderDelays } from './broker-clock.ts'
 import { explainDenial, hasErrorCode, permissionError, type QueueContext, REQUEST_BYTES_MAX, warn } from './context.ts'
 import { requireJobIds, requireJobOrder } from './id-support.ts'
-import { changeLimits } from './limits/calls.ts'
-import { type SettingChanges, setsLimit, toLimitSettings } from './limits/options.ts'
+import { type SettingChanges, toLimitSettings } from './limits/options.ts'
 import type { QueueOptions } from './options.ts'
-import { failedTopicSettings, KEEP_RECORDS, READ_ALL_JOBS, resultsTopicSettings } from './settings.ts'
+import { failedTopicSettings, IS_OPERATOR, KEEP_RECORDS, READ_ALL_JOBS, resultsTopicSettings } from './settings.ts'
 
 type Settings = Readonly<Record<string, string>>
 type Entries = ReadonlyMap<string, ConfigEntry>
 type JobKind = 'immediate' | 'delayed' | 'identified' | 'ordered' | 'retried' | 'failed' | 'submitted'
 type Shape = Pick<QueueOptions, 'partitions' | 'replicationFactor' | 'failedRetentionMs' | 'limits'> & {
   readonly results?: { readonly retentionMs?: number }
+  readonly [IS_OPERATOR]?: boolean
 }
 
 /** The brokers' clock is only read for delayed jobs and those with ids. */
@@ -90,6 +94,7 @@ export class Setup {
   readonly #checks = new Map<JobKind, { readonly done: Promise<Check>; readonly untilMs: number }>()
   #confirmed: { readonly topicId: string | undefined; readonly done: Promise<void> } | undefined
   #ownTopicId: string | undefined
+  #hasOtherLimits = false
   #hasComparedShape = false
   #hasCheckedGroup = false
   #hasSetRetention = false
@@ -255,7 +260,7 @@ export class Setup {
       readPermissions(cluster, needs).catch(() => undefined),
       this.prepareAll()
     ])
-    await this.#setMissingLimits(entries)
+    this.#hasOtherLimits = Object.keys(this.#findLimitChanges(entries)).length > 0
 
     const hasExisted = early?.described.has(layout.topic) && early.described.has(layout.failedTopic)
     const { denied } = early !== undefined && hasExisted ? early : await readPermissions(cluster, needs)
@@ -268,24 +273,17 @@ export class Setup {
     )
   }
 
-  /** A worker sets only the limits that the queue never had, so that its restart does not undo an operator's change. */
-  async #setMissingLimits(entries: Entries): Promise<void> {
-    const { cluster, layout } = this.#context
-    const missing: Record<string, string | null> = {}
-    for (const [name, value] of Object.entries(this.#findLimitChanges(entries))) {
-      const stored = entries.get(name)?.value
-      if (stored == null) {
-        missing[name] = value
-      } else {
-        const fact = `The queue ${layout.name} has ${name}=${stored}, not ${value ?? REMOVED_LIMIT}`
-        warn(this.#context, `${fact}. To replace it with the option limits, call setUp() or run odradek apply`)
-      }
-    }
-    if (Object.keys(missing).length === 0) return
-
-    const permission = `AlterConfigs on ${describe(this.#jobs)} to set its declared limits, or a call of setUp() by a user who has it`
-    const setting = cluster.within('work()', {}, (signal) => changeLimits(this.#context, missing, signal))
-    await explainDenial(this.#context, permission, setting)
+  /**
+   * Applies the option `limits` for a worker, and keeps it in force until the signal aborts. A queue that already has
+   * these limits does not wait for the controller.
+   */
+  declareLimits(signal: AbortSignal): Promise<void> {
+    const { name } = this.#jobs
+    const declarations = new Declarations(this.#context.cluster, () => 'call setUp() or run odradek apply')
+    const options = { signal, timeoutMs: this.#hasOtherLimits ? undefined : 0 }
+    const declaring = declarations.declare(name, { settings: this.#limits }, options)
+    onAbort(signal, () => declarations.withdraw(name))
+    return declaring
   }
 
   #findLimitChanges(entries: Entries): SettingChanges {
@@ -297,10 +295,10 @@ export class Setup {
 
   /**
    * Also enables delays on an existing topic if that is allowed, because those who add jobs may lack the permission.
-   * Resolves to the declared limits that the queue does not have. `nextLimits` are those that the caller will set.
+   * Resolves to the declared limits that the queue does not have.
    */
-  async setUp(nextLimits?: SettingChanges): Promise<SettingChanges> {
-    const entries = await this.prepareAll(nextLimits)
+  async setUp(): Promise<SettingChanges> {
+    const entries = await this.prepareAll()
     const limitChanges = this.#findLimitChanges(entries)
     if (entries.get(DELAY_SETTING)?.source !== 'DEFAULT_CONFIG') return limitChanges
 
@@ -311,7 +309,7 @@ export class Setup {
   }
 
   /** Resolves to the settings of the jobs' topic. */
-  async prepareAll(nextLimits: SettingChanges = {}): Promise<Entries> {
+  async prepareAll(): Promise<Entries> {
     const group = this.#group
     const failed = this.#failed
     const [jobsBefore, groupBefore, failedBefore] = await Promise.all(
@@ -329,13 +327,13 @@ export class Setup {
     const isRetentionSet = this.#hasSetRetention && failedBefore?.get('retention.ms')?.source === 'DYNAMIC_TOPIC_CONFIG'
     const retentionMs = isRetentionSet ? undefined : this.#shape.failedRetentionMs
     const ofNew = { required: failedTopicSettings(undefined, retentionMs), preferred: anySize }
-    const failedEntries = failedBefore ?? (await this.#create(failed, ofNew, 1))
+    const failedEntries = failedBefore ?? (await this.#create(failed, ofNew))
     const required = failedTopicSettings(failedEntries, retentionMs)
     await this.#correct(failed, failedEntries, { required, preferred: anySize, isRequested: retentionMs !== undefined })
     this.#hasSetRetention = true
 
     const ofJobs = { required: KEEP_RECORDS, preferred: DELAYS }
-    let jobsEntries = jobsBefore ?? (await this.#createJobsTopic(ofJobs, nextLimits))
+    let jobsEntries = jobsBefore ?? (await this.#create(this.#jobs, ofJobs))
     if (!isEmpty(findDifferences(ofJobs.required, jobsEntries))) {
       await this.#correct(this.#jobs, jobsEntries, ofJobs)
       // The correction may also have enabled delays, which the caller would otherwise set and report again.
@@ -359,7 +357,7 @@ export class Setup {
     const topic: ConfigResource = { type: 'TOPIC', name: resultsTopic(this.#context.layout.name) }
     const { retentionMs } = this.#shape.results ?? {}
     const ofNew = { required: resultsTopicSettings({ isNew: true, retentionMs }), preferred: {} }
-    const entries = (await this.#read(topic)) ?? (await this.#create(topic, ofNew, 1))
+    const entries = (await this.#read(topic)) ?? (await this.#create(topic, ofNew))
 
     const required = resultsTopicSettings({ isNew: false, retentionMs: setsRetention ? retentionMs : undefined })
     await this.#correct(topic, entries, { required, preferred: {}, isRequested: true })
@@ -381,24 +379,18 @@ export class Setup {
     )
   }
 
-  /** The topic has its limits from the start, so that no job runs without them. */
-  #createJobsTopic(wanted: Wanted, nextLimits: SettingChanges): Promise<Entries> {
-    const required = { ...wanted.required }
-    for (const [name, value] of Object.entries(this.#limits)) {
-      if (value !== null) required[name] = value
-    }
-    const isLimited = setsLimit(this.#limits) || setsLimit(nextLimits)
-    const partitions = this.#shape.partitions ?? (isLimited ? 1 : undefined)
-    return this.#create(this.#jobs, { ...wanted, required }, partitions)
-  }
-
   /** Resolves to the topic's settings, which differ from the wanted ones if another client has created it first. */
-  async #create(topic: ConfigResource, wanted: Wanted, numPartitions: number | undefined): Promise<Entries> {
+  async #create(topic: ConfigResource, { required, preferred }: Wanted): Promise<Entries> {
     const { name } = topic
-    const { replicationFactor } = this.#shape
-    const creating = withFallback({ ...wanted, required: { ...SMALL_SEGMENTS, ...wanted.required } }, (configs) =>
-      createTopics(this.#context.cluster, [{ name, numPartitions, replicationFactor, configs }], { ifNotExists: true })
-    )
+    const { partitions = 1, replicationFactor } = this.#shape
+    // The jobs topic has its limits from the start, so that no job runs without them. Any later limit needs one partition.
+    const [numPartitions, declared] = topic === this.#jobs ? [partitions, this.#limits] : [1, {}]
+    const traits = {
+      optionalConfigs: { ...SMALL_SEGMENTS, ...preferred },
+      declared: this.#shape[IS_OPERATOR] ? {} : declared
+    }
+    const wanted = { name, numPartitions, replicationFactor, configs: { ...required, ...declared }, [TRAITS]: traits }
+    const creating = ensureTopics(this.#context.cluster, [wanted], ACCEPT_EXISTING)
     await explainDenial(
       this.#context,
       `Create on the topic ${name}, or a call of setUp() by a user who has it`,

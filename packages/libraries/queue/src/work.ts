@@ -60,6 +60,8 @@ export async function runWorker<V>(
   host.workers.add(consumer)
   try {
     await awaitSetup(context, host.setup, controller.signal)
+    await host.setup.declareLimits(controller.signal)
+    controller.signal.throwIfAborted()
     void runMaintenance(context, host.setup, firstJob.promise, controller.signal)
     await consumer.run(host.topic, shareHandler, runOptions).catch(async (error) => {
       // Repeat the startup check, which reports the permission that was revoked.

@@ -64,10 +64,15 @@ scenario('a user who may not write to any topic learns which permission add need
   await assert.rejects(kafka.queue('mail').cancel('b'), denial)
 })
 
-scenario('a worker that may not set its declared limits rejects', async ({ kafka, limit, sleep }) => {
-  await limit('TOPIC', 'mail.jobs', 'READ', 'WRITE', 'DELETE', 'DESCRIBE_CONFIGS')
-  const working = kafka.queue('mail', { limits: { concurrency: 1 } }).work(() => {})
-  await assert.rejects(Promise.race([working, sleep(8000)]), /AlterConfigs on the topic mail.jobs to set its declared/)
+scenario('a worker that may not set its declared limits warns once, and works', async (scene) => {
+  await scene.limit('TOPIC', 'mail.jobs', 'READ', 'WRITE', 'DELETE', 'DESCRIBE_CONFIGS')
+  const ran: unknown[] = []
+  const working = scene.kafka.queue('mail', { limits: { concurrency: 1 } }).work(({ value }) => void ran.push(value))
+  await Promise.race([working, scene.sleep(700_000)])
+
+  assert.deepEqual(ran, ['a'])
+  assert.equal(scene.warnings.length, 1)
+  assert.match(scene.warnings[0], /odradek.queue.concurrency=1: .*AlterConfigs.* call setUp/)
 })
 
 scenario('setUp accepts an existing topic whose settings it may not change', async ({ kafka, limit }) => {

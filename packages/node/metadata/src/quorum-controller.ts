@@ -27,6 +27,7 @@ import {
   isRefused,
   MAX_RECORDS_PER_OPERATION
 } from './controller/controller-state.ts'
+import { Deployments } from './controller/declarations/deployments.ts'
 import { dynamicQuorumRecords } from './controller/dynamic-quorum.ts'
 import { hasOverdueBroker, shouldHandOver } from './controller/failover/unreachable-hosts.ts'
 import { HealingLoop } from './controller/healing/healing-loop.ts'
@@ -84,6 +85,7 @@ export class QuorumController {
   readonly #controllerOptions: ControllerOptions
   readonly #sessions: BrokerSessions
   readonly #recovery = new UncleanRecovery()
+  readonly #deployments = new Deployments()
   readonly #recoveryLog: RecoveryLog
   readonly #tasks: ControllerTasks
   readonly #decisions: DecisionLog
@@ -299,6 +301,7 @@ export class QuorumController {
     const predecessor = quorum.lastLeaderContact
     if (predecessor !== undefined && this.#usesFailoverRules) this.#sessions.backdate(predecessor.id, predecessor.atMs)
     this.#recovery.reset()
+    this.#deployments.reset(world.clock.monotonicMs())
 
     const records = activationRecords({
       isLogEmpty: images.isEmpty,
@@ -334,6 +337,7 @@ export class QuorumController {
       committedImage: images.published,
       sessions: this.#sessions,
       recovery: this.#recovery,
+      deployments: this.#deployments,
       usesFailoverRules: this.#usesFailoverRules,
       kraftVersion: quorum.membership.kraftVersion,
       voters: quorum.membership.voters,

@@ -207,6 +207,7 @@ class Cluster implements SimulatedKafka {
         'share.coordinator.state.topic.replication.factor': String(Math.min(brokers, 3)),
         'share.coordinator.state.topic.min.isr': String(Math.min(brokers, 2)),
         'group.initial.rebalance.delay.ms': '0',
+        'odradek.apply.fewer.replicas.enable': 'true',
         ...given
       })
     })

@@ -19,12 +19,19 @@ export interface StartBrokerOptions extends StartOptions {
   readonly onStarted: (started: Started) => void
 }
 
+/** A voter belongs to a cluster of several machines, which is not for development. */
+const ALL_REPLICAS = { 'odradek.apply.fewer.replicas.enable': 'false' }
+
 export async function startBroker(options: StartBrokerOptions): Promise<number> {
   const { data, port, isEphemeral, overrides, logLevel } = options
   const explicit = new Map([...settingsFromEnvironment(process.env), ...overrides])
   const properties =
     options.config === undefined
-      ? { ...developmentProperties({ port, dataDir: data }), ...growthProperties(explicit) }
+      ? {
+          ...developmentProperties({ port, dataDir: data }),
+          ...growthProperties(explicit),
+          ...(options.isVoter && ALL_REPLICAS)
+        }
       : readProperties(options.config)
 
   const isElsewhere = !overrides.has('log.dirs') && settingsFromEnvironment(process.env).has('log.dirs')

@@ -12,7 +12,7 @@ import {
   type Producer,
   type TopicPartition
 } from '@odradek/client'
-import { readRanges } from '@odradek/client/internal'
+import { ACCEPT_EXISTING, readRanges } from '@odradek/client/internal'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import { ConfigError, flag, list, oneOf, required, type Settings, wholePattern } from '@odradek/connect'
 import { countMachines } from '@odradek/placement'
@@ -202,7 +202,7 @@ export class ClusterPair {
         Math.min(REPLICAS, countMachines((await admin.describeCluster()).nodes))
       )
       const configs = { 'cleanup.policy': 'compact' } as const
-      await admin.createTopics([{ name, numPartitions: partitions, replicationFactor, configs }], { ifNotExists: true })
+      await admin.createTopics([{ name, numPartitions: partitions, replicationFactor, configs }], ACCEPT_EXISTING)
     } finally {
       await admin.close()
     }

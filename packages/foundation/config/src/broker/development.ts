@@ -27,7 +27,8 @@ export function developmentProperties({
     'transaction.state.log.min.isr': '1',
     'share.coordinator.state.topic.replication.factor': '1',
     'share.coordinator.state.topic.min.isr': '1',
-    'group.initial.rebalance.delay.ms': '0'
+    'group.initial.rebalance.delay.ms': '0',
+    'odradek.apply.fewer.replicas.enable': 'true'
   }
 }
 

@@ -1,6 +1,8 @@
 // Kafka's Admin interface. The methods have the same names as in Java, and each group of methods is implemented in one
 // file in this folder. A call for several items returns a KeyedResult: `await` it to get all values or a
 // PartialFailureError, or call its `outcomes()`. The client connects on the first call.
+
+import { DECLARE, declareTopic, ensureTopics } from '../declarations/ensure-topics.ts'
 import { MeasuredClient } from '../metrics/measured-client.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { CallOptions } from '../types.ts'
@@ -8,7 +10,6 @@ import * as acls from './acls.ts'
 import * as backlog from './backlog.ts'
 import * as clusterInfo from './cluster-info.ts'
 import * as configs from './configs.ts'
-import { createDeclaredTopics } from './declared-retention.ts'
 import * as groupLag from './group-lag.ts'
 import * as groupOffsets from './group-offsets.ts'
 import * as groups from './groups.ts'
@@ -50,7 +51,12 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
    * With `ifNotExists`, an existing topic is not an error.
    */
   createTopics(...args: Rest<typeof topics.createTopics>): ReturnType<typeof topics.createTopics> {
-    return createDeclaredTopics(this.#cluster, ...args)
+    return ensureTopics(this.#cluster, ...args)
+  }
+
+  /** @internal */
+  [DECLARE](...args: Rest<typeof declareTopic>): Promise<void> {
+    return declareTopic(this.#cluster, ...args)
   }
 
   /** Deletes topics, by name or by id, with all their records. */

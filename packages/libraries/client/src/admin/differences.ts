@@ -1,5 +1,6 @@
 // Compares a cluster's desired state with its current state. `odradek apply`, restores and queue setup use the
 // differences to plan their changes.
+import { normalizeSetting } from '@odradek/protocol'
 import { type AclBinding, aclKey } from './acls.ts'
 import type { ConfigEntry, ResourceConfig } from './configs.ts'
 
@@ -22,16 +23,9 @@ export function findDifferences<V extends string | number | null>(
   return Object.fromEntries(Object.entries(wanted).filter(differs))
 }
 
-/**
- * Normalizes a value for comparison, as a broker does before it returns one. Brokers before Kafka 2.6 report no type.
- */
-function toComparable(text: string, type: string = 'STRING'): string | number {
-  if (type === 'STRING') return text
-
-  // A long can exceed the precision of a JavaScript number.
-  const plain = text.toLowerCase().replace(/\s/g, '')
-  if (/^[+-]?\d+$/.test(plain)) return String(BigInt(plain))
-  return Number.isNaN(+plain) || !plain ? [...new Set(plain.split(','))].sort().join() : String(+plain)
+/** Brokers before Kafka 2.6 report no type. */
+function toComparable(text: string, type: string = 'STRING'): string {
+  return type === 'STRING' ? text : normalizeSetting(text)
 }
 
 /** The resource's overrides, without inherited settings. */

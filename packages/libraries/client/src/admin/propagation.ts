@@ -5,6 +5,7 @@ import {
   DescribeConfigsRequest,
   DescribeConfigsResponse,
   ErrorCode,
+  isSameSetting,
   MetadataRequest,
   MetadataResponse
 } from '@odradek/protocol'
@@ -76,7 +77,8 @@ export async function awaitConfigPropagation(
         cluster.attempt({ node }, DescribeConfigsRequest, DescribeConfigsResponse, body, { signal: own })
       )
       const configs = results.flatMap((result) => result.configs)
-      if (configs.length > 0 && configs.every((config) => config.value === settings[config.name])) return
+      if (configs.length > 0 && configs.every((config) => isSameSetting(config.value, settings[config.name] ?? null)))
+        return
       await sleep(world, backoffMs(BACKOFF, round, world), signal)
     }
   }

@@ -28,6 +28,9 @@ import { type AclOperationName, authorizedOperations, type ConfigSourceName, con
 import { awaitTopicPropagation } from './propagation.ts'
 import { failWrite, toWriteError } from './writes.ts'
 
+/** The key under which a topic's definition has the tagged fields of its request. */
+export const TAGGED_FIELDS = Symbol()
+
 export interface NewTopic {
   readonly name: string
   /** Default: the broker's num.partitions. */
@@ -49,8 +52,8 @@ export interface TypedTopic extends NamedTopic {
 
 export interface CreateTopicsOptions extends CallOptions {
   /**
-   * Succeeds for a topic that already exists, and leaves it unchanged. Such a topic needs no Create permission. It is
-   * rejected if a default of the brokers makes it delete records that the given `configs` would keep.
+   * Succeeds for a topic that already exists, which needs no Create permission. The given `configs` are then applied
+   * as a declaration: unless an operator has changed them, and never so that the topic keeps fewer records.
    */
   readonly ifNotExists?: boolean
   /** Validates the request without applying it. */
@@ -148,9 +151,6 @@ export function createTopics(
   topics: readonly (NewTopic | TypedTopic | string)[],
   options: CreateTopicsOptions = {}
 ): KeyedResult<CreatedTopic> {
-  const configs = topics.map((topic) => typeof topic !== 'string' && isTyped(topic) && topic.config)
-  rejectUnknownNames('The config of topic()', configs, creationNames)
-
   const wanted = new Map(topics.map(newTopic).map((topic) => [topic.name, topic]))
   const rest = sharedDeadline(cluster, options)
   const finish = async (made: Outcomes<CreatedTopic>): Promise<Outcomes<CreatedTopic>> => {
@@ -191,13 +191,16 @@ async function findExisting(
 
 export function newTopic(topic: NewTopic | TypedTopic | string): NewTopic {
   if (typeof topic === 'string') return { name: topic }
-  if (isTyped(topic)) return { name: topic.name, ...topic.config }
+  if (isTyped(topic)) {
+    rejectUnknownNames('The config of topic()', topic.config, creationNames)
+    return { name: topic.name, ...topic.config }
+  }
   requireNames('A topic of createTopics()', topic, newTopicNames, newTopicHints)
   if (typeof topic.name !== 'string') throw invalidConfig('A topic of createTopics() has no name')
   return topic
 }
 
-function isTyped(topic: NewTopic | TypedTopic): topic is TypedTopic {
+export function isTyped(topic: NewTopic | TypedTopic): topic is TypedTopic {
   return typeof topic === 'object' && topic !== null && 'key' in topic && 'value' in topic && 'config' in topic
 }
 
@@ -259,10 +262,11 @@ function makeTopics(
   )
 }
 
-function creatable(topic: NewTopic) {
+function creatable(topic: NewTopic & { readonly [TAGGED_FIELDS]?: CreateTopicsRequest['unknownTaggedFields'] }) {
   const assignments = ownEntries(topic.replicasAssignments ?? {})
   return {
     name: topic.name,
+    unknownTaggedFields: topic[TAGGED_FIELDS],
     numPartitions: assignments.length > 0 ? -1 : (topic.numPartitions ?? -1),
     replicationFactor: assignments.length > 0 ? -1 : (topic.replicationFactor ?? -1),
     assignments: assignments.map(([partition, brokerIds]) => ({ partitionIndex: Number(partition), brokerIds })),

@@ -6,6 +6,7 @@
 import type { ConsumerSettings } from '@odradek/config'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
+import { keepDeadLetters } from '../declarations/ensure-topics.ts'
 import { nameReadPermission } from '../denials.ts'
 import { publish } from '../diagnostics.ts'
 import { closedError, illegalState, type KafkaError, writeError } from '../errors.ts'
@@ -383,6 +384,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     const listGroupOffsets = (signal: AbortSignal) => listCommitted(cluster, groupId, signal)
 
     const setup = { ...validateRunOptions(options), allowsCreation: this.#mayCreateRetryTopics }
+    keepDeadLetters(cluster, options.deadLetter)
     return withRetryTopics(cluster, groupId, to, setup, (retries) => {
       this.#deserializers.retries = retries
       if (to !== undefined) this.subscribe(to, options.listener)

@@ -7,9 +7,12 @@ import { ErrorCode } from '@odradek/protocol'
 import { KafkaError } from '../errors.ts'
 import type { Producer, ProducerOptions } from '../producer/producer.ts'
 import { forCopies } from '../producer/sharing.ts'
+import type { Topic } from '../topic.ts'
 
 export interface DeadLetter {
   readonly topic: string
+  /** The same topic with its declaration, if it has one. */
+  readonly target?: Topic | undefined
   readonly partition?: number
   readonly key: Buffer | null
   readonly value: Buffer | null
@@ -31,15 +34,15 @@ export function createDeadLetterSender(createProducer: (options: ProducerOptions
   let compressing: Producer | undefined
 
   return {
-    async send({ topic, ...record }) {
+    async send({ topic, target, ...record }) {
       try {
-        await plain.send(topic, record)
+        await plain.send(target ?? topic, record)
       } catch (error) {
         if (!isTooLarge(error)) throw error
 
         // Try it compressed: a topic limits the compressed size, and the original may have fitted only that way.
         compressing ??= forCopies(createProducer({ ...limits, compressionType: 'gzip' }))
-        await compressing.send(topic, record)
+        await compressing.send(target ?? topic, record)
       }
     },
 

@@ -5,8 +5,10 @@ import type { World } from '@odradek/world'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { isRetryTopics, type RetryTopicsRun } from '../consumer/run/retry-topics.ts'
 import type { HandlerFailure, RunOptions } from '../consumer/run/run-options.ts'
+import { deadLetterTopic } from '../declarations/ensure-topics.ts'
 import { KafkaError } from '../errors.ts'
 import { invalidConfig } from '../options.ts'
+import type { Topic } from '../topic.ts'
 import { toTopicName } from '../types.ts'
 import { type DeadLetter, type DeadLetterSender, describeFailure, isTooLarge } from './copies.ts'
 import { errorDetailHeaders } from './error-details.ts'
@@ -73,11 +75,13 @@ export class Failures {
       return { kind: 'endRun' }
     }
 
-    await this.sendDeadLetter(toTopicName(deadLetter), failed)
+    await this.sendDeadLetter(deadLetterTopic(deadLetter), failed)
     return { kind: 'copied' }
   }
 
-  async sendDeadLetter(topic: string, failed: FailedAttempt, details?: DeadLetterDetails): Promise<void> {
+  /** `target` is from `deadLetterTopic`, unless the caller prepares the topic itself. */
+  async sendDeadLetter(target: string | Topic, failed: FailedAttempt, details?: DeadLetterDetails): Promise<void> {
+    const topic = toTopicName(target)
     const { retries, groupId, deadLetterStack } = this.#options
     const { record, error, attempt } = failed
     const reason = describeFailure(error)
@@ -89,7 +93,13 @@ export class Failures {
     }
 
     const ownHeaders = details?.ownHeaders ?? retries?.retryHeaders(record) ?? record.headers
-    const copy = { topic, key: record.rawKey, value: record.rawValue, headers: ownHeaders }
+    const copy = {
+      topic,
+      target: typeof target === 'string' ? undefined : target,
+      key: record.rawKey,
+      value: record.rawValue,
+      headers: ownHeaders
+    }
     const report = [
       { key: 'dlq.original.topic', value: origin.topic },
       { key: 'dlq.original.partition', value: String(origin.partition) },
@@ -147,7 +157,7 @@ export class Failures {
    * report.
    */
   async #sendWithSeparateReport(record: AnyRecord, copy: DeadLetter, report: DeadLetter['headers']): Promise<void> {
-    const { topic } = copy
+    const { topic, target } = copy
     const hasFitted = await this.#sendIfItFits({ ...copy, partition: 0 })
     if (!hasFitted) {
       throw new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, {
@@ -158,6 +168,7 @@ export class Failures {
     // The report has a different key, so that compaction keeps both records.
     await this.send({
       topic,
+      target,
       partition: 0,
       key: Buffer.from(describeRecord(record)),
       value: Buffer.alloc(0),

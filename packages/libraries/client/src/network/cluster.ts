@@ -529,6 +529,11 @@ export class Cluster {
     return (await this.#connect(target, signal)).versionFor(request)
   }
 
+  /** Returns a connection to the target. `purpose` applies only to `anyNode`. Rejects like `attempt`. */
+  connectTo(target: Target, options: { signal?: AbortSignal; purpose?: Purpose }): Promise<ClientConnection> {
+    return this.#connect(target, options.signal, options.purpose)
+  }
+
   /** Drops metadata that the error shows to be outdated, so that the next attempt requests it again. */
   noticeError(target: Target, error: unknown): void {
     const errorCode = error instanceof KafkaError ? error.errorCode : ErrorCode.NETWORK_EXCEPTION
@@ -617,7 +622,7 @@ export class Cluster {
     })
   }
 
-  async #connect(target: Target, signal?: AbortSignal): Promise<ClientConnection> {
+  async #connect(target: Target, signal?: AbortSignal, purpose: Purpose = 'data'): Promise<ClientConnection> {
     if ('node' in target) return this.connection(target.node, { signal })
     if ('coordinator' in target) {
       const { type, coordinator: key } = target
@@ -640,7 +645,7 @@ export class Cluster {
     const rank = (node: Node): number =>
       Math.max(this.#pool.rank(node), node.id === target.avoidedId ? SUSPECT_RANK : 0)
     const [best] = nodes.sort((a, b) => rank(a) - rank(b))
-    return this.#pool.get(best, 'data', signal)
+    return this.#pool.get(best, purpose, signal)
   }
 
   async #node(nodeId: number, signal?: AbortSignal): Promise<Node> {

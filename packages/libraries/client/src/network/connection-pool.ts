@@ -13,7 +13,7 @@ import type { KnownGeneration } from './generation.ts'
 import { type Backoff, backoffMs, linked, sleep, unlessAborted } from './retry.ts'
 
 const MONITORED_PURPOSES = ['data', 'coordinator', 'longPoll'] as const
-const PURPOSES = ['data', 'coordinator', 'longPoll', 'probe'] as const
+const PURPOSES = ['data', 'coordinator', 'longPoll', 'probe', 'declaration'] as const
 export type Purpose = (typeof PURPOSES)[number]
 
 export interface Broker extends Endpoint {

@@ -708,11 +708,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
       const { errorCode = ErrorCode.NONE } = this.#cluster.current.topics.get(name) ?? {}
       const code = errorCode === ErrorCode.NONE ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : errorCode
-      const advice = this.#loader.isDeclared(name) ? '. Create it, or grant this user Create on it' : ''
       const absent =
-        code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-          ? `the cluster does not have it${advice}`
-          : new KafkaError(code).message
+        code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? 'the cluster does not have it' : new KafkaError(code).message
       const what =
         state === undefined
           ? `Topic ${name}: ${absent}`

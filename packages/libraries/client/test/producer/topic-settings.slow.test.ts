@@ -1,6 +1,7 @@
 // Sends and creations that depend on a topic's settings: its declared config, and delayed delivery.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { eventually } from '@odradek/testkit'
 import { Kafka, startKafka, topic } from 'odradek'
 import { forCopies } from '../../src/producer/sharing.ts'
 
@@ -45,27 +46,24 @@ test('a running producer recreates a deleted topic as declared', async (t) => {
   assert.equal(await readRetention('events'), '-1')
 })
 
-test('a send waits for a declared topic that it may not create, and fails for an invalid declaration', async (t) => {
-  const { broker, kafka, admin } = await start(t)
-  const replicated = topic('replicated', { config: { replicationFactor: 3 } })
-  const failure = { code: 'INVALID_REPLICATION_FACTOR', outcome: 'not-done' }
-  await assert.rejects(kafka.producer().send(replicated, { value: 'x' }), failure)
+test('a producer applies a declaration to a topic that it already knows by name', async (t) => {
+  const { kafka, readRetention, warnings } = await start(t)
+  const producer = kafka.producer()
+  await producer.send('plain', { value: 'x' })
+  await producer.send(topic('plain', { config: { configs: { 'retention.ms': -1 } } }), { value: 'y' })
 
-  broker.inject('CreateTopics', { ...DENIED })
-  const denied = kafka.producer({ maxBlockMs: 1500 }).send(events, { value: 'x' })
-  await assert.rejects(denied, { code: 'REQUEST_TIMED_OUT', message: /grant this user Create/ })
-  assert.deepEqual([...(await admin.listTopics()).keys()], ['plain'])
+  await eventually(async () => assert.equal(await readRetention('plain'), '-1'), 5000)
+  assert.deepEqual(warnings, [])
 })
 
-test('ifNotExists rejects a topic whose inherited retention is shorter than declared', async (t) => {
-  const { broker, admin, set } = await start(t)
-  const create = () => admin.createTopics([{ ...events, name: 'plain' }], { ifNotExists: true })
-  await assert.rejects(create(), { ...REFUSED, message: /odradek config set topic plain retention.ms=-1/ })
+test('a development broker creates a declared topic with fewer replicas, and any other as Apache Kafka does', async (t) => {
+  const { kafka, admin } = await start(t)
+  await kafka.producer().send(topic('replicated', { config: { replicationFactor: 3 } }), { value: 'x' })
+  const { errors } = await admin.createTopics([{ name: 'other', replicationFactor: 3 }]).outcomes()
+  assert.equal(errors.get('other')?.code, 'INVALID_REPLICATION_FACTOR')
 
-  broker.inject('DescribeConfigs', { ...DENIED, times: 1 })
-  await create()
-  await set('plain', 'retention.ms', '60000')
-  await create()
+  const invalid = topic('invalid', { config: { configs: { 'retention.ms': 'long' } } })
+  await assert.rejects(kafka.producer().send(invalid, { value: 'x' }), REFUSED)
 })
 
 test('a future deliverAt is rejected until the topic delays records, and other records keep their order', async (t) => {

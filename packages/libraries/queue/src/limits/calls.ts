@@ -36,7 +36,7 @@ type Report = QueueReport & { readonly settings: QueueSettings }
 
 const TOPIC = configResourceTypes.number('TOPIC')
 const ASKING = [extensionField(ExtensionTag.QUEUE_LIMITS)]
-const REMEDY = 'If the queue has several partitions, move to a new queue that is declared with the option limits.'
+const REMEDY = 'If the queue has several partitions, move to a new queue, which has one.'
 const BACKOFF = { initialMs: 5, maxMs: 250 }
 /** A leader that is silent for this long may have been replaced, so the leaders are looked up again. */
 const SILENCE_MS = 2000

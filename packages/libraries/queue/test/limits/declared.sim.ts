@@ -37,7 +37,7 @@ test('setLimits creates a queue with one partition, and explains what to do with
     await kafka.queue('sms').setLimits(limits)
     assert.deepEqual((await kafka.queue('sms').limits()).rate, limits.rate)
 
-    await kafka.queue('mail').setLimits({ rate: null })
+    await kafka.queue('mail', { partitions: 3 }).setLimits({ rate: null })
     await assert.rejects(kafka.queue('mail').setLimits(limits), {
       code: 'INVALID_CONFIG',
       message: /move to a new queue/
@@ -73,13 +73,25 @@ test("a worker limits a producer's queue, and a restart keeps an operator's remo
     assert.deepEqual(await work(), { runs: 7, concurrency: null, rate })
   }))
 
-test('a worker runs no job of a queue that has too many partitions for its limits', () =>
+test("a queue that a producer has created without limits gets a worker's", () =>
   simulateKafka({ brokers: 1, config }, async (cluster) => {
     await using kafka = cluster.kafka()
-    await kafka.queue('sms').add(0)
-    const working = kafka.queue('sms', { limits }).work(() => {})
-    await assert.rejects(Promise.race([working, cluster.sleep(8000)]), {
-      code: 'INVALID_CONFIG',
-      message: /move to a new queue/
-    })
+    await kafka.queue('sms').addMany(Array(5).fill({ value: 0 }))
+    let runs = 0
+    await Promise.race([kafka.queue('sms', { limits }).work(() => void runs++), cluster.sleep(8000)])
+    assert.equal(runs, 2)
+  }))
+
+test('a queue with several partitions gets the limits that it can have, and its worker warns about the others', () =>
+  simulateKafka({ brokers: 1, config }, async (cluster) => {
+    const warnings: string[] = []
+    await using kafka = cluster.kafka({ logger: { warn: (text: string) => warnings.push(text) } })
+    await kafka.queue('sms', { partitions: 3 }).add(0)
+    const queue = kafka.queue('sms', { limits: { ...limits, concurrencyPerGroup: 4 } })
+    await Promise.race([queue.work(() => {}), cluster.sleep(8000)])
+
+    const { rate, concurrencyPerGroup } = await queue.limits()
+    assert.deepEqual({ rate, concurrencyPerGroup }, { rate: null, concurrencyPerGroup: 4 })
+    assert.equal(warnings.length, 1)
+    assert.match(warnings[0], /odradek.queue.rate=.*a limit needs one partition/)
   }))

@@ -48,7 +48,13 @@ export interface Group {
 
 const DAY_MS = 86_400_000
 const common = { 'message.timestamp.type': 'CreateTime' }
-const ofRepartition = { ...common, 'cleanup.policy': 'delete', 'segment.bytes': '52428800', 'retention.ms': '-1' }
+export const REPARTITION_SEGMENT_BYTES = '52428800'
+const ofRepartition = {
+  ...common,
+  'cleanup.policy': 'delete',
+  'segment.bytes': REPARTITION_SEGMENT_BYTES,
+  'retention.ms': '-1'
+}
 
 export function repartitionConfigs({ topicConfigs }: Pick<PlanOptions, 'topicConfigs'>): Record<string, string> {
   return { ...ofRepartition, ...topicConfigs }

@@ -191,7 +191,7 @@ export class KStream<K, V> {
 
   // ---- topics
 
-  /** Writes all records to a topic, which has to exist. Typed topics supply their own serdes. */
+  /** Writes all records to a topic. A `topic()` supplies its serdes, and its config is applied when the application starts. */
   to(topic: string | WritableTopic<K, V> | TopicNameExtractor<K, V>, options: ProducedOptions<K, V> = {}): void {
     const own = this[part]
     const typed = typeof topic === 'object' ? topic : undefined
@@ -199,6 +199,7 @@ export class KStream<K, V> {
     const sink = {
       name,
       topic: (typed?.name ?? topic) as string | TopicNameExtractor,
+      topicConfig: typed?.config,
       key: options.key ?? (typed?.key as Serde<K> | undefined) ?? own.key ?? plainUnlessDefault<K>('key'),
       value: options.value ?? (typed?.value as Serde<V> | undefined) ?? own.value ?? plainUnlessDefault<V>('value'),
       partitioner: options.partitioner as StreamPartitioner | undefined

@@ -1,7 +1,7 @@
 // The options of the DSL's methods, as plain objects. Java's Consumed, Produced, Named, … (java-names.ts) create such
 // objects too, for code that is ported line by line. A method that takes two such objects in Java also accepts two
 // here.
-import type { Deserializer, Serde, Serializer } from '@odradek/client'
+import type { Deserializer, Serde, Serializer, TopicCreation } from '@odradek/client'
 import type { StreamPartitioner, TimestampExtractor } from '../processor/types.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'
 import { createStore, type TableStore } from '../state/create-store.ts'
@@ -118,6 +118,7 @@ export interface WritableTopic<K, V> {
   readonly name: string
   readonly key: Serializer<K>
   readonly value: Serializer<V>
+  readonly config?: TopicCreation
 }
 
 /** Merges option objects, because Java has separate ones for `Named` and `Materialized`. */

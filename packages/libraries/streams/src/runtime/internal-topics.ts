@@ -2,8 +2,13 @@
 
 import { assert, counted, errorText } from '@odradek/base'
 import { type Admin, type CreateTopicsOptions, KafkaError } from '@odradek/client'
-import { ACCEPT_EXISTING } from '@odradek/client/internal'
-import { type InternalTopicPlan, planTopics, type TopicsPlan } from '../assignment/topics-plan.ts'
+import { ACCEPT_EXISTING, TRAITS } from '@odradek/client/internal'
+import {
+  type InternalTopicPlan,
+  planTopics,
+  REPARTITION_SEGMENT_BYTES,
+  type TopicsPlan
+} from '../assignment/topics-plan.ts'
 import { qualifiedTopicName } from '../processor/task.ts'
 import {
   firstAccepted,
@@ -16,6 +21,8 @@ import { removeNeedlessMergeTopics } from '../topology/merge-topics.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
 import { toProblem, topologyIncompatible } from '../upgrade/problems.ts'
 import type { ReadOptions } from './options.ts'
+
+const SEGMENT_BYTES = 'segment.bytes'
 
 export class InternalTopics {
   readonly #admin: Admin
@@ -99,7 +106,16 @@ export class InternalTopics {
     const topic = { name, numPartitions: partitions, replicationFactor: factor > 0 ? factor : undefined }
     const changes = followsStreamTime ? protectiveChanges(configs) : []
     const choices = [...changes.map((change) => ({ ...configs, ...change })), configs]
-    return firstAccepted(choices, (choice) => this.#admin.createTopics([{ ...topic, configs: choice }], options))
+    return firstAccepted(choices, (choice) => {
+      // Small segments only let the brokers purge a repartition topic sooner, and some services do not allow them.
+      const { [SEGMENT_BYTES]: bytes, ...others } = choice
+      const isOptional =
+        bytes === REPARTITION_SEGMENT_BYTES && this.#options.topicConfigs?.[SEGMENT_BYTES] === undefined
+      const settings = isOptional
+        ? { configs: others, [TRAITS]: { optionalConfigs: { [SEGMENT_BYTES]: bytes } } }
+        : { configs: choice }
+      return this.#admin.createTopics([{ ...topic, ...settings }], options)
+    })
   }
 
   /** Returns the partition count of a topic whose creation was refused. Brokers check permissions before existence. */

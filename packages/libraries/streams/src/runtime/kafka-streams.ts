@@ -49,6 +49,7 @@ import { UpgradeCheck } from '../upgrade/startup.ts'
 import { InternalTopics } from './internal-topics.ts'
 import { guardListeners } from './listeners.ts'
 import { type ReadOptions, readOptions, type StreamsOptions } from './options.ts'
+import { listDeclaredOutputs, prepareOutputs } from './output-topics.ts'
 import { rejectUnlisted } from './required-topics.ts'
 import { requireTransactions } from './required-transactions.ts'
 
@@ -550,6 +551,7 @@ export class KafkaStreams implements AsyncDisposable {
     this.#fills.push(...checked.fills)
     this.#changelogTopics = checked.changelogs
     await this.#prepare(checked.counts)
+    await prepareOutputs(this.#admin, listDeclaredOutputs(this.#topology.builder, this.#options).values(), counts)
 
     if (this.#closing !== undefined) return
     this.#opening = reconcileUnloggedData(host)

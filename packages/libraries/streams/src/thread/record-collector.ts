@@ -11,7 +11,8 @@ import {
   type Kafka,
   KafkaError,
   type Producer,
-  type SendCallback
+  type SendCallback,
+  type Topic
 } from '@odradek/client'
 import { createSeparation, FIND_LEADER_EPOCH, forCopies, SHARING } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
@@ -34,6 +35,8 @@ interface CollectorHost {
   readonly kafka: Kafka
   readonly world: World
   readonly options: ReadOptions
+  /** The declared topics by name. */
+  readonly outputs: ReadonlyMap<string, Topic>
   /** The size of the changes that the next commit flushes from the caches. */
   cachedBytes(): number
 }
@@ -417,7 +420,8 @@ export class RecordCollector {
     const { topic, key, value, timestamp, headers } = outgoing
     assert(this.#isOpen || !this.#isTransactional, 'a record of exactly_once_v2 is part of a transaction')
     const record = { key, value, headers, partition, timestamp: timestamp ?? undefined }
-    this.#producer.send(topic, record, this.#decide === undefined ? this.#onSent : this.#sendCallback(outgoing))
+    const target = this.#host.outputs.get(topic) ?? topic
+    this.#producer.send(target, record, this.#decide === undefined ? this.#onSent : this.#sendCallback(outgoing))
   }
 
   #sendCallback(record: OutgoingRecord): SendCallback {
@@ -444,7 +448,7 @@ export class RecordCollector {
   async #partitionCount(topic: string): Promise<number> {
     let count = this.#partitionCounts.get(topic)
     if (count === undefined) {
-      count = (await this.#producer.partitionsFor(topic)).length
+      count = (await this.#producer.partitionsFor(this.#host.outputs.get(topic) ?? topic)).length
       this.#partitionCounts.set(topic, count)
     }
     return count

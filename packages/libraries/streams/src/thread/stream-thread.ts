@@ -21,6 +21,7 @@ import { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import type { RawRecord } from '../processor/record.ts'
 import { type StreamTask, sourceFor } from '../processor/task.ts'
 import type { TaskId } from '../processor/task-id.ts'
+import { listDeclaredOutputs } from '../runtime/output-topics.ts'
 import { RECENT_MS } from '../upgrade/missing-offsets.ts'
 import { Watermarks } from '../watermarks/watermarks.ts'
 import { DeletedTopicsWatch } from './deleted-topics.ts'
@@ -147,7 +148,13 @@ export class StreamThread {
     this.#isExactlyOnce = settings['processing.guarantee'] === 'exactly_once_v2'
 
     this.#collector = new RecordCollector(
-      { kafka, world, options, cachedBytes: () => this.#tasks.cachedBytes },
+      {
+        kafka,
+        world,
+        options,
+        outputs: listDeclaredOutputs(host.topology, options),
+        cachedBytes: () => this.#tasks.cachedBytes
+      },
       this.#isExactlyOnce ? `${applicationId}-${processId}-${index}` : undefined
     )
     this.#sinks = new SinkPartitions(host)

@@ -1,7 +1,7 @@
 // The physical topology: nodes by name, their connections, topics and stores. Both the Processor API (topology.ts) and
 // the DSL (dsl/graph.ts) write to it. Nodes that are connected by records or by a store form a subtopology, and each
 // subtopology has tasks.
-import type { Deserializer, Serializer } from '@odradek/client'
+import type { Deserializer, Serializer, TopicCreation } from '@odradek/client'
 import { topologyInvalid } from '../errors.ts'
 import type { StreamJoinOptions } from '../processor/stream-join.ts'
 import type {
@@ -41,6 +41,8 @@ export interface SinkNode {
   readonly name: string
   readonly parents: readonly string[]
   readonly topic: string | TopicNameExtractor
+  /** The config of the `topic()` that the sink writes to. */
+  readonly topicConfig?: TopicCreation | undefined
   readonly key?: SerdeSource<unknown>
   readonly value?: SerdeSource<unknown>
   readonly partitioner?: StreamPartitioner

@@ -1,6 +1,14 @@
 import { shorten } from '@odradek/base'
 import { decodeBrokerProcess } from '@odradek/metadata'
-import { ApiKey, ApiVersionsRequest, ApiVersionsResponse, ErrorCode, type Input } from '@odradek/protocol'
+import {
+  ApiKey,
+  ApiVersionsRequest,
+  ApiVersionsResponse,
+  ErrorCode,
+  ExtensionTag,
+  extensionField,
+  type Input
+} from '@odradek/protocol'
 import { anyone } from '../access/access.ts'
 import { isClusterMember } from '../access/gate.ts'
 import type { NodeContext } from '../context/node-context.ts'
@@ -49,7 +57,8 @@ function handleApiVersions(
   return {
     errorCode: ErrorCode.NONE,
     apiKeys: advertisedApis(node, table),
-    ...(context.apiVersion >= SOFTWARE_VERSION ? features(node, context) : {})
+    ...(context.apiVersion >= SOFTWARE_VERSION ? features(node, context) : {}),
+    ...(request.clientSoftwareName === 'odradek' && { unknownTaggedFields: [extensionField(ExtensionTag.DECLARATION)] })
   }
 }
 

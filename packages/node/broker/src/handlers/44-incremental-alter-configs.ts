@@ -3,12 +3,14 @@ import { CONFIG_RESOURCE_BROKER_LOGGER, CONFIG_RESOURCE_TOPIC } from '@odradek/m
 import {
   CommandSetting,
   ConfigResourceType,
+  declarationField,
   ErrorCode,
   IncrementalAlterConfigsRequest,
   IncrementalAlterConfigsResponse,
   type Input,
   parsePauseRequest,
-  QueueSetting
+  QueueSetting,
+  readDeclarationRequest
 } from '@odradek/protocol'
 import { CLUSTER_NAME, WILDCARD } from '@odradek/security'
 import {
@@ -23,7 +25,7 @@ import {
   TOPIC,
   WRITE
 } from '../access/access.ts'
-import type { Gate } from '../access/gate.ts'
+import { createGate, type Gate } from '../access/gate.ts'
 import {
   alterBrokerLoggers,
   type ConfigOutcome,
@@ -47,7 +49,9 @@ export const incrementalAlterConfigsHandler = defineHandler<
   IncrementalAlterConfigsResponse
 >(IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, handleIncrementalAlterConfigs, {
   access: forEachItem('resources', (resource, asked) =>
-    isWorkersPause(resource, asked.gate) || isBackupStatus(resource, asked.gate)
+    isWorkersPause(resource, asked.gate) ||
+    isWritersDeclaration(resource, asked.gate) ||
+    isBackupStatus(resource, asked.gate)
       ? ErrorCode.NONE
       : configsCode(ALTER_CONFIGS)(resource, asked)
   ),
@@ -66,6 +70,19 @@ function isWorkersPause({ resourceType, resourceName, configs }: Resource, gate:
 
   const mayUseTopic = gate.shows(READ, TOPIC, resourceName) && gate.shows(WRITE, TOPIC, resourceName)
   return mayUseTopic && gate.shows(READ, GROUP, resourceName)
+}
+
+/** A writer may ask whether its declaration is in force. `limitDeclaration` keeps that from changing a setting. */
+function isWritersDeclaration(resource: Resource, gate: Gate): boolean {
+  const { resourceType, resourceName, configs } = resource
+  const isDeclaration = configs.length === 0 && readDeclarationRequest(resource) !== undefined
+  return resourceType === CONFIG_RESOURCE_TOPIC && isDeclaration && gate.shows(WRITE, TOPIC, resourceName)
+}
+
+function limitDeclaration(resource: Resource, gate: Gate | undefined): Resource {
+  const declaration = readDeclarationRequest(resource)
+  if (declaration === undefined || (gate?.shows(ALTER_CONFIGS, TOPIC, resource.resourceName) ?? true)) return resource
+  return { ...resource, unknownTaggedFields: [declarationField({ ...declaration, isReadOnly: true })] }
 }
 
 /** A user who may back up the whole cluster may record its backups, and that the cluster is in use. */
@@ -93,7 +110,9 @@ async function handleIncrementalAlterConfigs(
     respond(node, resource, request.validateOnly, context)
   )
   if (forwarded.length === 0) return { responses }
-  const response = await node.callController('incrementalAlterConfigs', { ...request, resources: forwarded }, context)
+  const gate = createGate(node, context)
+  const resources = forwarded.map((resource) => limitDeclaration(resource, gate))
+  const response = await node.callController('incrementalAlterConfigs', { ...request, resources }, context)
   if (!request.validateOnly) await whenAltered(node, forwarded)
   return { responses: [...responses, ...response.responses] }
 }

@@ -33,6 +33,7 @@ import {
   uncleanElectionFamilies,
   voteFamily
 } from './controller-metrics.ts'
+import { deadLetterFamily } from './dead-letter-metrics.ts'
 import { type CountedLags, countDelayedLags } from './delayed-lags.ts'
 import { DiskMetrics } from './disk-metrics.ts'
 import { DiskRead } from './disk-read.ts'
@@ -220,6 +221,7 @@ export class NodeMetrics {
       samples: shareLags
     }
     yield { name: 'odradek_queue_failed_jobs', type: 'gauge', samples: failedJobs }
+    yield deadLetterFamily(broker)
     yield* queueLimitFamilies(broker)
     yield* queueOrderFamilies(broker)
     yield* shareFamilies(broker.sharing)

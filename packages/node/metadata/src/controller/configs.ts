@@ -16,7 +16,16 @@ import type {
   IncrementalAlterConfigsResponse,
   ListConfigResourcesResponse
 } from '@odradek/protocol'
-import { ExtensionTag, extensionField, hasExtension, PAUSE_SETTINGS, REMOVED_LIMIT } from '@odradek/protocol'
+import {
+  declarationField,
+  ExtensionTag,
+  extensionField,
+  hasExtension,
+  PAUSE_SETTINGS,
+  RECORDED_DECLARATIONS,
+  REMOVED_LIMIT,
+  readDeclarationRequest
+} from '@odradek/protocol'
 import {
   CONFIG_RESOURCE_BROKER,
   CONFIG_RESOURCE_BROKER_LOGGER,
@@ -34,6 +43,7 @@ import {
   isRefused,
   MAX_RECORDS_PER_OPERATION
 } from './controller-state.ts'
+import { applyDeclaration } from './declarations/apply.ts'
 import { isElrEnabled, partitionsWhere } from './leadership.ts'
 import {
   keepLimitRemovals,
@@ -63,6 +73,9 @@ export function incrementalAlterConfigs(
   state: ControllerState,
   request: IncrementalAlterConfigsRequest
 ): ControllerOutcome<IncrementalAlterConfigsResponse> {
+  const declared = declare(state, request)
+  if (declared !== undefined) return declared
+
   const isFromQueue = hasExtension(request, ExtensionTag.QUEUE_LIMITS)
   const outcome = alterEach(state, request, (resource, configs) => {
     const changes = incrementalChanges(state.image, resource, configs)
@@ -81,7 +94,32 @@ export function incrementalAlterConfigs(
   return { records, response: { ...response, responses } }
 }
 
-/** The old API: settings that the request leaves out are deleted, except a pause, which a deployment must not end. */
+/** Undefined unless the request is the declaration of one existing topic. Any other has no effect without operations. */
+function declare(
+  state: ControllerState,
+  { resources, validateOnly }: IncrementalAlterConfigsRequest
+): ControllerOutcome<IncrementalAlterConfigsResponse> | undefined {
+  if (resources.length !== 1 || validateOnly) return undefined
+
+  const [{ resourceType, resourceName, configs }] = resources
+  const topic = resourceType === CONFIG_RESOURCE_TOPIC ? state.image.topic(resourceName) : undefined
+  const request = readDeclarationRequest(resources[0])
+  if (topic === undefined || request === undefined || configs.length > 0) return undefined
+
+  const { records, response } = applyDeclaration(state, { topic, request }, (changes) =>
+    changedConfigRecords(state, { type: resourceType, name: resourceName }, changes, { isNewResource: false })
+  )
+  const result = { ...NO_ERROR, resourceType, resourceName, unknownTaggedFields: [declarationField(response)] }
+  return {
+    records: [...records, ...keptElrRecords(state.image, records)],
+    response: { throttleTimeMs: 0, responses: [result] }
+  }
+}
+
+/**
+ * The old API: settings that the request leaves out are deleted, except a pause, which a deployment must not end, and
+ * the recorded declarations.
+ */
 export function alterConfigs(
   state: ControllerState,
   request: AlterConfigsRequest
@@ -89,7 +127,7 @@ export function alterConfigs(
   return alterEach(state, request, (resource, configs) => {
     const changes = new Map<string, string | null>()
     for (const name of state.image.configs(resource.type, resource.name).keys()) {
-      if (!PAUSE_SETTINGS.includes(name)) changes.set(name, null)
+      if (!PAUSE_SETTINGS.includes(name) && name !== RECORDED_DECLARATIONS) changes.set(name, null)
     }
     for (const { name, value } of configs) changes.set(name, value)
 

@@ -1,6 +1,6 @@
 // The input and output of the controller's handlers. A handler reads the newest image (including uncommitted records)
-// and returns records. It changes nothing except the sessions of brokers and their reports for unclean recovery, which
-// are only in memory.
+// and returns records. It changes nothing except the sessions of brokers, their reports for unclean recovery, and the
+// deployments of declarations, which are only in memory.
 
 import type { SupportedRange } from '../features.ts'
 import type { MetadataImage } from '../image/metadata-image.ts'
@@ -8,6 +8,7 @@ import type { MetadataRecord } from '../records.ts'
 import type { ApiError } from './api-error.ts'
 import type { BrokerSessions } from './broker-sessions.ts'
 import type { ConfigRules } from './config-rules.ts'
+import type { Deployments } from './declarations/deployments.ts'
 import type { TokenOptions } from './delegation-tokens.ts'
 import type { UncleanRecovery } from './unclean-recovery.ts'
 
@@ -34,6 +35,7 @@ export interface ControllerState {
   readonly committedImage: MetadataImage
   readonly sessions: BrokerSessions
   readonly recovery: UncleanRecovery
+  readonly deployments: Deployments
   /** odradek.failover.rules.enable */
   readonly usesFailoverRules: boolean
   readonly voters: readonly { readonly id: number }[]

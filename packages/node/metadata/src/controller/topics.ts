@@ -11,7 +11,8 @@ import {
   type CreateTopicsResponse,
   type DeleteTopicsRequest,
   type DeleteTopicsResponse,
-  ErrorCode
+  ErrorCode,
+  readDeclarationRequest
 } from '@odradek/protocol'
 import { hasUncordonedDirectory, isActive } from '../image/cluster.ts'
 import { CONFIG_RESOURCE_BROKER, CONFIG_RESOURCE_TOPIC, type TopicImage } from '../image/metadata-image.ts'
@@ -27,6 +28,7 @@ import { hasCollisionCharacters, topicNameProblem, unifyCollisionCharacters } fr
 import { type ApiError, apiError, NO_ERROR } from './api-error.ts'
 import { changedConfigRecords } from './configs.ts'
 import { type ControllerOutcome, type ControllerState, MAX_RECORDS_PER_OPERATION } from './controller-state.ts'
+import { recordCreation } from './declarations/apply.ts'
 import { grownMinIsr, placeOnMachines } from './growth.ts'
 import { internalDeletionProblem, internalPartitionsProblem } from './internal-topics.ts'
 import { defaultDirectory } from './leadership.ts'
@@ -57,7 +59,7 @@ export function createTopics(
       duplicates.push(
         failedTopic(name, apiError('INVALID_REQUEST', `Creation of internal topic ${METADATA_TOPIC} is prohibited.`))
       )
-    } else topics.push(createTopic(state, topic, records))
+    } else topics.push(createTopic(state, withPossibleReplicas(state, topic), records))
   }
   if (records.length > MAX_RECORDS_PER_OPERATION)
     return apiError('POLICY_VIOLATION', `Unable to perform excessively large batch operation. ${CREATION_LIMIT}`)
@@ -87,6 +89,16 @@ export function failedTopic(name: string, error: ApiError): TopicResult {
     replicationFactor: -1,
     configs: []
   }
+}
+
+/** A development cluster gives a program's topic as many of its declared replicas as it has machines. */
+function withPossibleReplicas({ options, image, voters }: ControllerState, topic: NewTopic): NewTopic {
+  const allowsFewer = options.configRules.staticConfig.get('odradek.apply.fewer.replicas.enable')
+  if (!allowsFewer || readDeclarationRequest(topic) === undefined) return topic
+
+  // The broker of another voter may not have registered yet.
+  const machines = Math.max(1, voters.length, countMachines([...image.brokers.values()]))
+  return { ...topic, replicationFactor: Math.min(topic.replicationFactor, machines) }
 }
 
 /** The result of one topic; its records are appended to `records` when it can be created. */
@@ -122,6 +134,8 @@ function createTopic(state: ControllerState, topic: NewTopic, records: MetadataR
 
   const topicId = randomUuid((size) => state.randomBytes(size))
   records.push(metadataRecord('TopicRecord', 0, { name: topic.name, topicId }), ...configRecords)
+  const declaration = readDeclarationRequest(topic)
+  if (declaration !== undefined) records.push(...recordCreation(topic.name, declaration, configs))
   records.push(
     ...partitions.map((partition, id) => partitionToRecord(partition, topicId, id, state.image.metadataVersion))
   )

@@ -19,6 +19,7 @@ import {
   type ControllerState,
   isRefused
 } from '../../src/controller/controller-state.ts'
+import { Deployments } from '../../src/controller/declarations/deployments.ts'
 import { encodeLogEnds, type LogEnd } from '../../src/controller/log-ends.ts'
 import { UncleanRecovery } from '../../src/controller/unclean-recovery.ts'
 import { supportedFeatures } from '../../src/features.ts'
@@ -53,6 +54,7 @@ export interface TestControllerOptions {
 export class TestController {
   readonly sessions = new BrokerSessions(9000)
   readonly recovery = new UncleanRecovery()
+  readonly deployments = new Deployments()
   readonly options: ControllerOptions
   readonly batches: MetadataBatch[] = []
   readonly #prng: ReturnType<typeof createPrng>
@@ -104,6 +106,7 @@ export class TestController {
       committedImage: MetadataImage.EMPTY,
       sessions: this.sessions,
       recovery: this.recovery,
+      deployments: this.deployments,
       usesFailoverRules: true,
       voters: this.voters,
       kraftVersion: 0,

@@ -2,6 +2,7 @@
 
 import { copyReason, Lru, OdradekError, type ReasonOptions } from '@odradek/base'
 import type { Producer } from '@odradek/client'
+import { deadLetterTopic } from '@odradek/client/internal'
 import type { TopicRecord } from './topic-consumer.ts'
 
 const REMEMBERED_MAX = 10_000
@@ -64,7 +65,7 @@ export class BadRecords {
 
     // With the record's own timestamp, retention could delete the letter at once.
     producer.send(
-      topic,
+      deadLetterTopic(topic),
       { key: record.rawKey, value: record.rawValue, headers: [...record.headers, ...own] },
       (cause) => {
         const place = `${record.topic}-${record.partition}, offset ${record.offset}`

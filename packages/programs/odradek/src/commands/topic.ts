@@ -109,7 +109,7 @@ const create: Verb = {
       partitions: { short: 'p', value: 'N', help: "number of partitions (default: the broker's)" },
       replicas: { short: 'r', value: 'N', help: "replication factor (default: the broker's)" },
       config: { short: 'c', value: 'KEY=VALUE', isMany: true, help: 'set a topic-level setting; can be repeated' },
-      'if-not-exists': { help: 'do not fail when the topic exists' },
+      'if-not-exists': { help: 'if the topic exists, apply --config as a program does' },
       ...dryRun
     },
     least: 1,

@@ -2,7 +2,7 @@
 // from its `config.storage.*`, `offset.storage.*` and `status.storage.*` settings.
 
 import { type Admin, KafkaError, type NewTopic } from '@odradek/client'
-import { readTopicCleanup } from '@odradek/client/internal'
+import { ACCEPT_EXISTING, readTopicCleanup } from '@odradek/client/internal'
 import type { World } from '@odradek/world'
 import type { Settings } from '../settings.ts'
 import { ConfigError, required } from '../settings.ts'
@@ -67,7 +67,7 @@ export async function ensureTopic(
       throw new ConfigError(
         `${prefix}topic: ${name} does not exist; create it with cleanup.policy=compact, or set internal.topics.automatic.creation.enable=true`
       )
-    await admin.createTopics([topic], { ifNotExists: true }).catch((error) => {
+    await admin.createTopics([topic], ACCEPT_EXISTING).catch((error) => {
       throw new ConfigError(`${prefix}topic: ${name} cannot be created: ${(error as Error).message}`, { cause: error })
     })
     return

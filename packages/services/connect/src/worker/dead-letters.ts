@@ -2,7 +2,7 @@
 // commits their source records' offsets.
 
 import type { Producer } from '@odradek/client'
-import { forCopies } from '@odradek/client/internal'
+import { deadLetterTopic, forCopies } from '@odradek/client/internal'
 import { commonSetting } from '../definitions.ts'
 import { type Metric, toMetrics } from '../metrics/task-metrics.ts'
 import type { Settings } from '../settings.ts'
@@ -60,7 +60,7 @@ export class DeadLetters {
       : record.headers
     this.#sentCount++
     this.#producer.send(
-      this.#topic,
+      deadLetterTopic(this.#topic),
       { key, value, headers, timestamp: timestamp < 0 ? undefined : timestamp },
       (cause) => {
         if (cause !== null) this.#lostCount++

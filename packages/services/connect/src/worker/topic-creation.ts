@@ -2,6 +2,7 @@
 // the topics if auto-creation is enabled.
 
 import type { NewTopic } from '@odradek/client'
+import { ACCEPT_EXISTING, DECLARE, deadLetterTopic } from '@odradek/client/internal'
 import { Pattern } from '@odradek/java'
 import { countMachines } from '@odradek/placement'
 import type { Settings } from '../settings.ts'
@@ -16,6 +17,8 @@ interface Group {
 }
 
 const DEFAULT = 'default'
+/** A task starts without a controller. Its first dead letter then declares the topic again. */
+const DECLARING = { timeoutMs: 2000 }
 
 export class SourceTopicCreator {
   readonly #host: TaskHost
@@ -47,8 +50,7 @@ export class SourceTopicCreator {
   async ensure(topic: string): Promise<void> {
     const admin = createAdmin(this.#host, this.#settings)
     try {
-      if (!(await admin.listTopics()).has(topic))
-        await admin.createTopics([this.#describe(topic)], { ifNotExists: true })
+      if (!(await admin.listTopics()).has(topic)) await admin.createTopics([this.#describe(topic)], ACCEPT_EXISTING)
       this.#known.add(topic)
     } finally {
       await admin.close()
@@ -90,13 +92,13 @@ export async function createDeadLetterQueue(host: TaskHost, settings: Settings):
   if (name === '') return
   const admin = createAdmin(host, settings)
   try {
-    if ((await admin.listTopics()).has(name)) return
+    if ((await admin.listTopics()).has(name)) return await admin[DECLARE](deadLetterTopic(name), DECLARING)
     const replicas = Number(
       settings['errors.deadletterqueue.topic.replication.factor'] ??
         Math.min(3, countMachines((await admin.describeCluster()).nodes))
     )
     const replicationFactor = replicas === -1 ? undefined : replicas
-    await admin.createTopics([{ name, numPartitions: 1, replicationFactor }], { ifNotExists: true })
+    await admin.createTopics([deadLetterTopic(name, { numPartitions: 1, replicationFactor })], { ifNotExists: true })
   } finally {
     await admin.close()
   }

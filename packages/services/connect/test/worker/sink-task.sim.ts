@@ -370,7 +370,7 @@ const commitElsewhere = ({ cluster }: Bench, offset: number) =>
   cluster.admin.alterConsumerGroupOffsets('connect-c', [{ topic: 'in', partition: 0, offset }])
 
 scenario('a task that cannot create its dead letter queue or open its sink fails cleanly', async (bench, cluster) => {
-  cluster.inject('CreateTopics', { error: 'POLICY_VIOLATION', times: 1 })
+  cluster.inject('CreateTopics', { error: 'POLICY_VIOLATION' })
   const { task, contexts } = await start(bench, ['1'], {}, DEAD)
   assert.match(String(await task.ended), /POLICY_VIOLATION/)
   assert.equal(contexts.length, 0, 'the sink is not opened')

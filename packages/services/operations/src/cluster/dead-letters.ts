@@ -3,7 +3,14 @@
 
 import { replayProgressGroup, topicPartitionKey } from '@odradek/base'
 import type { ReplayResult } from '@odradek/client'
-import { listDeniedTopics, permissionDenied, replayDeadLetters, requireTopicPermission } from '@odradek/client/internal'
+import {
+  DECLARE,
+  listDeniedTopics,
+  permissionDenied,
+  replayDeadLetters,
+  requireTopicPermission,
+  deadLetterTopic as toDeadLetterTopic
+} from '@odradek/client/internal'
 import { findQueueCandidate } from '@odradek/protocol'
 import { queueLayout } from '@odradek/queue/internal'
 import { requireGroupPermission } from '../permissions.ts'
@@ -23,6 +30,8 @@ import { lookUpTopics } from './whole-lists.ts'
 
 /** Marks a skipped job that is not among the failed jobs, so that only a replay can run it again. */
 const UNLISTED_JOB_HEADER = 'dlq.job.unlisted'
+/** A record can also be skipped while the controller is down. */
+const DECLARING_MS = 2000
 
 export async function replay(
   clients: Clients,
@@ -253,8 +262,10 @@ export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSign
     await requireGroupPermission(clients.admin, 'READ', [groupId], type)
     await readPartitions(clients.admin, deadLetterTopic).catch(async (error) => {
       if (!(error instanceof Refusal && error.code === 'NOT_FOUND')) throw error
-      await createTopic(clients, { name: deadLetterTopic, configs: await chooseSizeLimit(clients, topic, record) })
+      const configs = await chooseSizeLimit(clients, topic, record)
+      await createTopic(clients, toDeadLetterTopic(deadLetterTopic, { configs }))
     })
+    await clients.admin[DECLARE](toDeadLetterTopic(deadLetterTopic), { timeoutMs: DECLARING_MS })
     const facts = {
       'original.topic': topic,
       'original.partition': partition,

@@ -1,6 +1,6 @@
 // Reads the paginated topic list, and the partitions and settings of one topic.
 import { topicPartitionKey } from '@odradek/base'
-import type { NewTopic } from '@odradek/client'
+import type { NewTopic, Topic } from '@odradek/client'
 import { BRIEFLY } from '../briefly.ts'
 import { type Paging, paginate, sorted } from '../paging.ts'
 import { readClusterMetric } from './broker-metrics.ts'
@@ -191,7 +191,7 @@ export async function readRetentions({ admin }: Clients, topics: readonly string
   return new Map(Array.from(values.values(), ({ name, entries }) => [name, toSettings(entries.values())]))
 }
 
-export async function createTopic(clients: Clients, topic: NewTopic): Promise<void> {
+export async function createTopic(clients: Clients, topic: NewTopic | Topic): Promise<void> {
   await clients.admin.createTopics([topic])
   await waitForTopicChange(clients, topic.name, (partitions) => partitions > 0)
 }

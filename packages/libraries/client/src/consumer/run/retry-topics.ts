@@ -11,7 +11,8 @@ import type { Uuid } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { rejectUnknownNames, type TimerHandle } from '@odradek/world'
 import { type ConfigEntry, describeConfigs } from '../../admin/configs.ts'
-import { createTopics, describeTopics } from '../../admin/topics.ts'
+import { describeTopics } from '../../admin/topics.ts'
+import { ACCEPT_EXISTING, ensureTopics } from '../../declarations/ensure-topics.ts'
 import { type DeadLetter, describeFailure } from '../../failures/copies.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { invalidConfig } from '../../options.ts'
@@ -491,7 +492,7 @@ export class RetryTopicsRun {
       return { name, ...shape, configs: { ...inherited, 'retention.ms': String(retentionMs) } }
     })
 
-    const created = await createTopics(this.#cluster, wanted, { signal, ifNotExists: true })
+    const created = await ensureTopics(this.#cluster, wanted, { signal, ...ACCEPT_EXISTING })
     // Lets consumers with a pattern subscription find the new topics immediately.
     if (created.values().some(({ isNew }) => isNew)) await this.#cluster.metadata(names, { signal, refresh: true })
     return true

@@ -1,7 +1,8 @@
 // Creates the auxiliary topics to which a worker moves jobs, such as the parking log.
 import { ErrorCode } from '@odradek/protocol'
 import { describeConfigs } from '../../admin/configs.ts'
-import { createTopics, describeTopics } from '../../admin/topics.ts'
+import { describeTopics } from '../../admin/topics.ts'
+import { ACCEPT_EXISTING, ensureTopics, type TopicTraits, TRAITS } from '../../declarations/ensure-topics.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import type { CallOptions } from '../../types.ts'
 
@@ -10,6 +11,7 @@ interface Companion {
   readonly jobsTopic: string
   readonly numPartitions?: number
   readonly configs: Readonly<Record<string, string>>
+  readonly [TRAITS]?: TopicTraits
 }
 
 const MIN_ISR = 'min.insync.replicas'
@@ -28,7 +30,7 @@ export async function createCompanion(
   const minIsr = await readSetting(cluster, jobsTopic, MIN_ISR, options).catch(() => undefined)
   const safety = minIsr?.source === 'DYNAMIC_TOPIC_CONFIG' ? { [MIN_ISR]: String(minIsr.value) } : undefined
   const wanted = { ...topic, replicationFactor, configs: { ...configs, ...safety } }
-  await createTopics(cluster, [wanted], { ...options, ifNotExists: true })
+  await ensureTopics(cluster, [wanted], { ...options, ...ACCEPT_EXISTING })
 }
 
 export async function readSetting(cluster: Cluster, topic: string, name: string, options: CallOptions) {

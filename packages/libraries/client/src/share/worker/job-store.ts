@@ -7,6 +7,7 @@ import { type ConsumerRecord, copyRecord, overrideFields } from '../../consumer/
 import { isRetryTopics, type RetryTopicsRun } from '../../consumer/run/retry-topics.ts'
 import { backoff } from '../../consumer/run/run.ts'
 import type { RetryPolicy } from '../../consumer/run/run-options.ts'
+import { deadLetterTopic, keepDeadLetters, TRAITS } from '../../declarations/ensure-topics.ts'
 import { closedError, KafkaError, toKafkaError } from '../../errors.ts'
 import type { DeadLetterSender } from '../../failures/copies.ts'
 import { type DeadLetterDetails, describeRecord, type FailedAttempt, Failures } from '../../failures/failures.ts'
@@ -14,7 +15,7 @@ import { createOutageTest, DependencyWait } from '../../failures/outage.ts'
 import { RetryLater } from '../../failures/retry-later.ts'
 import { KeyedWaiter } from '../../health/waits.ts'
 import type { Cluster } from '../../network/cluster.ts'
-import { type CallOptions, toTopicName } from '../../types.ts'
+import { type CallOptions, type TopicName, toTopicName } from '../../types.ts'
 import type { ShareRunOptions } from '../options.ts'
 import type { AnyRecord } from '../share-partition.ts'
 import { createCompanion, readPermissions } from './companion-topic.ts'
@@ -89,7 +90,7 @@ export class JobStore {
   readonly #chooseRetry: JobRetry<unknown, unknown> | undefined
   readonly #retries: RetryTopicsRun | undefined
   readonly #queue: QueueStore | undefined
-  readonly #deadLetterTopic: string | undefined
+  readonly #deadLetter: TopicName | undefined
   readonly #creating = new Map<string, Promise<unknown>>()
   /** Each failed write is logged, so these waits are only listed. */
   readonly #failureWaiter = new KeyedWaiter(({ record, lock }: Delivery) =>
@@ -114,7 +115,8 @@ export class JobStore {
     this.#queue = options[QUEUE_STORE]
     this.#chooseRetry = options[JOB_RETRY]
     this.#retries = this.#queue === undefined ? init.retries : undefined
-    this.#deadLetterTopic = deadLetter === undefined ? undefined : toTopicName(deadLetter)
+    this.#deadLetter = deadLetter
+    if (this.#queue === undefined) keepDeadLetters(cluster, deadLetter)
     this.policy = {
       attemptsMax: 1 + (isRetryTopics(retry) ? retry.delaysMs.length : Math.max(0, Math.floor(retry.retries))),
       backoffMs: (attempts) => (isRetryTopics(retry) ? retry.delaysMs[attempts - 1] : retry.delayMs(attempts + 1)),
@@ -164,9 +166,9 @@ export class JobStore {
 
   /** The error for a run that is not allowed to write its dead letters, so that it stops before it takes a job. */
   async findMissingPermission(options: CallOptions): Promise<KafkaError | undefined> {
-    const topic = this.#deadLetterTopic
-    if (topic === undefined) return undefined
+    if (this.#deadLetter === undefined) return undefined
 
+    const topic = toTopicName(this.#deadLetter)
     const { denied } = await readPermissions(this.#cluster, [{ topic, operation: 'WRITE' }], options)
     const message = `This run needs the permission Write on the dead letter topic ${topic}`
     return denied && new KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, { message })
@@ -222,12 +224,15 @@ export class JobStore {
   /** Resolves to false if the write should be repeated. Rejects if the dead letter of a handler's error is refused. */
   async storeFailure(delivery: Delivery): Promise<boolean> {
     const { record, failure } = delivery
-    const topic = this.#deadLetterTopic ?? `${record.topic}.unfinished`
+    const given = this.#deadLetter ?? `${record.topic}.unfinished`
+    const topic = toTopicName(given)
     const failed = this.#describeFailure(delivery)
     try {
-      if (this.#deadLetterTopic === undefined) await this.#create(topic, record.topic)
+      if (this.#deadLetter === undefined) await this.#create(topic, record.topic)
       const details = await this.#queue?.prepareDeadLetter(record, failed.error)
-      await this.#openFailures().sendDeadLetter(topic, failed, details)
+      // A queue keeps the topic of its failed jobs in order itself.
+      const target = this.#queue === undefined ? deadLetterTopic(given) : topic
+      await this.#openFailures().sendDeadLetter(target, failed, details)
       this.#failureWaiter.end(delivery)
       await this.#queue?.onDeadLetter(record, failed.error)
       return true
@@ -267,12 +272,12 @@ export class JobStore {
     return { record, jobId, error: failure?.error ?? deliveriesUsedUp(lock.deliveryCount), attempt }
   }
 
-  /** Creates a topic with unlimited retention. If creation is rejected, the subsequent write reports the problem. */
+  /** Creates a topic as durable as the jobs' own. If creation is rejected, the subsequent write reports the problem. */
   #create(name: string, jobsTopic: string): Promise<unknown> {
     let creating = this.#creating.get(name)
     if (creating === undefined) {
       const forget = () => this.#creating.delete(name)
-      const companion = { name, jobsTopic, configs: { 'retention.ms': '-1' } }
+      const companion = { name, jobsTopic, configs: {}, [TRAITS]: { hasDeadLetters: true } }
       creating = createCompanion(this.#cluster, companion).then(forget, forget)
       this.#creating.set(name, creating)
     }

@@ -6,6 +6,7 @@ import { findDifferences, ownSettings } from '@odradek/client/internal'
 import { QUEUE_SETTINGS, resultsTopic } from '@odradek/protocol'
 import {
   failedTopicSettings,
+  IS_OPERATOR,
   KEEP_RECORDS,
   queueLayout,
   READ_ALL_JOBS,
@@ -77,11 +78,11 @@ function toTopics(queue: DeclaredQueue): DeclaredTopic[] {
   ]
 }
 
-/** The queue client creates a jobs topic with the declared limits, and then with one partition. */
+/** The queue client creates a jobs topic with the declared limits, and by default with one partition. */
 function withLimits(topic: DeclaredTopic, queue: DeclaredQueue): DeclaredTopic {
   const limits = Object.entries(toLimitSettings(queue.limits ?? {})).filter(([, value]) => value !== null)
-  if (topic.name !== queueLayout(queue.name).topic || limits.length === 0) return topic
-  return { ...topic, partitions: 1, configs: { ...topic.configs, ...Object.fromEntries(limits) } }
+  if (topic.name !== queueLayout(queue.name).topic) return topic
+  return { ...topic, partitions: topic.partitions ?? 1, configs: { ...topic.configs, ...Object.fromEntries(limits) } }
 }
 
 async function planQueue(draft: Draft, queue: DeclaredQueue, states: States): Promise<void> {
@@ -115,7 +116,9 @@ async function planQueue(draft: Draft, queue: DeclaredQueue, states: States): Pr
   const isNew = (missing.length > 0 || isGroupMissing) && wrong.length === 0
   const isAllMissing = missing.length === queueTopics(queue).length
   const details = [
-    ...(isAllMissing ? [describeShape(queue)] : missing.map(({ name }) => `+ topic ${name}`)),
+    ...(isAllMissing
+      ? [describeShape({ ...queue, partitions: queue.partitions ?? 1 })]
+      : missing.map(({ name }) => `+ topic ${name}`)),
     ...missing.flatMap(describeLimits),
     ...wrong.flatMap(({ topic, state, settings }) =>
       Object.entries(settings).map(
@@ -170,7 +173,7 @@ function toOptions(queue: DeclaredQueue, states: States) {
     partitions,
     replicationFactor: replicas,
     failedRetentionMs,
-    ...(isNew && limits && { limits }),
+    ...(isNew && limits && { limits, [IS_OPERATOR]: true }),
     ...(results && { results })
   }
 }

@@ -16,6 +16,7 @@ import type { ConsumerRecord } from '../../../consumer/record.ts'
 import { DELETE_RETENTION_MS } from '../../../consumer/resume/evidence.ts'
 import { GuardedReader, type ReadPosition } from '../../../consumer/resume/guarded-reader.ts'
 import { RebuildHistory } from '../../../consumer/resume/rebuild-history.ts'
+import { TRAITS } from '../../../declarations/ensure-topics.ts'
 import { illegalState, toKafkaError } from '../../../errors.ts'
 import type { DeadLetter } from '../../../failures/copies.ts'
 import type { Cluster } from '../../../network/cluster.ts'
@@ -64,10 +65,10 @@ const BEGINNING: ReadPosition = { offset: 0, leaderEpoch: -1 }
 const SETTINGS = {
   // A point-in-time restore compares these records with acknowledgements, whose timestamps come from a broker.
   'message.timestamp.type': 'LogAppendTime',
-  'cleanup.policy': 'compact',
-  'segment.ms': '3600000',
-  'segment.bytes': String(128 * 2 ** 20)
+  'cleanup.policy': 'compact'
 }
+/** Compaction skips the active segment. */
+const SMALL_SEGMENTS = { optionalConfigs: { 'segment.ms': '3600000', 'segment.bytes': String(128 * 2 ** 20) } }
 /** The additional space that a parked job needs for its key and state. */
 const STATE_BYTES = 16 * 1024
 
@@ -114,7 +115,7 @@ export class ParkingLog {
     const jobBytes = Number(limit?.value)
     const size = jobBytes < 2 ** 30 ? { 'max.message.bytes': String(jobBytes + STATE_BYTES) } : undefined
     const topic = { name: this.topic, jobsTopic, numPartitions: 1, configs: { ...SETTINGS, ...size } }
-    await createCompanion(cluster, topic, options)
+    await createCompanion(cluster, { ...topic, [TRAITS]: SMALL_SEGMENTS }, options)
   }
 
   /** Reads all new records. `onJob` is called for each record of the group, with undefined for a tombstone. */
