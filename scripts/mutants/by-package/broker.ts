@@ -13,6 +13,16 @@ export const brokerMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'access: a login outlasts the removal of its user, if the name is reused at once',
+    breaks: 'only valid credentials authenticate a client',
+    file: 'packages/node/broker/src/authentication/authentication.ts',
+    edits: [['delta.removedScramCredentials.has(key) || ', '']],
+    killedBy: {
+      file: 'packages/node/broker/test/authentication/credential-changes.test.ts',
+      title: 'a user who is removed and recreated in one metadata update is disconnected'
+    }
+  },
+  {
     name: 'access: an anonymous client gets a delegation token',
     breaks: 'only valid credentials authenticate a client',
     file: 'packages/node/broker/src/authentication/delegation-tokens.ts',

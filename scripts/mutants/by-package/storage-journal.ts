@@ -71,8 +71,22 @@ export const storageJournalMutants: readonly Mutant[] = [
     name: 'journal: a truncation leaves its entries',
     breaks: 'O1',
     file: LOG,
-    edits: [['(task, this.directory.journal.release(this))', '(task)']],
+    edits: [['(checked, this.directory.journal.release(this))', '(checked)']],
     ...MODEL
+  },
+  {
+    name: 'journal: a task does not wait for a running drain',
+    breaks: 'O1',
+    file: JOURNAL,
+    edits: [['this.hasEntries(log) ? this.#drained : undefined', 'undefined']],
+    killedBy: { file, title: 'a task waits for a drain that is already running' }
+  },
+  {
+    name: 'journal: a log adds entries during its task',
+    breaks: 'O1',
+    file: LOG,
+    edits: [[' || this.#taskCount > 0', '']],
+    killedBy: { file, title: 'a log adds no entry during its task' }
   },
   {
     name: 'journal: a deleted log leaves its entries',

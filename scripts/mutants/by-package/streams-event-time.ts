@@ -29,6 +29,16 @@ export const streamsEventTimeMutants: readonly Mutant[] = [
     ...bySeeds
   },
   {
+    name: 'event time: a timestamp is complete while unread records may have it',
+    breaks,
+    file: 'packages/libraries/streams/src/watermarks/marks.ts',
+    edits: [['Math.max(time - 1,', 'Math.max(time,']],
+    killedBy: {
+      file: 'packages/libraries/streams/test/watermarks/marks.test.ts',
+      title: 'a timestamp is not complete while unread records may have it too'
+    }
+  },
+  {
     name: 'event time: the watermark does not wait for an earlier repartition',
     file: 'packages/libraries/streams/src/watermarks/marks.ts',
     edits: [['links.filter((topic) => sources.has(topic)).map(', 'links.filter(() => false).map(']],

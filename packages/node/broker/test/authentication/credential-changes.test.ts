@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Endpoint } from '@odradek/config'
 import type { DelegationToken } from '@odradek/metadata'
-import { ErrorCode } from '@odradek/protocol'
+import { ErrorCode, metadataRecord } from '@odradek/protocol'
 import type { MadeCertificate } from '@odradek/security'
 import { partial } from '@odradek/testkit/partial'
 import type { ServerConnection } from '@odradek/transport'
@@ -48,6 +48,34 @@ test('a delegation token cannot log in after its expiry, also with cached keys, 
     [find('s', 0), find('s', 51), find(null, 0)],
     [{ user: 'alice', tokenId: 't', expiresAtMs: 50 }, undefined, undefined]
   )
+})
+
+test('a user who is removed and recreated in one metadata update is disconnected, unlike one with a new password', (t) => {
+  const node = new VirtualNode({ 'sasl.enabled.mechanisms': 'SCRAM-SHA-256' })
+  Object.defineProperty(node.config, 'securityProtocols', { value: new Map([['PLAINTEXT', 'SASL_PLAINTEXT']]) })
+  const authentication = new Authentication({ ...node, image: () => node.image })
+  const setPassword = (name: string, salt: string) =>
+    metadataRecord('UserScramCredentialRecord', 0, { name, mechanism: 1, iterations: 4096, salt: Buffer.from(salt) })
+  const users = ['rotated', 'recreated']
+  node.publish(...users.map((user) => setPassword(user, 'old')))
+
+  const closed: string[] = []
+  const connections = users.map((user) => {
+    const connection = partial<ServerConnection>({
+      listenerName: 'PLAINTEXT',
+      socket: { remoteAddress: '127.0.0.1' },
+      closeAfterResponses: () => void closed.push(user)
+    })
+    const session = authentication.createSaslSession(connection) ?? assert.fail()
+    session.handshake('SCRAM-SHA-256', 1)
+    t.mock.getter(session, 'credentials', () => [{ user }])
+    return connection
+  })
+
+  const removal = metadataRecord('RemoveUserScramCredentialRecord', 0, { name: 'recreated', mechanism: 1 })
+  const delta = node.publish(removal, ...users.map((user) => setPassword(user, 'new')))
+  authentication.closeRevoked([{ connections }], delta)
+  assert.deepEqual(closed, ['recreated'])
 })
 
 test('a login without request headers ends with its proof and cannot be repeated, and a bug is not treated as a refusal', () => {

@@ -95,7 +95,12 @@ export class Journal {
   /** Resolves when no journal file has an entry of the log, or the directory is offline. */
   release(log: object): Promise<void> | undefined {
     if (this.#current?.logs.has(log)) return this.drain()
-    return this.#files.values().some(({ logs }) => logs.has(log)) ? this.#drained : undefined
+    return this.hasEntries(log) ? this.#drained : undefined
+  }
+
+  /** Includes the files that are being drained. */
+  hasEntries(log: object): boolean {
+    return this.#files.values().some(({ logs }) => logs.has(log))
   }
 
   /** Resolves when the files that exist now are removed, or the directory is offline. */

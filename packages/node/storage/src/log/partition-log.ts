@@ -5,7 +5,7 @@
 // One owner: the event loop of the node. Maintenance that takes several turns (flush, truncation, deletion, cleaning,
 // close) runs one after the other in `runTask`. A log in a failed directory refuses everything until the next startup.
 
-import { OdradekError, SerialQueue, type Uuid } from '@odradek/base'
+import { assert, OdradekError, SerialQueue, type Uuid } from '@odradek/base'
 import type { RecordBatch, RecordError, RecordsConfig, ValidatedRecords } from '@odradek/protocol'
 import { ErrorCode } from '@odradek/protocol'
 import { LogDamage } from '../damage/log-damage.ts'
@@ -645,7 +645,19 @@ export class PartitionLog implements OpenLog, DirectoryLog {
    */
   runTask(task: () => Promise<void>): Promise<void> {
     this.#taskCount++
-    return this.#runBesideJournal(task, this.directory.journal.release(this)).finally(() => this.#taskCount--)
+    const checked = (): Promise<void> => {
+      this.#assertUnjournaled()
+      return task()
+    }
+    return this.#runBesideJournal(checked, this.directory.journal.release(this)).finally(() => {
+      this.#taskCount--
+      this.#assertUnjournaled()
+    })
+  }
+
+  /** A replay of an entry could restore bytes that a task has removed. */
+  #assertUnjournaled(): void {
+    assert(!this.directory.journal.hasEntries(this), 'the journal has an entry of a log during its task')
   }
 
   /** Like `runTask`, for the frequent tasks that leave the bytes and names of segments unchanged. */

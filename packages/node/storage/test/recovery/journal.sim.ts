@@ -272,6 +272,39 @@ test('a clean stop leaves no journal and no marker', async () => {
   })
 })
 
+test('a task waits for a drain that is already running', async () => {
+  await simulate({ seed: 1 }, async (sim) => {
+    const { node, logs, write } = await warmLogs(sim, 2)
+    await write('c')
+    const [log] = logs
+
+    void log.directory.journal.drain()
+    assert.equal(journals(node).length, 1)
+    await sim.complete(log.runTask(async () => assert.deepEqual(journals(node), [])))
+  })
+})
+
+test('a log adds no entry during its task, and syncs its segment afterwards', async () => {
+  await simulate({ seed: 1 }, async (sim) => {
+    const { node, logs, write } = await warmLogs(sim, 3)
+    const [busy, ...others] = logs
+    const end = Promise.withResolvers<void>()
+    const task = busy.runTask(() => end.promise)
+
+    append(busy, batchOf(['c']))
+    await write('c', others)
+    assert.deepEqual(
+      logs.map((log) => log.directory.journal.hasEntries(log)),
+      [false, true, true]
+    )
+
+    end.resolve()
+    await sim.complete(task)
+    await sim.run({ until: () => busy.ackOffset === 3 })
+    assert.ok(isSynced(node, busy))
+  })
+})
+
 test('the journal stays within its limit', async () => {
   await simulate({ seed: 1 }, async (sim) => {
     const { node, write } = await warmLogs(sim, 16)
