@@ -4,7 +4,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Prng } from '@odradek/base'
+import { AssertionError, type Prng } from '@odradek/base'
 import { simulate, sweepSeeds } from '@odradek/testkit'
 import type { World } from '@odradek/world'
 import type { SimNode, Simulation } from '@odradek/world/sim'
@@ -130,6 +130,16 @@ async function work(run: Run, manager: LogManager): Promise<never> {
   let cleaning: Promise<unknown> | undefined
   const faultAt = random.chance(0.3) ? random.between(3, 40) : -1
 
+  // A failed assertion in a task takes the directory offline, like the disk faults that the model tolerates.
+  const failIfBug = (error: unknown) => error instanceof AssertionError && run.sim.fail(error)
+  for (const directory of new Set(logs.map((log) => log.directory))) {
+    const { onOffline } = directory
+    directory.onOffline = (failed, error) => {
+      failIfBug(error)
+      onOffline(failed, error)
+    }
+  }
+
   for (let step = 0; ; step++) {
     for (const [partition, log] of logs.entries()) {
       if (random.chance(0.7) && !partitions[partition].isBusy) appendTo(run, log, partitions[partition])
@@ -139,7 +149,7 @@ async function work(run: Run, manager: LogManager): Promise<never> {
     const expected = partitions[partition]
     if (random.chance(0.12) && !expected.isBusy && logs[partition].isWritable) {
       // A failed action leaves the partition busy until the next startup.
-      change(run, manager, logs, partition).catch(() => undefined)
+      change(run, manager, logs, partition).catch(failIfBug)
     }
     if (random.chance(0.05)) cleaning ??= cleaner.runOnce().finally(() => (cleaning = undefined))
     if (random.chance(0.02)) void random.pick(logs).directory.journal.drain()
