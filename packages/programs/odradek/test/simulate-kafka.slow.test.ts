@@ -59,7 +59,7 @@ test("the seed reproduces a failure of the guide's month, if its handler is not 
   const source = example
     .replace("import { test } from 'node:test'", 'export let run\nconst test = (_, body) => { run = body }')
     .replace("'odradek'", JSON.stringify(import.meta.resolve('../src/index.ts')))
-    .replace('() =>\n  simulateKafka({', '(seeds) =>\n  simulateKafka({ seeds,')
+    .replace('() =>\n  simulateKafka(\n    {', '(seeds) =>\n  simulateKafka(\n    { seeds,')
     .replace('length: 31', 'length: 7')
     .replace('if (!invoices.includes(day)) ', '')
     .replace('(invoices, days)', "(invoices, days, invoices + ' at ' + now())")
