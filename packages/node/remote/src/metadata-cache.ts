@@ -6,7 +6,7 @@
 // copies have the same record for a given leader epoch and offset.
 
 import type { OffsetSpan, Uuid } from '@odradek/base'
-import { assert } from '@odradek/base'
+import { assert, countWhile } from '@odradek/base'
 import {
   epochRange,
   type RemoteLogMetadata,
@@ -71,14 +71,7 @@ class SegmentList {
   }
 
   #firstFrom(startOffset: number): number {
-    let low = 0
-    let high = this.#entries.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#entries[middle].segment.startOffset < startOffset) low = middle + 1
-      else high = middle
-    }
-    return low
+    return countWhile(this.#entries.length, (at) => this.#entries[at].segment.startOffset < startOffset)
   }
 }
 

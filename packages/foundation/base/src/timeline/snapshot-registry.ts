@@ -5,6 +5,7 @@
 // collections share it. Epochs are usually log offsets.
 
 import { assert } from '../assert.ts'
+import { countWhile } from '../ordering.ts'
 
 /** The data that undoes all changes of a collection since a snapshot. */
 export interface Delta {
@@ -92,15 +93,8 @@ export class SnapshotRegistry {
   }
 
   #find(epoch: number): Snapshot | undefined {
-    let low = 0
-    let high = this.#snapshots.length - 1
-    while (low <= high) {
-      const middle = (low + high) >> 1
-      const snapshot = this.#snapshots[middle]
-      if (snapshot.epoch === epoch) return snapshot
-      if (snapshot.epoch < epoch) low = middle + 1
-      else high = middle - 1
-    }
-    return undefined
+    const snapshots = this.#snapshots
+    const found = snapshots.at(countWhile(snapshots.length, (at) => snapshots[at].epoch < epoch))
+    return found?.epoch === epoch ? found : undefined
   }
 }

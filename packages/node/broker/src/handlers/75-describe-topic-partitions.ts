@@ -1,5 +1,6 @@
 // DescribeTopicPartitions (KIP-966): topics in the order of their names, page by page.
 
+import { countWhile } from '@odradek/base'
 import type { MetadataImage, PartitionRegistration, TopicImage } from '@odradek/metadata'
 import { topicNameProblem } from '@odradek/metadata'
 import {
@@ -89,13 +90,8 @@ function isCursorWrong(
 function* wantedNames({ image }: BrokerContext, { topics, cursor }: DescribeTopicPartitionsRequest): Generator<string> {
   const names = topics.length > 0 ? [...new Set(topics.map(({ name }) => name))].sort() : allNames(image)
   const start = cursor?.topicName ?? ''
-  let low = 0
-  for (let high = names.length; low < high;) {
-    const middle = (low + high) >>> 1
-    if (names[middle] < start) low = middle + 1
-    else high = middle
-  }
-  for (let index = low; index < names.length; index++) yield names[index]
+  const first = countWhile(names.length, (at) => names[at] < start)
+  for (let index = first; index < names.length; index++) yield names[index]
 }
 
 function allNames({ topicIds }: MetadataImage): readonly string[] {

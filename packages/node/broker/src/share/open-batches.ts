@@ -1,6 +1,8 @@
 // Caches large batches from which workers take a few records at a time. Kafka sends the entire batch with each such
 // fetch. Here, the batch is read, validated and decompressed once, and each response contains only the acquired
 // records.
+
+import { countWhile } from '@odradek/base'
 import {
   iterateBatches,
   openRecords,
@@ -55,14 +57,7 @@ export class OpenBatch implements OffsetRange {
 
   /** The index of the first record at or after `offset`. */
   #findPart(offset: number): number {
-    let low = 0
-    let high = this.#parts.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.firstOffset + this.#parts[middle].offsetDelta < offset) low = middle + 1
-      else high = middle
-    }
-    return low
+    return countWhile(this.#parts.length, (at) => this.firstOffset + this.#parts[at].offsetDelta < offset)
   }
 }
 

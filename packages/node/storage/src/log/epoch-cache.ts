@@ -2,6 +2,7 @@
 // when `version` has changed. The epochs of the entries strictly increase, and their offsets never decrease.
 // In Apache Kafka: the leader epoch cache, LeaderEpochFileCache.
 
+import { countWhile } from '@odradek/base'
 import type { EpochEntry } from '../directory/checkpoints.ts'
 
 export const UNDEFINED_EPOCH = -1
@@ -54,14 +55,7 @@ export class EpochCache {
   }
 
   #countUpTo(offset: number): number {
-    let low = 0
-    let high = this.#list.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#list[middle].startOffset <= offset) low = middle + 1
-      else high = middle
-    }
-    return low
+    return countWhile(this.#list.length, (at) => this.#list[at].startOffset <= offset)
   }
 
   /** The end of `epoch`: the largest known epoch up to it, and the offset after the last record of that epoch. */

@@ -6,7 +6,7 @@
 //
 // The tasks of the log bring the files up to date afterwards (log-flush.ts, log-truncate.ts, retention.ts, cleaner/).
 
-import { assert } from '@odradek/base'
+import { assert, countWhile } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
 import type { ProducerState } from '../producers/producer-state.ts'
 import type { Segment } from '../segment/segment.ts'
@@ -103,14 +103,7 @@ export class LogState {
 
   /** The index of the segment that contains `offset`; -1 before the first. */
   segmentIndexFor(offset: number): number {
-    let low = 0
-    let high = this.segments.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.segments[middle].baseOffset <= offset) low = middle + 1
-      else high = middle
-    }
-    return low - 1
+    return countWhile(this.segments.length, (at) => this.segments[at].baseOffset <= offset) - 1
   }
 
   /** The offset after the last that the segment at `index` can hold. */

@@ -8,7 +8,7 @@
 // never released is garbage collected. When the load stops, only the newest slab is kept. A log that is not read, or
 // only read by zero copy, bypasses the cache.
 
-import { UNUSED_MEMORY_MS } from '@odradek/base'
+import { countWhile, UNUSED_MEMORY_MS } from '@odradek/base'
 import type { Clock } from '@odradek/world'
 import { batchNextOffset, batchSize } from '../segment/batch-walk.ts'
 
@@ -281,14 +281,8 @@ export class LogTail {
 
   /** The first entry that ends after `offset`, which may lie in a gap that a follower has copied. */
   #find(offset: number): number {
-    let low = this.#head
-    let high = this.#entries.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#entries[middle].nextOffset <= offset) low = middle + 1
-      else high = middle
-    }
-    return low
+    const head = this.#head
+    return head + countWhile(this.#entries.length - head, (at) => this.#entries[head + at].nextOffset <= offset)
   }
 }
 

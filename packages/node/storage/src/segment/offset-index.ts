@@ -2,7 +2,7 @@
 // (int32); the offset is that of the last record of the batch at the position. Positions are below 2^31, offsets within
 // 2^31 of the segment's base.
 
-import { assert } from '@odradek/base'
+import { assert, countWhile } from '@odradek/base'
 import { readInt32, readInt64, writeInt32 } from './batch-walk.ts'
 import { NOT_LOADED, SparseIndex } from './sparse-index.ts'
 
@@ -52,14 +52,8 @@ export class OffsetIndex extends SparseIndex {
 
   /** The position of the last entry that is at most `position`, or 0. The entries on file must be loaded. */
   positionAtOrBefore(position: number): number {
-    let low = 0
-    let high = this.count
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.int32At(middle, 4) <= position) low = middle + 1
-      else high = middle
-    }
-    return low === 0 ? 0 : this.int32At(low - 1, 4)
+    const count = countWhile(this.count, (at) => this.int32At(at, 4) <= position)
+    return count === 0 ? 0 : this.int32At(count - 1, 4)
   }
 
   /**

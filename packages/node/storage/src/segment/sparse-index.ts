@@ -3,6 +3,7 @@
 // `cached` after a recent lookup (IndexCache limits that for all logs). Entries [saved, count) are not in the file yet.
 // No I/O here: the segment reads and writes the bytes.
 
+import { countWhile } from '@odradek/base'
 import { readInt32, readInt64 } from './batch-walk.ts'
 
 /** The result of a lookup that needs entries from the file. */
@@ -81,14 +82,7 @@ export abstract class SparseIndex {
   }
 
   #search(bytes: Buffer, count: number, key: number): number {
-    let low = 0
-    let high = count
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.keyAt(bytes, middle * this.entryBytes) <= key) low = middle + 1
-      else high = middle
-    }
-    return low - 1
+    return countWhile(count, (at) => this.keyAt(bytes, at * this.entryBytes) <= key) - 1
   }
 
   /** The bytes of entries up to `count` that are not in the file yet; their position is `saved * entryBytes`. */

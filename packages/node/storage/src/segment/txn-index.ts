@@ -1,6 +1,7 @@
 // Aborted transactions of a segment, in the order of their markers: entries of 34 bytes in `.txnindex`. A segment in
 // use keeps them as objects. A segment without aborted transactions has no such file.
 
+import { countWhile } from '@odradek/base'
 import { readInt64, writeInt64 } from './batch-walk.ts'
 
 export const TXN_ENTRY_BYTES = 34
@@ -29,14 +30,7 @@ export function toTxnBlocks(txns: readonly AbortedTxn[]): TxnBlocks {
 
 /** The number of entries whose marker is below `offset`. */
 export function countMarkersBelow(txns: readonly AbortedTxn[], offset: number): number {
-  let low = 0
-  let high = txns.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (txns[middle].lastOffset < offset) low = middle + 1
-    else high = middle
-  }
-  return low
+  return countWhile(txns.length, (at) => txns[at].lastOffset < offset)
 }
 
 export function formatAbortedTxns(txns: readonly AbortedTxn[]): Buffer {

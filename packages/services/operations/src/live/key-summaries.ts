@@ -1,7 +1,7 @@
 // Remembers which keys each short range of an evicted span contained, so that one client's scan lets others skip those
 // ranges without fetching them.
 // A summary may wrongly include a key, which costs a fetch. It never omits one.
-import { assert } from '@odradek/base'
+import { assert, countWhile } from '@odradek/base'
 import type { KeyFilter } from './key-index.ts'
 
 const KEY_CHARS_MAX = 64
@@ -10,17 +10,6 @@ const OBJECT_BYTES = 400
 interface OffsetRange {
   readonly from: number
   readonly to: { readonly offset: number; readonly epoch: number }
-}
-
-/** The first index for which `isBefore` is false. */
-export function bisect(length: number, isBefore: (index: number) => boolean): number {
-  let [low, high] = [0, length]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (isBefore(middle)) low = middle + 1
-    else high = middle
-  }
-  return low
 }
 
 export class KeySummary {
@@ -56,14 +45,14 @@ export class KeySummary {
   #findCeiling(key: string): string | undefined {
     const read = (index: number) => this.#text.slice(this.#starts[index], this.#starts[index + 1])
     const count = this.#starts.length - 1
-    const index = bisect(count, (each) => read(each) < key)
+    const index = countWhile(count, (each) => read(each) < key)
     return index < count ? read(index) : undefined
   }
 }
 
 /** The summaries of a partition are sorted, and none contains another. */
 export function findSummary(summaries: readonly KeySummary[], offset: number): KeySummary | undefined {
-  const summary = summaries[bisect(summaries.length, (index) => summaries[index].from <= offset) - 1]
+  const summary = summaries[countWhile(summaries.length, (index) => summaries[index].from <= offset) - 1]
   return summary !== undefined && offset < summary.to.offset ? summary : undefined
 }
 
@@ -86,7 +75,7 @@ export class SummaryCache {
 
   add(list: KeySummary[], range: OffsetRange, keys: Iterable<string>): void {
     if (isSummarized(list, range)) return
-    const at = bisect(list.length, (index) => list[index].from < range.from)
+    const at = countWhile(list.length, (index) => list[index].from < range.from)
     while (at < list.length && list[at].to.offset <= range.to.offset) this.#drop(list, at)
 
     const summary = new KeySummary(range, keys)

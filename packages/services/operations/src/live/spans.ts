@@ -1,8 +1,10 @@
 // The cache of recently read records, which all subscriptions share. A subscription keeps only its position, so a slow
 // subscription costs no memory: once its records have been evicted, it fetches them from the broker again.
+
+import { countWhile } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import { type KeyFilter, matchesFilter } from './key-index.ts'
-import { bisect, type KeySummary, SummaryCache } from './key-summaries.ts'
+import { type KeySummary, SummaryCache } from './key-summaries.ts'
 
 export interface Position {
   /** The offset of the next record. */
@@ -47,7 +49,11 @@ export function findRecord(
 ): ConsumerRecord | undefined {
   if (filter?.prefixes.length === 0 && filter.keys.every((key) => (lastOffsets.get(key) ?? -1) < offset))
     return undefined
-  for (let at = bisect(entries.length, (index) => entries[index].record.offset < offset); at < entries.length; at++) {
+  for (
+    let at = countWhile(entries.length, (index) => entries[index].record.offset < offset);
+    at < entries.length;
+    at++
+  ) {
     if (matchesFilter(filter, entries[at].key)) return entries[at].record
   }
   return undefined

@@ -1,8 +1,8 @@
 // One append-only file of a join log. Appended bytes stay in memory until a commit has written them, so a store in
 // memory is a file that is never written. Each commit ends with index rows, from which the file is reopened without
 // reading its entries. docs/internals/streams-state.md has the format.
-import { assert } from '@odradek/base'
-import { countWhile, OpenIndex, type Query, ROW_BYTES, type Row, SealedIndex } from './join-index.ts'
+import { assert, countWhile } from '@odradek/base'
+import { OpenIndex, type Query, ROW_BYTES, type Row, SealedIndex } from './join-index.ts'
 
 /** An entry begins with the length of its key, which is negative for a deletion. */
 const HEADER_BYTES = 4

@@ -1,5 +1,7 @@
 // The index of one file of a join log. It has a row for each entry: the hash of the record key, the time and sequence
 // number of the entry, and its location in the file. A search takes logarithmic time, however many rows share a hash.
+
+import { countWhile } from '@odradek/base'
 import { wordBits } from '../disk/group-filter.ts'
 
 export const ROW_BYTES = 24
@@ -227,15 +229,4 @@ function filterWord(filter: DataView, hash: number): number {
 
 function toView({ buffer, byteOffset, length }: Buffer): DataView {
   return new DataView(buffer, byteOffset, length)
-}
-
-/** A binary search for the number of leading indexes that pass the test. */
-export function countWhile(length: number, test: (index: number) => boolean): number {
-  let low = 0
-  for (let high = length; low < high;) {
-    const middle = (low + high) >>> 1
-    if (test(middle)) low = middle + 1
-    else high = middle
-  }
-  return low
 }

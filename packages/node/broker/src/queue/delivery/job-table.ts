@@ -3,7 +3,7 @@
 // An id has at most one pending job, one running job and one schedule. A job is pending while its record is held, and
 // running from its release until the group's acknowledgement of that record is stored. A kept retry is a job under a
 // name of its own (`nameKeptRetry`). It runs as its id, and blocks the id's pending job while it waits.
-import { assert } from '@odradek/base'
+import { assert, countWhile } from '@odradek/base'
 import { findRunningId, type JobCommand } from '@odradek/protocol'
 import { DueEntries } from './due-entries.ts'
 import type { HeldGroup, JobEntry } from './held-group.ts'
@@ -233,11 +233,5 @@ export class JobTable {
 
 /** A binary search, because `retryFailed` can add every occurrence of a schedule to one id. */
 function countBefore(sorted: readonly JobEntry[], { id }: JobEntry): number {
-  let low = 0
-  for (let high = sorted.length; low < high;) {
-    const middle = (low + high) >>> 1
-    if (sorted[middle].id < id) low = middle + 1
-    else high = middle
-  }
-  return low
+  return countWhile(sorted.length, (at) => sorted[at].id < id)
 }

@@ -1,5 +1,7 @@
 // Decides how many jobs of a queue may start now (docs/internals/queue.md). It uses no clock, log or promises.
 // Pauses are in wall-clock time, and the rate window is in monotonic time.
+
+import { countUpTo } from '@odradek/base'
 import { findActivePause, type QueueRate, type QueueSettings } from '@odradek/protocol'
 import type { Allowance, Starts } from '../../share/queue-hooks.ts'
 
@@ -94,14 +96,7 @@ export class RecentStarts {
   }
 
   countAfter(timeMs: number): number {
-    let low = 0
-    let high = this.#times.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#times[middle] <= timeMs) low = middle + 1
-      else high = middle
-    }
-    return this.#times.length - low
+    return this.#times.length - countUpTo(this.#times, timeMs)
   }
 
   /** The time of the nth latest start, counted from 1. */

@@ -1,6 +1,6 @@
 // Sticky assignment for members with different subscriptions. Members keep the partitions that they own, and each other
 // partition goes to the least loaded member. Partitions then move one at a time while that improves the balance.
-import { compareText, topicPartitionKey } from '@odradek/base'
+import { compareText, countWhile, topicPartitionKey } from '@odradek/base'
 import type { TopicPartition } from '../../../types.ts'
 import { PartitionMoves } from './partition-moves.ts'
 import type { StickyInput, StickyResult } from './sticky-equal.ts'
@@ -86,13 +86,8 @@ class GeneralAssignment {
       return at >= 0 && sorted.splice(at, 1).length > 0
     })
     for (const memberId of moving) {
-      let [low, high] = [0, sorted.length]
-      while (low < high) {
-        const middle = (low + high) >>> 1
-        if (this.#compareLoads(sorted[middle], memberId) < 0) low = middle + 1
-        else high = middle
-      }
-      sorted.splice(low, 0, memberId)
+      const index = countWhile(sorted.length, (at) => this.#compareLoads(sorted[at], memberId) < 0)
+      sorted.splice(index, 0, memberId)
     }
     this.#wasBalanced = undefined
   }
