@@ -1,12 +1,12 @@
 // Real nodes of one cluster in the simulated world, and the oracles that watch the replicas of a topic after every
 // event.
 import assert from 'node:assert/strict'
-import { BrokerServer } from '@odradek/broker'
-import { loadBrokerConfig } from '@odradek/config'
+import type { BrokerServer } from '@odradek/broker'
 import { RequestFaults } from '@odradek/embedded/request-faults'
-import { formatStorage, imageHash, MetadataImage } from '@odradek/metadata'
+import { imageHash, type MetadataImage } from '@odradek/metadata'
 import { CreateTopicsRequest, CreateTopicsResponse } from '@odradek/protocol'
 import type { SimulatedStore } from '@odradek/remote/sim'
+import { PORT, placeNode, type Release, SimBroker, SimNodes } from '@odradek/testkit/broker'
 import { SimClient } from '@odradek/testkit/client'
 import type { World } from '@odradek/world'
 import type { SimNode, Simulation } from '@odradek/world/sim'
@@ -35,45 +35,24 @@ export interface ClusterOptions {
   readonly releaseOf?: (brokerId: number) => Release | undefined
 }
 
-/** The entry points of a checkout. */
-export interface Release {
-  readonly BrokerServer: typeof BrokerServer
-  readonly loadBrokerConfig: typeof loadBrokerConfig
-}
-
 export const TOPIC = 'events'
-export const PORT = 9092
-const CONTROLLER_PORT = 9093
-const CLUSTER_ID = 'Z29sZGVuLWNsdXN0ZXItMQ'
+export { PORT }
+
 const CONTROLLER_ID = 100
 
-/** One node, across its restarts. */
-export class SimServer {
+/** A node whose confirmations are checked, and that starts again after a full disk. */
+export class SimServer extends SimBroker {
   readonly id: number
-  readonly node: SimNode
-  server: BrokerServer | undefined
   remoteStore: SimulatedStore | undefined
-  /** Undefined for these sources. */
-  release: Release | undefined
   /** Set before the first start, where a test makes requests fail. Each process gets its own. */
   faults: RequestFaults | undefined
   /** Takes the next halt or failed start, after which the node stays down. */
   onExpectedHalt: ((error: unknown) => void) | undefined
   #isStopping = false
-  readonly #sim: Simulation
-  /** The settings of the next start. */
-  readonly properties: Record<string, string>
 
   constructor(sim: Simulation, id: number, properties: Readonly<Record<string, string>>) {
-    this.#sim = sim
+    super(sim, hostOf(id), { 'node.id': String(id), ...properties })
     this.id = id
-    this.node = sim.node(hostOf(id))
-    this.properties = { 'node.id': String(id), 'log.dirs': '/data', ...properties }
-  }
-
-  async format(releaseVersion?: string): Promise<void> {
-    const { config } = loadBrokerConfig({ properties: this.properties })
-    await formatStorage(this.node.world, { config, clusterId: CLUSTER_ID, releaseVersion, ignoreFormatted: true })
   }
 
   /** Starts a stopped broker with an empty, formatted log directory. */
@@ -81,7 +60,7 @@ export class SimServer {
     const world = this.node.restart()
     this.server = undefined
     this.properties['log.dirs'] += '-new'
-    await this.#sim.complete(this.format())
+    await this.sim.complete(this.format())
     this.boot(world)
   }
 
@@ -90,25 +69,20 @@ export class SimServer {
     return this.server !== undefined && this.node.isAlive && !this.#isStopping
   }
 
-  /** Starts the server in the node's current process. Any failure other than a crash or a full disk fails the seed. */
-  boot(world: World = this.node.world): void {
-    const { process } = this.node
-    this.server = undefined
+  protected override prepareStart({ timers }: World) {
     this.#isStopping = false
-    const release = this.release ?? { BrokerServer, loadBrokerConfig }
-    const { config } = release.loadBrokerConfig({ properties: this.properties })
-    this.faults &&= new RequestFaults(world.timers)
-    const remoteStorage = this.remoteStore?.connect(world.timers)
-    release.BrokerServer.start({ world, config, remoteStorage, interceptor: this.faults }).then(
-      (server) => {
-        if (!process.isAlive) return
-        this.server = server
-        if (this.release === undefined) watchConfirmations(this.#sim, server)
-      },
-      (error) => {
-        if (process.isAlive) this.onHalt('it does not start', error)
-      }
-    )
+    this.faults &&= new RequestFaults(timers)
+    return { remoteStorage: this.remoteStore?.connect(timers), interceptor: this.faults }
+  }
+
+  protected override onStarted(server: BrokerServer): void {
+    super.onStarted(server)
+    if (this.release === undefined) watchConfirmations(this.sim, server)
+  }
+
+  /** Any failure other than a full disk fails the seed. */
+  protected override onFailedStart(error: unknown): void {
+    this.onHalt('it does not start', error)
   }
 
   /** A controlled shutdown, after which the process exits. */
@@ -140,13 +114,13 @@ export class SimServer {
       return
     }
     if (node.storage.conditions.capacityBytes === Infinity && !isFullDisk(error))
-      this.#sim.fail(new Error(`${node.name} stopped: ${reason}`, { cause: error }))
+      this.sim.fail(new Error(`${node.name} stopped: ${reason}`, { cause: error }))
     node.kill()
     this.#startWithRoom()
   }
 
   #startWithRoom(pauseMs = 500): void {
-    this.#sim.at(pauseMs, 'look for room', () => {
+    this.sim.at(pauseMs, 'look for room', () => {
       if (this.node.isAlive) return
       if (this.node.storage.conditions.capacityBytes < Infinity) this.#startWithRoom()
       else this.boot(this.node.restart())
@@ -160,14 +134,12 @@ function isFullDisk(error: unknown): boolean {
 
 const clusters = new WeakMap<Simulation, SimCluster>()
 
-export class SimCluster {
-  readonly sim: Simulation
+export class SimCluster extends SimNodes<SimServer> {
   /** Undefined where the brokers are the controllers. */
   readonly controller: SimServer | undefined
   readonly brokers: SimServer[] = []
   readonly oracles: LogOracle[] = []
   isHealed = false
-  #image = MetadataImage.EMPTY
   /** The state of the topic's partitions, from `#registeredIn`. */
   #registrations: readonly Registration[] = []
   #registeredIn: MetadataImage | undefined
@@ -175,14 +147,11 @@ export class SimCluster {
   static async start(sim: Simulation, options: ClusterOptions): Promise<SimCluster> {
     const { partitions = 1, replicationFactor = options.brokers, topicConfigs = {} } = options
     const cluster = new SimCluster(sim, options)
-    const { servers } = cluster
-    for (const server of servers) await sim.complete(server.format(options.releaseVersion))
-    for (const server of servers) server.remoteStore = options.remoteStore
+    for (const server of cluster.servers) server.remoteStore = options.remoteStore
     for (const server of options.hasFaults ? cluster.brokers : [])
       server.faults = new RequestFaults(server.node.world.timers)
     for (const broker of cluster.brokers) broker.release = options.releaseOf?.(broker.id)
-    for (const server of servers) server.boot()
-    await sim.run({ until: () => servers.every(({ server }) => server !== undefined), maxVirtualMs: 60_000 })
+    await cluster.startNodes((server) => server.boot(), options.releaseVersion)
     await sim.complete(
       cluster.#createTopic({ name: TOPIC, numPartitions: partitions, replicationFactor, topicConfigs })
     )
@@ -194,27 +163,19 @@ export class SimCluster {
   }
 
   private constructor(sim: Simulation, { brokers, extraListener, settings = {}, isCombined = false }: ClusterOptions) {
-    this.sim = sim
+    super(sim)
     clusters.set(sim, this)
     const ids = Array.from({ length: brokers }, (_, index) => index + 1)
-    const voters = isCombined ? ids.slice(0, 3) : [CONTROLLER_ID]
+    const layout = { brokers: ids, voters: isCombined ? ids.slice(0, 3) : [CONTROLLER_ID], hostOf, extraListener }
     const common = {
-      'controller.listener.names': 'CONTROLLER',
-      'controller.quorum.voters': voters.map((id) => `${id}@${hostOf(id)}:${CONTROLLER_PORT}`).join(),
       'broker.session.timeout.ms': '3000',
       'broker.heartbeat.interval.ms': '500',
       'replica.lag.time.max.ms': '3000',
       ...settings
     }
-    const nodeOf = (id: number, roles: string): SimServer => {
-      const listeners: string[] = roles
-        .split(',')
-        .map((role) => (role === 'broker' ? `PLAINTEXT://:${PORT}` : `CONTROLLER://:${CONTROLLER_PORT}`))
-      if (extraListener !== undefined && roles.includes('broker')) listeners.push(extraListener)
-      return new SimServer(sim, id, { ...common, 'process.roles': roles, listeners: listeners.join() })
-    }
-    if (!isCombined) this.controller = nodeOf(CONTROLLER_ID, 'controller')
-    for (const id of ids) this.brokers.push(nodeOf(id, voters.includes(id) ? 'broker,controller' : 'broker'))
+    const create = (id: number) => new SimServer(sim, id, { ...placeNode(layout, id), ...common })
+    if (!isCombined) this.controller = create(CONTROLLER_ID)
+    this.brokers.push(...ids.map(create))
   }
 
   async #createTopic(topic: {
@@ -255,15 +216,6 @@ export class SimCluster {
 
   serverOf(node: SimNode): SimServer {
     return this.servers.find((server) => server.node === node) as SimServer
-  }
-
-  /** The newest metadata that any node has had. */
-  get image(): MetadataImage {
-    for (const { node, server } of this.servers) {
-      const image = node.isAlive ? server?.metadata.image : undefined
-      if (image !== undefined && image.provenance.offset > this.#image.provenance.offset) this.#image = image
-    }
-    return this.#image
   }
 
   registration(partition = 0): Registration {

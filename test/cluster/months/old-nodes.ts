@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { isTooOldToMix, OLDEST_MIXED_RELEASE } from '@odradek/protocol'
-import type { Release } from '../sim-cluster.ts'
+import type { Release } from '@odradek/testkit/broker'
 
 const { OLD_RELEASE, OLD_BROKERS = '2' } = process.env
 

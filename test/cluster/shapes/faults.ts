@@ -1,9 +1,10 @@
 // Applies the faults of a scenario, which may overlap, and knows which of them last.
 import assert from 'node:assert/strict'
+import { CONTROLLER_PORT } from '@odradek/testkit/broker'
 import { attempt } from '../loads/clients.ts'
 import { hostOf, PORT, type SimServer } from '../sim-cluster.ts'
 import { ACTIVE, type Fault, type FaultKind } from './scenario.ts'
-import { CLIENT_HOST, CONTROLLER_PORT, type ShapedCluster } from './shaped-cluster.ts'
+import { CLIENT_HOST, type ShapedCluster } from './shaped-cluster.ts'
 
 /** A fault with the id of the active controller filled in. */
 type BegunFault = Fault & Required<Pick<Fault, 'others'>>

@@ -1,8 +1,7 @@
 // A cluster of some shape, its clients, and its faults. `drawScenario` draws one fault, and favours combinations that
 // are rare in production.
 import { createPrng, type Prng } from '@odradek/base'
-import type { BrokerServer } from '@odradek/broker'
-import type { loadBrokerConfig } from '@odradek/config'
+import type { Release } from '@odradek/testkit/broker'
 
 /** In a fault, this id stands for the node that is the active controller when the fault begins. */
 export const ACTIVE = 0
@@ -56,12 +55,6 @@ export interface Fault {
 export interface Step extends Fault {
   /** The time from the first fault. */
   readonly atMs: number
-}
-
-/** The code of another release. */
-export interface Release {
-  readonly BrokerServer: typeof BrokerServer
-  readonly loadBrokerConfig: typeof loadBrokerConfig
 }
 
 export interface Scenario {

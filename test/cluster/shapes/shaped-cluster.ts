@@ -1,16 +1,15 @@
 // Starts the cluster of a scenario with default timeouts, and checks its logs after every event.
 import assert from 'node:assert/strict'
 import { Kafka } from '@odradek/client'
-import { MetadataImage } from '@odradek/metadata'
+import { placeNode, SimNodes } from '@odradek/testkit/broker'
 import type { World } from '@odradek/world'
 import type { Simulation } from '@odradek/world/sim'
 import { LogOracle, type WatchedReplica } from '../log-oracle.ts'
 import { hostOf, PORT, SimServer } from '../sim-cluster.ts'
-import { listNodes, type Release, rackOf, range, type Scenario } from './scenario.ts'
+import { listNodes, rackOf, range, type Scenario } from './scenario.ts'
 
 export const RULES_SETTING = 'odradek.failover.rules.enable'
 export const CLIENT_HOST = 'clients'
-export const CONTROLLER_PORT = 9093
 const HEARTBEAT_MS = 2000
 
 interface WatchedPartition {
@@ -22,58 +21,39 @@ interface WatchedPartition {
   signature: number
 }
 
+/** A node of an earlier release, which its first restart upgrades. */
 class ReleasedServer extends SimServer {
-  readonly #release: Release
-
-  constructor(release: Release, ...rest: ConstructorParameters<typeof SimServer>) {
-    super(...rest)
-    this.#release = release
-  }
-
-  /** A restart upgrades the node. */
   override boot(world?: World): void {
-    if (world !== undefined) {
-      super.boot(world)
-      return
-    }
-    const { BrokerServer, loadBrokerConfig } = this.#release
-    const { config } = loadBrokerConfig({ properties: this.properties })
-    BrokerServer.start({ world: this.node.world, config }).then(
-      (server) => void Object.assign(this, { server }),
-      (error) => this.onHalt('it does not start', error)
-    )
+    if (world !== undefined) this.release = undefined
+    super.boot(world)
   }
 }
 
-export class ShapedCluster {
-  readonly sim: Simulation
+export class ShapedCluster extends SimNodes<SimServer> {
   readonly scenario: Scenario
   readonly servers: readonly SimServer[]
   readonly brokers: string[]
   readonly #watched: WatchedPartition[] = []
-  #image = MetadataImage.EMPTY
 
   constructor(sim: Simulation, scenario: Scenario) {
-    this.sim = sim
+    super(sim)
     this.scenario = scenario
     const { released } = scenario
     this.servers = listNodes(scenario).map((id) =>
       released?.nodes.includes(id)
-        ? new ReleasedServer(released.code, sim, id, nodeSettings(scenario, id))
+        ? Object.assign(new ReleasedServer(sim, id, nodeSettings(scenario, id)), { release: released.code })
         : new SimServer(sim, id, nodeSettings(scenario, id))
     )
     this.brokers = range(scenario.brokers).map((id) => `${hostOf(id)}:${PORT}`)
   }
 
   async start(): Promise<void> {
-    const { sim, servers, scenario } = this
-    for (const server of servers) await sim.complete(server.format())
+    const { sim, scenario } = this
     // Voters start first. The other nodes start at different times, so that their sessions do not expire together.
-    for (const server of servers) {
+    await this.startNodes((server) => {
       const delayMs = scenario.voters.includes(server.id) ? 0 : sim.prng.below(2 * HEARTBEAT_MS)
       sim.at(delayMs, 'start a node', () => server.boot())
-    }
-    await sim.run({ until: () => servers.every(({ server }) => server !== undefined), maxVirtualMs: 60_000 })
+    })
 
     const topics = scenario.topics.map(({ minIsr, replicas }, index) => ({
       name: `t${index}`,
@@ -133,15 +113,6 @@ export class ShapedCluster {
     return (this.#watched.find((each) => each.topic === topic && each.partition === partition) ?? assert.fail()).oracle
   }
 
-  /** The newest metadata that any node has had. */
-  get image(): MetadataImage {
-    for (const { server } of this.servers) {
-      const image = server?.metadata.image
-      if (image !== undefined && image.provenance.offset > this.#image.provenance.offset) this.#image = image
-    }
-    return this.#image
-  }
-
   #checkLogs(): void {
     const { image } = this
     for (const watched of this.#watched) {
@@ -164,14 +135,9 @@ export class ShapedCluster {
 }
 
 function nodeSettings({ brokers, voters, racks, plainNodes }: Scenario, id: number): Record<string, string> {
-  const roles = [...(id <= brokers ? ['broker'] : []), ...(voters.includes(id) ? ['controller'] : [])]
-  const listener = (role: string) => (role === 'broker' ? `PLAINTEXT://:${PORT}` : `CONTROLLER://:${CONTROLLER_PORT}`)
   const internalReplicas = String(Math.min(3, brokers))
   return {
-    'controller.listener.names': 'CONTROLLER',
-    'controller.quorum.voters': voters.map((voter) => `${voter}@${hostOf(voter)}:${CONTROLLER_PORT}`).join(),
-    'process.roles': roles.join(),
-    listeners: roles.map(listener).join(),
+    ...placeNode({ brokers: range(brokers), voters, hostOf }, id),
     ...(racks !== undefined && { 'broker.rack': `rack${rackOf(id, racks)}` }),
     ...(plainNodes?.includes(id) && { [RULES_SETTING]: 'false' }),
     'offsets.topic.num.partitions': '1',

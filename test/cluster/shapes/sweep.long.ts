@@ -6,8 +6,9 @@
 import { resolve } from 'node:path'
 import { createPrng } from '@odradek/base'
 import { testSeeds } from '@odradek/testkit'
+import type { Release } from '@odradek/testkit/broker'
 import { compareRules } from './compare.ts'
-import { listNodes, type Release, type Scenario } from './scenario.ts'
+import { listNodes, type Scenario } from './scenario.ts'
 import { drawSequence } from './sequences.ts'
 
 async function loadRelease(folder: string): Promise<Release> {

@@ -2,10 +2,9 @@
 // async function. It makes requests fail with `inject`, and acts between two requests with `before`. A fault without an
 // effect, `{}`, counts requests.
 import assert from 'node:assert/strict'
-import { BrokerServer, type InterceptedRequest, isNodeClientId, type RequestInterceptor } from '@odradek/broker'
+import { type BrokerServer, type InterceptedRequest, isNodeClientId, type RequestInterceptor } from '@odradek/broker'
 import type { Admin, ConsumerRecord, KafkaOptions } from '@odradek/client'
 import { readRanges } from '@odradek/client/internal'
-import { loadBrokerConfig } from '@odradek/config'
 import {
   type ActiveFault,
   type ApiName,
@@ -13,11 +12,11 @@ import {
   type RequestFault,
   RequestFaults
 } from '@odradek/embedded/request-faults'
-import { formatStorage } from '@odradek/metadata'
 import { apiKeys } from '@odradek/protocol'
 import { Kafka } from '@odradek/queue'
 import type { LogLevel, World } from '@odradek/world'
 import type { Simulation } from '@odradek/world/sim'
+import { PORT, placeNode, SimBroker } from './sim-broker.ts'
 import { simulate } from './simulate.ts'
 
 export interface ClusterOptions {
@@ -44,8 +43,6 @@ export interface Machine {
 }
 
 const SETTINGS = {
-  'controller.listener.names': 'CONTROLLER',
-  'log.dirs': '/data',
   'broker.session.timeout.ms': '60000',
   'offsets.topic.num.partitions': '1',
   'offsets.topic.replication.factor': '1',
@@ -86,18 +83,15 @@ export class SimulatedCluster {
   metadataDelayMs = 0
   /** Sees each request of the other clients first. `handle` passes it on to the faults and the broker. */
   intercept: (request: InterceptedRequest, handle: () => Handled) => Handled = (_, handle) => handle()
-  readonly #clusterId: string
-  readonly #nodes: BrokerNode[]
-  readonly #faults = new Map<string, RequestFaults>()
+  readonly #nodes: SimBroker[]
+  readonly #faults = new Map<number, RequestFaults>()
   readonly #actions = new Map<ApiName, () => unknown>()
   #heldCount = 0
 
   protected constructor(sim: Simulation, options: ClusterOptions) {
-    const { name = 'broker', brokerCount = 1 } = options
     this.sim = sim
-    this.#clusterId = Buffer.from(name.padEnd(16, '.')).toString('base64url')
-    this.#nodes = Array.from({ length: brokerCount }, (_, at) => configureBroker(at + 1, options))
-    this.brokers = this.#nodes.map(({ host }) => `${host}:9092`)
+    this.#nodes = createNodes(sim, options)
+    this.brokers = this.#nodes.map(({ host }) => `${host}:${PORT}`)
     this.kafka = this.connect(sim.node('client').world, { clientId: TEST_CLIENT_ID })
     this.admin = this.kafka.admin()
   }
@@ -110,9 +104,7 @@ export class SimulatedCluster {
   }
 
   protected async boot({ topics = {} }: ClusterOptions): Promise<void> {
-    for (const { host, config } of this.#nodes) {
-      await formatStorage(this.sim.node(host).world, { config, clusterId: this.#clusterId })
-    }
+    for (const node of this.#nodes) await node.format()
     await Promise.all(this.#nodes.map((node) => this.#startBroker(node)))
     await this.createTopics(topics)
   }
@@ -155,28 +147,28 @@ export class SimulatedCluster {
   async stopBroker(id: number): Promise<void> {
     await this.servers.get(id)?.shutdown()
     this.servers.delete(id)
-    this.sim.node(this.#nodes[id - 1].host).kill()
+    this.#nodes[id - 1].kill()
   }
 
   /** Kills the process of a broker, and starts it again after a time. */
   async killBroker(id: number, downMs: number): Promise<void> {
-    this.sim.node(this.#nodes[id - 1].host).kill()
+    this.#nodes[id - 1].kill()
     await this.sleep(downMs)
     await this.restartBroker(id)
   }
 
   /** Starts a broker that was stopped. */
   async restartBroker(id: number): Promise<void> {
-    const node = this.#nodes[id - 1]
-    this.sim.node(node.host).restart()
-    await this.#startBroker(node)
+    const broker = this.#nodes[id - 1]
+    broker.node.restart()
+    await this.#startBroker(broker)
   }
 
   /** All brokers lose power, along with their unsynced data. Resolves when they have restarted. */
   async losePower(): Promise<void> {
-    for (const { host } of this.#nodes) {
-      this.sim.node(host).losePower()
-      this.sim.node(host).restart()
+    for (const { node } of this.#nodes) {
+      node.losePower()
+      node.restart()
     }
     await Promise.all(this.#nodes.map((node) => this.#startBroker(node)))
   }
@@ -219,10 +211,10 @@ export class SimulatedCluster {
     return (await this.read(topic)).map(({ rawValue }) => String(rawValue))
   }
 
-  async #startBroker({ id, host, config }: BrokerNode): Promise<void> {
-    const { world } = this.sim.node(host)
-    const faults = new RequestFaults(world.timers)
-    const isLast = host === this.#nodes.at(-1)?.host
+  async #startBroker(broker: SimBroker): Promise<void> {
+    const id = this.#nodes.indexOf(broker) + 1
+    const faults = new RequestFaults(broker.node.world.timers)
+    const isLast = id === this.#nodes.length
     const mayHold = (): boolean => faults.mayHold || this.#actions.size > 0 || this.#heldCount > 0
     const interceptor: RequestInterceptor = {
       get mayHold() {
@@ -234,8 +226,8 @@ export class SimulatedCluster {
         else apply()
       }
     }
-    this.#faults.set(host, faults)
-    this.servers.set(id, await BrokerServer.start({ world, config, interceptor }))
+    this.#faults.set(id, faults)
+    this.servers.set(id, await broker.startServer({ interceptor }))
   }
 
   #intercept(request: InterceptedRequest, faults: RequestFaults): Handled {
@@ -256,23 +248,15 @@ export class SimulatedCluster {
 }
 
 type Handled = ReturnType<RequestInterceptor['intercept']>
-type BrokerNode = ReturnType<typeof configureBroker>
 
-function configureBroker(id: number, { name = 'broker', extraListener, settings }: ClusterOptions) {
-  const host = `${name}-${id}`
-  const controller = `${name}-1:9093`
-  const given = Object.entries<string | undefined>({
-    'node.id': String(id),
-    'process.roles': id === 1 ? 'broker,controller' : 'broker',
-    listeners: [`PLAINTEXT://${host}:9092`, extraListener, id === 1 && `CONTROLLER://${controller}`]
-      .filter(Boolean)
-      .join(),
-    'controller.quorum.voters': `1@${controller}`,
-    ...SETTINGS,
-    ...settings
+function createNodes(sim: Simulation, { name = 'broker', brokerCount = 1, extraListener, settings }: ClusterOptions) {
+  const brokers = Array.from({ length: brokerCount }, (_, at) => at + 1)
+  const layout = { brokers, voters: [1], hostOf: (id: number) => `${name}-${id}`, extraListener, bindsHost: true }
+  return brokers.map((id) => {
+    const given = Object.entries<string | undefined>({ ...placeNode(layout, id), ...SETTINGS, ...settings })
+    const defined = given.flatMap(([setting, value]) => (value === undefined ? [] : [[setting, value]]))
+    const broker = new SimBroker(sim, layout.hostOf(id), Object.fromEntries(defined))
+    broker.clusterId = Buffer.from(name.padEnd(16, '.')).toString('base64url')
+    return broker
   })
-  const properties = Object.fromEntries(
-    given.flatMap(([setting, value]) => (value === undefined ? [] : [[setting, value]]))
-  )
-  return { id, host, config: loadBrokerConfig({ properties }).config }
 }

@@ -5,7 +5,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Prng } from '@odradek/base'
-import type { BrokerServer } from '@odradek/broker'
 import {
   CreateTopicsRequest,
   CreateTopicsResponse,
@@ -21,16 +20,13 @@ import {
   ProduceResponse
 } from '@odradek/protocol'
 import { simulate, sweepSeeds } from '@odradek/testkit'
-import { formatSimDisk, startSimBroker } from '@odradek/testkit/broker'
+import { SimBroker } from '@odradek/testkit/broker'
 import type { World } from '@odradek/world'
 import type { CrashKind, SimNode, Simulation } from '@odradek/world/sim'
 import { SimClient } from '../../src/simulation/sim-client.ts'
 
 const TOPIC = 'events'
 const PORT = 9092
-
-const startBroker = (world: World, settings: Record<string, string>): Promise<BrokerServer> =>
-  startSimBroker(world, 'broker', settings)
 
 /** An idempotent producer with one request in flight that tries again until it has the response. */
 class Producer {
@@ -156,8 +152,8 @@ async function produceUnderCrashes(
   const random = sim.prng.fork('crashes')
   const producer = new Producer(sim.node('producer').world, sim.prng.fork('values'))
   let isDone = false
-  let world = broker.world
-  await sim.complete(formatSimDisk(world))
+  const server = SimBroker.single(sim, broker.name, settings)
+  await sim.complete(server.format())
   producer.run(60).then(
     () => {
       isDone = true
@@ -166,11 +162,9 @@ async function produceUnderCrashes(
   )
   for (let lives = 0; !isDone; lives++) {
     if (lives < 6) broker.crashAtEffect(random.between(1, 250), random.pick(kinds))
-    void startBroker(world, settings).catch((error: unknown) => {
-      if (broker.isAlive) sim.fail(error)
-    })
+    server.boot()
     await sim.run({ until: () => isDone || !broker.isAlive, maxVirtualMs: 300_000 })
-    if (!isDone) world = broker.restart()
+    if (!isDone) broker.restart()
   }
   return producer
 }
@@ -221,14 +215,14 @@ sweepSeeds(
   'a stopped broker loses nothing in a later power failure',
   { seeds: 10, seedsOnAnySystem: 4 },
   async (sim) => {
-    const broker = sim.node('broker')
-    await sim.complete(formatSimDisk(broker.world))
-    const server = await sim.complete(startBroker(broker.world, {}))
+    const broker = await SimBroker.start(sim)
+    const { server = assert.fail() } = broker
     const producer = new Producer(sim.node('producer').world, sim.prng.fork('values'))
     await sim.complete(producer.run(20))
     await sim.complete(server.shutdown())
-    broker.losePower()
-    await sim.complete(startBroker(broker.restart(), {}))
+    broker.node.losePower()
+    broker.restart()
+    await broker.ready()
     await checkAcked(sim, producer)
   }
 )
