@@ -171,7 +171,7 @@ export class StreamThread {
       onFailure: (error: unknown) => this.#fail(error)
     }
     this.#tasks = new ThreadTasks(host, events, this.metrics)
-    this.#upstream = new UpstreamWatch(host, events.committed)
+    this.#upstream = new UpstreamWatch(host)
 
     this.#member = groupMember(host, {
       taskOffsetSums: () => this.#tasks.offsetSums(),

@@ -22,7 +22,7 @@ export class SnapshotReader {
   #known: ReadonlySet<string> | undefined
 
   /** `onUnread` is called for a partition that the group may not have discovered yet. */
-  constructor(host: TasksHost, onUnread: (isAdded: boolean) => void) {
+  constructor(host: TasksHost, onUnread: (isAdded: boolean) => void = () => {}) {
     this.#host = host
     this.#onUnread = onUnread
   }

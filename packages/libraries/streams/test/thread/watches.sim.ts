@@ -14,10 +14,7 @@ function watchChain(cluster: SimulatedCluster, inputs: string | RegExp) {
   builder.stream('middle').to('last')
   builder.stream('last')
   const host = createHost(cluster)
-  const consumer = host.kafka.consumer({ groupId: 'app' })
-  const watch = new UpstreamWatch(partial({ ...host, topology: builder.build().builder }), (partitions, signal) =>
-    consumer.committed(partitions, { signal })
-  )
+  const watch = new UpstreamWatch(partial({ ...host, topology: builder.build().builder }))
 
   /** Gives the watch one look at the cluster, and returns the topics whose idle clocks run. */
   const look = async (): Promise<string[]> => {
@@ -87,6 +84,15 @@ scenario(
     assert.equal(host.warnings.filter((line) => line.includes('idle clock')).length, 1)
   }
 )
+
+scenario('an idle clock waits for an earlier input that does not exist', { middle: 1, last: 1 }, async (cluster) => {
+  const { look } = watchChain(cluster, 'in')
+  assert.deepEqual(await look(), [])
+
+  await cluster.createTopics({ in: 1 })
+  await look()
+  assert.deepEqual(await look(), ['middle', 'last'])
+})
 
 scenario('a topic counts as deleted only when it is missing twice in a row', { in: 1 }, async (cluster) => {
   const watch = new DeletedTopicsWatch(createHost(cluster), [IN_0])
