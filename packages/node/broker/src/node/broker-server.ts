@@ -224,15 +224,19 @@ export class BrokerServer implements BrokerContext {
       ? new Membership({ node, cluster, replicas, groups, transactions, sharing, queues, topicCreation })
       : undefined
 
-    // Shutdown closes the components in the reverse order of these calls.
+    this.#registerShutdown(startup)
+  }
+
+  /** Shutdown closes the components in the reverse order of these calls. */
+  #registerShutdown(startup: Startup): void {
     startup.onStop(() => this.telemetry?.close())
     startup.onStop(() => this.schemaValidation.close())
     startup.onStop(() => {
-      queues.close()
-      sharing.close()
-      transactions.close()
-      groups.close()
-      replicas.close()
+      this.queues.close()
+      this.sharing.close()
+      this.transactions.close()
+      this.groups.close()
+      this.replicas.close()
     })
     startup.onStop(() => this.#membership?.close())
     startup.onStop(() => this.history.close())
