@@ -1,0 +1,179 @@
+// The parts of the rule that are the same for every writer: timing, refused settings, access, and the metric.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { Cluster, TRAITS } from '@odradek/client/internal'
+import {
+  ConfigResourceType,
+  declarationField,
+  ErrorCode,
+  IncrementalAlterConfigsRequest,
+  IncrementalAlterConfigsResponse,
+  RECORDED_DECLARATIONS
+} from '@odradek/protocol'
+import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
+import { deadLetterFamily } from '../../../packages/node/broker/src/metrics/dead-letter-metrics.ts'
+import { AUTHORIZER } from './forms.ts'
+import { declared } from './writers.ts'
+
+const SIZE = 'max.message.bytes'
+const RECORD = { key: 'k', value: 'v' }
+const settings = {
+  ...AUTHORIZER,
+  'share.coordinator.state.topic.num.partitions': '1',
+  'share.coordinator.state.topic.replication.factor': '1',
+  'share.coordinator.state.topic.min.isr': '1'
+}
+const sized = (bytes: number) => declared('events', { configs: { [SIZE]: bytes } })
+
+function scenario(title: string, body: (cluster: SimulatedCluster) => Promise<void>, brokerCount = 1): void {
+  test(title, () => withCluster({ settings, brokerCount }, body))
+}
+
+function start(cluster: SimulatedCluster, name: string) {
+  const { world, warnings } = cluster.machine(name)
+  return Object.assign(cluster.connect(world), { warnings })
+}
+
+async function read({ admin }: SimulatedCluster, name: string, setting: string) {
+  const [{ entries }] = (await admin.describeConfigs([{ type: 'TOPIC', name }])).values()
+  return entries.get(setting)?.value
+}
+
+async function allowOnlyWriting({ admin }: SimulatedCluster, resourceName: string): Promise<void> {
+  const everyone = { principal: 'User:*', host: '*', permission: 'ALLOW' } as const
+  await admin.createAcls([
+    { ...everyone, resourceType: 'TOPIC', resourceName, operation: 'WRITE' },
+    { ...everyone, resourceType: 'CLUSTER', resourceName: 'kafka-cluster', operation: 'ALTER' },
+    { ...everyone, resourceType: 'CLUSTER', resourceName: 'kafka-cluster', operation: 'CLUSTER_ACTION' },
+    { ...everyone, resourceType: 'CLUSTER', resourceName: 'kafka-cluster', operation: 'IDEMPOTENT_WRITE' }
+  ])
+}
+
+scenario('a rollback applies before the first job if the newer workers have closed', async (cluster) => {
+  for (const [index, jobs] of [2, 1000, 2].entries()) {
+    await using kafka = start(cluster, `worker-${index}`)
+    const queue = kafka.queue('sms', { limits: { rate: { jobs, perMs: 3_600_000 } } })
+    if (index === 2) await queue.addMany(Array(10).fill({ value: 0 }))
+
+    let runs = 0
+    await Promise.race([queue.work(() => void runs++), cluster.sleep(8000)])
+    assert.deepEqual([runs, kafka.warnings], [index === 2 ? 2 : 0, []])
+  }
+})
+
+scenario('an old instance that restarts during a deployment does not undo the new declaration', async (cluster) => {
+  await start(cluster, 'old').producer().send(sized(1000), RECORD)
+  await start(cluster, 'new').producer().send(sized(2000), RECORD)
+  await cluster.sleep(120_000)
+  await start(cluster, 'restarted').producer().send(sized(1000), RECORD)
+  await cluster.sleep(60_000)
+  assert.equal(await read(cluster, 'events', SIZE), '2000')
+})
+
+scenario('running instances do not undo what a migration job has declared for the next version', async (cluster) => {
+  void start(cluster, 'old')
+    .admin()
+    .createTopics([sized(1000)], { ifNotExists: true })
+  await cluster.sleep(1000)
+  {
+    await using job = start(cluster, 'job')
+    await job.admin().createTopics([sized(2000)], { ifNotExists: true })
+  }
+  await cluster.sleep(600_000)
+  assert.equal(await read(cluster, 'events', SIZE), '2000')
+})
+
+scenario('records of two versions that alternate in one producer do not change the topic back', async (cluster) => {
+  const producer = start(cluster, 'relay').producer()
+  await producer.send(sized(1000), RECORD)
+  const requests = cluster.inject('IncrementalAlterConfigs', {})
+  for (let round = 0; round < 100; round++) {
+    await producer.send(sized(round % 2 === 0 ? 2000 : 1000), RECORD)
+    await cluster.sleep(300)
+    assert.equal(await read(cluster, 'events', SIZE), '2000')
+  }
+  assert.ok(requests.count <= 5, `${requests.count} requests`)
+})
+
+scenario(
+  'a producer with a declaration writes while the controller is down, and declares afterwards',
+  async (cluster) => {
+    await cluster.admin.createTopics([{ name: 'events', replicasAssignments: { 0: [2] } }])
+    const kafka = start(cluster, 'service')
+    const producer = kafka.producer({ enableIdempotence: false })
+    const restarting = cluster.killBroker(1, 50_000)
+
+    for (let round = 0; round < 20; round++) {
+      const startMs = cluster.sim.nowMs
+      await producer.send(sized(2000), RECORD)
+      assert.ok(cluster.sim.nowMs - startMs < (round === 0 ? 5000 : 500), `send ${round} has waited`)
+      await cluster.sleep(2000)
+    }
+    await restarting
+    await cluster.until(async () => (await read(cluster, 'events', SIZE)) === '2000')
+  },
+  2
+)
+
+scenario('a send to a missing topic without a declaration names the permission Create', async (cluster) => {
+  await allowOnlyWriting(cluster, 'plain')
+  const details = { operation: 'Create', resourceType: 'topic', resourceName: 'plain' }
+  const sending = start(cluster, 'service').producer().send('plain', RECORD)
+  await assert.rejects(Promise.race([sending, cluster.sleep(1000)]), { outcome: 'not-done', details })
+})
+
+scenario('a writer can neither change a setting nor see the records through a declaration', async (cluster) => {
+  await cluster.admin.createTopics([sized(1000)])
+  assert.equal(await read(cluster, 'events', RECORDED_DECLARATIONS), undefined)
+  await allowOnlyWriting(cluster, 'events')
+
+  const client = new Cluster({ world: cluster.machine('writer').world, brokers: cluster.brokers })
+  const unknownTaggedFields = [declarationField({ settings: { [SIZE]: '5' }, isReadOnly: false })]
+  const alter = async (configs: { name: string; value: string }[]) => {
+    const resources = [{ resourceType: ConfigResourceType.TOPIC, resourceName: 'events', configs, unknownTaggedFields }]
+    const codecs = [IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse] as const
+    return (await client.call({ anyNode: true }, ...codecs, { resources })).responses[0].errorCode
+  }
+  assert.equal(await alter([]), ErrorCode.NONE)
+  assert.equal(await alter([{ name: SIZE, value: '5' }]), ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+
+  await cluster.admin.deleteAcls([{ resourceType: 'TOPIC' }])
+  assert.equal(await read(cluster, 'events', SIZE), '1000')
+})
+
+scenario('a refused setting does not keep the others from applying', async (cluster) => {
+  await cluster.createTopics({ events: 1 })
+  const kafka = start(cluster, 'service')
+  const events = declared('events', { configs: { [SIZE]: 'large', 'retention.ms': -1 } })
+  for (const producer of [kafka.producer(), kafka.producer()]) await producer.send(events, RECORD)
+
+  assert.equal(await read(cluster, 'events', 'retention.ms'), '-1')
+  assert.equal(kafka.warnings.length, 1)
+  assert.match(kafka.warnings[0], /max.message.bytes=large: the brokers refuse it \(Invalid value/)
+})
+
+scenario(
+  'a topic is created without the optional settings that the brokers refuse, and with the others',
+  async (cluster) => {
+    const optionalConfigs = { 'segment.bytes': '1', 'segment.ms': '60000', 'unknown.setting': 'true' }
+    const wanted = { name: 'events', configs: { 'retention.ms': '-1' }, [TRAITS]: { optionalConfigs } }
+    await cluster.admin.createTopics([wanted])
+
+    const values = ['segment.bytes', 'segment.ms', 'retention.ms'].map((name) => read(cluster, 'events', name))
+    assert.deepEqual(await Promise.all(values), [String(2 ** 30), '60000', '-1'])
+    const required = { ...wanted, name: 'other', configs: { 'segment.bytes': '1' } }
+    assert.equal((await cluster.admin.createTopics([required]).outcomes()).errors.get('other')?.code, 'INVALID_CONFIG')
+  }
+)
+
+scenario('a run keeps the dead letters of an earlier release, and the broker reports them', async (cluster) => {
+  await cluster.createTopics({ orders: 1, failed: 1 })
+  await cluster.kafka.producer().send('failed', RECORD)
+  void start(cluster, 'service')
+    .consumer({ groupId: 'billing' })
+    .run('orders', () => {}, { deadLetter: 'failed' })
+  await cluster.until(async () => (await read(cluster, 'failed', 'retention.ms')) === '-1')
+
+  const [broker] = cluster.servers.values()
+  assert.deepEqual([...deadLetterFamily(broker).samples], [{ labels: { topic: 'failed', partition: '0' }, value: 1 }])
+})
