@@ -77,6 +77,15 @@ const FAULTS: readonly (readonly [alerts: string, series: Readonly<Record<string
       'kafka_consumergroup_lag_sum consumergroup="busy"': '100 900 5000 '.repeat(34).trim()
     }
   ],
+  ['KafkaDeadLetters', { 'odradek_dead_letters_end_offset topic="a",partition="0"': '_x50 1x50' }],
+  // The second series is the next leader of the partition.
+  [
+    'KafkaDeadLetters',
+    {
+      'odradek_dead_letters_end_offset topic="a",partition="0"': '0x39 7x44 stale',
+      'odradek_dead_letters_end_offset topic="a",partition="0",broker_id="2"': '_x85 7x15'
+    }
+  ],
   ['KafkaBackupOverdue', { odradek_backup_age_seconds: fault(99, 101), odradek_backup_max_age_seconds: steady(100) }],
   ['KafkaBackupOverdue', { odradek_backup_missing: fault(0, 1) }],
   ['KafkaProcessDown', { up: fault(1, 0) }],

@@ -200,6 +200,30 @@ postgresTest('health() has the age of the oldest row, and closing kafka ends the
   await running
 })
 
+postgresTest(
+  'a relay creates a missing topic as declared, even for rows that another has parked',
+  async (database, context) => {
+    const { broker, kafka, pool, store, startRelay, read } = await startService(database, context)
+    const config = { numPartitions: 3, configs: { 'retention.ms': -1 } }
+    await inTransaction(pool, (tx) => store.send(tx, topic('payments', { config }), { value: 'x' }))
+    await kafka.admin().createTopics(['odradek-outbox'])
+    {
+      using _denial = broker.inject('CreateTopics', { error: 'TOPIC_AUTHORIZATION_FAILED' })
+      const stop = startRelay()
+      await database.shows('SELECT error_code FROM odradek_outbox WHERE is_parked', ['TOPIC_UNAVAILABLE'])
+      await stop()
+    }
+
+    startRelay()
+    await database.shows('SELECT count(*) FROM odradek_outbox', ['0'])
+    const [{ entries }] = (await kafka.admin().describeConfigs([{ type: 'TOPIC', name: 'payments' }])).values()
+    assert.equal(entries.get('retention.ms')?.value, '-1')
+    assert.equal((await kafka.producer().partitionsFor('payments')).length, 3)
+    const headers = (await read('payments')).map((record) => record.headers.map(({ key }) => key))
+    assert.deepEqual(headers, [[MESSAGE_ID_HEADER]])
+  }
+)
+
 postgresTest('missing tables and another version are reported', async (database, context) => {
   const { pool, store } = await startService(database, context)
   const code = 'OUTBOX_SCHEMA_MISMATCH'

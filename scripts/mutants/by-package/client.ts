@@ -41,6 +41,64 @@ export const clientMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'declarations: a retention is lowered',
+    breaks: 'a declaration never makes a topic keep fewer records',
+    file: 'packages/foundation/protocol/src/declarations/plan.ts',
+    edits: [['keepsFewer(name, value, current) ?', 'false ?']],
+    killedBy: {
+      file: 'packages/foundation/protocol/test/declaration-plan.test.ts',
+      title: 'each setting has one step'
+    },
+    simulation: 'test/client/declarations/model.sim.ts'
+  },
+  {
+    name: 'declarations: the cleanup policy is changed',
+    breaks: 'a declaration never makes a topic keep fewer records',
+    file: 'packages/foundation/protocol/src/declarations/plan.ts',
+    edits: [['if (FIXED.includes(name))', 'if (false)']],
+    killedBy: { file: 'packages/foundation/protocol/test/declaration-plan.test.ts', title: 'each setting has one step' }
+  },
+  {
+    name: 'declarations: a change of an operator is undone',
+    breaks: 'a setting follows its program only until an operator changes it',
+    file: 'packages/foundation/protocol/src/declarations/plan.ts',
+    edits: [['!isSameSetting(recorded.value, override)', 'false']],
+    killedBy: {
+      file: 'packages/foundation/protocol/test/declaration-plan.test.ts',
+      title: 'each setting has one step'
+    },
+    simulation: 'test/client/declarations/model.sim.ts'
+  },
+  {
+    name: 'declarations: an old instance undoes a deployment',
+    breaks: 'a setting does not flap',
+    file: 'packages/node/metadata/src/controller/declarations/deployments.ts',
+    edits: [['nowMs - heardMs < holdMs', 'false']],
+    killedBy: { file: 'test/client/declarations/scenarios.sim.ts', title: 'an old instance that restarts' },
+    simulation: 'test/client/declarations/model.sim.ts'
+  },
+  {
+    name: 'declarations: a writer changes a setting',
+    breaks: 'only a user with AlterConfigs changes a setting',
+    file: 'packages/node/broker/src/handlers/44-incremental-alter-configs.ts',
+    edits: [['isReadOnly: true', 'isReadOnly: false']],
+    killedBy: { file: 'test/client/declarations/scenarios.sim.ts', title: 'a writer can neither change' }
+  },
+  {
+    name: 'declarations: dead letters keep an inherited retention',
+    breaks: 'dead letters do not expire',
+    file: 'packages/foundation/protocol/src/declarations/plan.ts',
+    edits: [['if (!hasDeadLetters) return steps', 'if (true) return steps']],
+    killedBy: { file: 'test/client/declarations/scenarios.sim.ts', title: 'a run keeps the dead letters' }
+  },
+  {
+    name: 'declarations: Streams writes by name',
+    breaks: 'every writer creates a topic as declared',
+    file: 'packages/libraries/streams/src/dsl/k-stream.ts',
+    edits: [['topicConfig: typed?.config', 'topicConfig: undefined']],
+    killedBy: { file: 'test/client/declarations/scenarios.sim.ts', title: 'Streams creates its output' }
+  },
+  {
     name: 'declarations: a send leaves an existing topic as it is',
     breaks: 'a topic has the settings that its writers declare',
     file: 'packages/libraries/client/src/producer/topic-loader.ts',

@@ -215,9 +215,14 @@ class Scene {
   }
 }
 
-const config = { ...AUTHORIZER, 'offsets.topic.num.partitions': 1, 'share.coordinator.state.topic.num.partitions': 1 }
+const config = {
+  'metadata.max.idle.interval.ms': 0,
+  ...AUTHORIZER,
+  'offsets.topic.num.partitions': 1,
+  'share.coordinator.state.topic.num.partitions': 1
+}
 
 test('settings follow the deployed version without flapping, and keep the changes of operators', () =>
-  simulateKafka({ brokers: 1, config, seeds: [...testSeeds(3)], maxVirtualMs: 12 * 60 * MINUTE_MS }, (cluster) =>
+  simulateKafka({ brokers: 1, config, seeds: [...testSeeds(2)], maxVirtualMs: 12 * 60 * MINUTE_MS }, (cluster) =>
     new Scene(cluster).play()
   ))

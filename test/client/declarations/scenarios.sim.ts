@@ -10,6 +10,7 @@ import {
   IncrementalAlterConfigsResponse,
   RECORDED_DECLARATIONS
 } from '@odradek/protocol'
+import { KafkaStreams, StreamsBuilder } from '@odradek/streams'
 import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import { deadLetterFamily } from '../../../packages/node/broker/src/metrics/dead-letter-metrics.ts'
 import { AUTHORIZER } from './forms.ts'
@@ -165,6 +166,22 @@ scenario(
     assert.equal((await cluster.admin.createTopics([required]).outcomes()).errors.get('other')?.code, 'INVALID_CONFIG')
   }
 )
+
+scenario('Streams creates its output as declared at startup, and again after its deletion', async (cluster) => {
+  await cluster.createTopics({ sales: 1 })
+  const builder = new StreamsBuilder()
+  builder.stream(declared('sales')).to(declared('totals', { configs: { 'cleanup.policy': 'compact' } }))
+  const { world } = cluster.machine('application')
+  await using streams = new KafkaStreams(builder.build(), { applicationId: 'totals', brokers: cluster.brokers, world })
+  await streams.start()
+
+  for (let round = 0; round < 2; round++) {
+    await cluster.kafka.producer().send('sales', RECORD)
+    await cluster.until(async () => (await cluster.values('totals')).length === 1)
+    assert.equal(await read(cluster, 'totals', 'cleanup.policy'), 'compact')
+    await cluster.admin.deleteTopics(['totals'])
+  }
+})
 
 scenario('a run keeps the dead letters of an earlier release, and the broker reports them', async (cluster) => {
   await cluster.createTopics({ orders: 1, failed: 1 })

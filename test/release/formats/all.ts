@@ -40,6 +40,7 @@ import { schemas } from './schemas.ts'
 import { joinedNodes } from './storage/joined-nodes.ts'
 import { journal } from './storage/journal.ts'
 import { producerGaps } from './storage/producer-gaps.ts'
+import { recordedDeclarations } from './storage/recorded-declarations.ts'
 import { savedRetention } from './storage/saved-retention.ts'
 import { startupFiles } from './storage/startup-files.ts'
 import { coverage } from './streams/coverage.ts'
@@ -86,6 +87,7 @@ export const dataFormats = [
   movedFailedJobs,
   journal,
   savedRetention,
+  recordedDeclarations,
   startupFiles,
   producerGaps,
   schemas,

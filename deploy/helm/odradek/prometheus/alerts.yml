@@ -217,6 +217,23 @@ groups:
           runbook: docs/operate/runbook.md#groups-stuck
           runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#groups-stuck
 
+      # A series without a history is compared with 0, because it can appear with its topic's first dead letter.
+      - alert: KafkaDeadLetters
+        expr: |-
+          count by (namespace, kafka_cluster, topic) (
+            max by (namespace, kafka_cluster, topic, partition) (odradek_dead_letters_end_offset{kafka_cluster!=""})
+            > (
+              max by (namespace, kafka_cluster, topic, partition) (max_over_time(odradek_dead_letters_end_offset{kafka_cluster!=""}[1h] offset 30m))
+              or 0 * max by (namespace, kafka_cluster, topic, partition) (odradek_dead_letters_end_offset{kafka_cluster!=""})
+            )
+          )
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The topic {{ $labels.topic }} has new dead letters."
+          runbook: docs/operate/runbook.md#dead-letters-have-arrived
+          runbook_url: file:///usr/local/lib/node_modules/odradek/docs/operate/runbook.md#dead-letters-have-arrived
+
       # The last operand covers a cluster that has lost the record of its backups, for example with its cluster-wide defaults.
       - alert: KafkaBackupOverdue
         expr: |-
