@@ -20,6 +20,7 @@ import { names } from './names.ts'
 import { inbox } from './outbox/inbox.ts'
 import { outboxJobOrder } from './outbox/job-order.ts'
 import { outbox } from './outbox/rows.ts'
+import { outboxTopicConfig } from './outbox/topic-config.ts'
 import { postgresSource } from './postgres-source.ts'
 import { producerEpochs } from './producer-epochs.ts'
 import { failedIds } from './queue/failed-ids.ts'
@@ -100,6 +101,7 @@ export const dataFormats = [
   producerEpochs,
   outbox,
   outboxJobOrder,
+  outboxTopicConfig,
   inbox,
   tieredStorage,
   interruptedSnapshot,
