@@ -21,8 +21,9 @@ const toGroup = (section, page) => ({ text: section.split('\n')[0], items: toIte
 
 function toFolder({ text, link }) {
   const [list, ...groups] = read(link).split('## In this section').at(-1).split(/^## /m)
-  const items = [...toItems(list, link), ...groups.map((group) => toGroup(group, link))]
-  return { text, link, items, collapsed: true }
+  const overview = { text: 'Overview', docFooterText: text, link }
+  const items = [overview, ...toItems(list, link), ...groups.map((group) => toGroup(group, link))]
+  return { text, items, collapsed: true }
 }
 
 const INDEX = '/docs/README.md'

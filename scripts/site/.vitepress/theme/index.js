@@ -4,6 +4,12 @@ import DefaultTheme from 'vitepress/theme'
 import { h, onMounted, ref, watch } from 'vue'
 import './style.css'
 
+/** Keeps the diagrams short, and readable at a phone's width. */
+const LAYOUT = {
+  flowchart: { wrappingWidth: 280, rankSpacing: 30, nodeSpacing: 30 },
+  sequence: { width: 90, actorMargin: 12, diagramMarginX: 0, mirrorActors: false }
+}
+
 let loaded
 let drawings = 0
 
@@ -13,7 +19,7 @@ async function draw(source, isDark) {
     document.head.append(Object.assign(document.createElement('script'), { src: mermaidUrl, onload, onerror }))
   )
   await loaded
-  window.mermaid.initialize({ startOnLoad: false, theme: isDark ? 'dark' : 'default' })
+  window.mermaid.initialize({ startOnLoad: false, theme: isDark ? 'dark' : 'default', ...LAYOUT })
   return (await window.mermaid.render(`diagram-${drawings++}`, source)).svg
 }
 
