@@ -46,7 +46,7 @@ export const clientMutants: readonly Mutant[] = [
     file: 'packages/foundation/protocol/src/declarations/plan.ts',
     edits: [['keepsFewer(name, value, current) ?', 'false ?']],
     killedBy: {
-      file: 'packages/foundation/protocol/test/declaration-plan.test.ts',
+      file: 'packages/foundation/protocol/test/declarations/plan.test.ts',
       title: 'each setting has one step'
     },
     simulation: 'test/client/declarations/model.sim.ts'
@@ -56,7 +56,10 @@ export const clientMutants: readonly Mutant[] = [
     breaks: 'a declaration never makes a topic keep fewer records',
     file: 'packages/foundation/protocol/src/declarations/plan.ts',
     edits: [['if (FIXED.includes(name))', 'if (false)']],
-    killedBy: { file: 'packages/foundation/protocol/test/declaration-plan.test.ts', title: 'each setting has one step' }
+    killedBy: {
+      file: 'packages/foundation/protocol/test/declarations/plan.test.ts',
+      title: 'each setting has one step'
+    }
   },
   {
     name: 'declarations: a change of an operator is undone',
@@ -64,7 +67,7 @@ export const clientMutants: readonly Mutant[] = [
     file: 'packages/foundation/protocol/src/declarations/plan.ts',
     edits: [['!isSameSetting(recorded.value, override)', 'false']],
     killedBy: {
-      file: 'packages/foundation/protocol/test/declaration-plan.test.ts',
+      file: 'packages/foundation/protocol/test/declarations/plan.test.ts',
       title: 'each setting has one step'
     },
     simulation: 'test/client/declarations/model.sim.ts'

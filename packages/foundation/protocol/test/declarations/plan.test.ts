@@ -4,8 +4,8 @@ import {
   formatRecordedDeclarations,
   RECORDED_DECLARATIONS,
   readRecordedDeclarations
-} from '../src/declarations/messages.ts'
-import { planDeclaration } from '../src/declarations/plan.ts'
+} from '../../src/declarations/messages.ts'
+import { planDeclaration } from '../../src/declarations/plan.ts'
 
 const RATE = 'odradek.queue.rate'
 const POLICY = 'cleanup.policy'
