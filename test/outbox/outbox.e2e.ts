@@ -35,7 +35,7 @@ postgresTest('a job keeps its priority and group, and is retried if its queue wa
   const mail = kafka.queue<string>('mail')
   await inTransaction(pool, async (tx) => {
     await assert.rejects(store.add(tx, mail, 'invalid', { priority: 10 }), { code: 'INVALID_CONFIG' })
-    await store.addMany(tx, mail, [{ value: 'code', priority: 2, group: 'acme' }, { value: 'plain' }])
+    await store.addMany(tx, mail, [{ value: 'code', priority: 2, group: 'acme' }, { value: 'plain' }].values())
   })
   await database.sql("UPDATE odradek_outbox SET is_parked = true, error_code = 'QUEUE_FULL', error = 'full'")
   startRelay()

@@ -1,7 +1,7 @@
 // Certificates of two authorities, made in a folder of the test by openssl and keytool: a broker's, a client's, and
 // stores of each kind.
 import { execFileSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ToolchainMissing } from './toolchains.ts'
 
@@ -88,4 +88,14 @@ export function makeCertificates(dir: string): Certificates {
     dir
   )
   return { dir, file: (name) => join(dir, name) }
+}
+
+/** Returns a list of the first authority that revokes one certificate, such as `broker`. */
+export function createRevocationList({ dir, file }: Certificates, name: string): string {
+  writeFileSync(file('revoked.txt'), '')
+  writeFileSync(file('ca.cnf'), '[ca]\ndefault_ca=own\n[own]\ndatabase=revoked.txt\ndefault_md=sha256\n')
+  const authority = ['ca', '-config', 'ca.cnf', '-cert', 'ca.pem', '-keyfile', 'ca.key']
+  run('openssl', [...authority, '-revoke', `${name}.pem`], dir)
+  run('openssl', [...authority, '-gencrl', '-crldays', '2', '-out', 'revoked.crl'], dir)
+  return readFileSync(file('revoked.crl'), 'utf8')
 }

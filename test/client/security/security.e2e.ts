@@ -8,9 +8,10 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
+import type { PeerCertificate } from 'node:tls'
 import { inspect, promisify } from 'node:util'
 import { Kafka, KafkaError, type KafkaOptions } from '@odradek/client'
-import { storePassword } from '../../support/certificates.ts'
+import { createRevocationList, storePassword } from '../../support/certificates.ts'
 import { repositoryRoot, toolchain } from '../../support/toolchains.ts'
 import { eventually } from '../eventually.ts'
 import { prepareCertificates, SESSION_MS, type SecureBroker, startSecureBroker, users } from '../secure-broker.ts'
@@ -122,6 +123,25 @@ for (const kind of ['apache', 'odradek'] as const)
       writeFileSync(pem, readFileSync(file('client-encrypted.key'), 'utf8') + readFileSync(file('client.pem'), 'utf8'))
       const own = { 'ssl.keystore.type': 'PEM', 'ssl.keystore.location': pem, 'ssl.key.password': storePassword }
       assert.equal(await connects({ brokers, securityProtocol: 'SSL', ...trust(), ...own }), 1)
+    })
+
+    it('takes pfx, crl and checkServerIdentity, as node:tls does', async () => {
+      const { ca, certificates } = secure
+      const pfx = readFileSync(certificates.file('client.p12'))
+      assert.equal(await connects({ brokers: secure.address('MTLS'), tls: { ca, pfx, passphrase: storePassword } }), 1)
+
+      const brokers = secure.address('SSL')
+      assert.equal(await connects({ brokers, tls: { ca, crl: createRevocationList(certificates, 'client') } }), 1)
+      const crl = createRevocationList(certificates, 'broker')
+      await refused('SSL_AUTHENTICATION_FAILED', /revoked/, { brokers, tls: { ca, crl } })
+
+      const names: unknown[] = []
+      const accept = (_: string, { subject }: PeerCertificate) => void names.push(subject.CN)
+      const elsewhere = { brokers: secure.address('ELSEWHERE'), tls: { ca, checkServerIdentity: accept } }
+      assert.equal(await connects(elsewhere), 1)
+      assert.deepEqual(new Set(names), new Set(['elsewhere']))
+      const checkServerIdentity = () => new Error('not the pinned key')
+      await refused('SSL_AUTHENTICATION_FAILED', /not the pinned key/, { brokers, tls: { ca, checkServerIdentity } })
     })
 
     it('is refused at once over TLS: an untrusted certificate, a wrong host name, no client certificate, a wrong store', async () => {

@@ -297,6 +297,8 @@ export interface TlsOptions {
   readonly checksHostName?: boolean
   /** False: any certificate is accepted. Default true. */
   readonly rejectUnauthorized?: boolean
+  /** Further options of node:tls, which a simulated network ignores. */
+  readonly native?: object
 }
 
 /** A server's TLS options. `cert` and `key` identify the server, and `ca` contains the CAs of trusted clients. */

@@ -149,7 +149,20 @@ export function requireNumbers(method: string, entry: object): void {
 /** Optional numbers, for which the broker has default settings. */
 const optionalNumbers = { numPartitions: true, replicationFactor: true }
 
-function requireList(method: string, given: unknown, fields: readonly string[]): void {
+/** Returns an array, or reads all of another iterable. Strings and bytes are single values, and not lists. */
+export function readList<T>(method: string, given: Iterable<T>): readonly T[] {
+  if (Array.isArray(given)) return given
+  const isObject = typeof given === 'object' && given !== null && !ArrayBuffer.isView(given)
+  if (isObject && Symbol.iterator in given) {
+    // A loop over the records of a poll would mark them as finished before they are sent, and `toArray` does not.
+    return Array.from('toArray' in given && typeof given.toArray === 'function' ? given.toArray() : given)
+  }
+
+  const advice = isObject && Symbol.asyncIterator in given ? ': read an async iterable with Array.fromAsync first' : ''
+  throw invalidConfig(`${method}() takes an array or another iterable, not ${describeType(given)}${advice}`)
+}
+
+export function requireList(method: string, given: unknown, fields: readonly string[]): void {
   if (!Array.isArray(given)) throw invalidConfig(`${method}() takes a list here, not ${describeType(given)}`)
   for (const entry of given) {
     for (const field of fields) {

@@ -102,7 +102,7 @@ const adminCalls: Calls<Admin> = {
 }
 
 const producerCalls: Calls<Producer> = {
-  sendBatch: [3, { signal: true }, { 1: [] }],
+  sendBatch: [3, { ...call, attempt: true }],
   flush: [1, call],
   partitionsFor: [2, call],
   close: [1, { timeoutMs: true, idleTimeoutMs: true }],

@@ -46,7 +46,7 @@ import {
 } from './options.ts'
 import { Producer, type ProducerOptions } from './producer/producer.ts'
 import { UNTIL_IDLE } from './producer/transaction-runner.ts'
-import { checkSecurityNames, type TypedSecurity } from './security/security.ts'
+import { checkSecurityNames, type TypedSecurity, withCertificateCheck } from './security/security.ts'
 import { ownShareConsumerOptions, type ShareConsumerOptions } from './share/options.ts'
 import { ShareConsumer } from './share/share-consumer.ts'
 import { startTelemetry, type TelemetrySettings } from './telemetry/telemetry.ts'
@@ -125,7 +125,7 @@ export class Kafka implements AsyncDisposable {
     const resolved = resolveOptions<AdminSettings>('Kafka client', adminConfigDefinitions, this.#options, ownOptions)
     this.#brokers = String(resolved.settings['bootstrap.servers'])
     const given = worldOf({ world, logger: logger ?? undefined })
-    this.#world = socketFactory ? withSocketFactory(given, socketFactory) : given
+    this.#world = socketFactory ? withSocketFactory(given, socketFactory) : withCertificateCheck(given, this.#security)
     this.#health = new HealthMonitor(this.#world)
     this.#socketFactory = socketFactory
     this.#findBrokers = findBrokers

@@ -33,7 +33,7 @@ describe('a call', () => {
         'createTopics() has no "validateonly": did you mean validateOnly?'
       ],
       [() => producer.flush({ sgnal: 1 }), 'flush() has no "sgnal": did you mean signal?'],
-      [() => producer.sendBatch('t', [], { timeoutMs: 1 }), 'sendBatch() has no "timeoutMs": it has signal'],
+      [() => producer.sendBatch('t', [], { sgnal: 1 }), 'sendBatch() has no "sgnal": did you mean signal?'],
       [() => consumer.run('t', () => {}, { concurency: 2 }), 'run() has no "concurency": did you mean concurrency?'],
       [() => consumer.stream('t', { sgnal: 1 }), 'stream() has no "sgnal": did you mean signal?'],
       [() => consumer.subscribe('t', { onAssgned() {} }), 'subscribe() has no "onAssgned": did you mean onAssigned?'],

@@ -19,6 +19,7 @@ import {
   Interceptors,
   invalidConfig,
   type RecordPreparer,
+  readList,
   toHeaders
 } from '@odradek/client/internal'
 import { JOB_COMMAND_HEADER } from '@odradek/protocol'
@@ -101,8 +102,8 @@ export class MessageWriter {
     return id
   }
 
-  async addMany(tx: Transaction, queue: { readonly name: string }, jobs: readonly OutboxJob<unknown>[]) {
-    if (!Array.isArray(jobs)) throw invalidConfig('store.addMany() takes a list of { value }')
+  async addMany(tx: Transaction, queue: { readonly name: string }, given: Iterable<OutboxJob<unknown>>) {
+    const jobs = readList('store.addMany', given)
     for (const job of jobs) checkJob('A job of store.addMany()', job, { ...JOB_NAMES, value: true })
     return this.#addJobs(tx, queue, jobs)
   }

@@ -106,7 +106,7 @@ export class PostgresStore<Client = PlainClient> {
   }
 
   /** Like `add` for each job, with one statement for up to 1,000 jobs. If one is invalid, none is added. */
-  addMany<V, In>(tx: Transaction, queue: Queue<V, In>, jobs: readonly OutboxJob<NoInfer<In>>[]): Promise<string[]> {
+  addMany<V, In>(tx: Transaction, queue: Queue<V, In>, jobs: Iterable<OutboxJob<NoInfer<In>>>): Promise<string[]> {
     return this.#writer.addMany(tx, queue, jobs)
   }
 

@@ -24,6 +24,7 @@ import {
   JOIN,
   type Joinable,
   linked,
+  readList,
   SHUTDOWN_TIMEOUT_MS,
   unlessAborted,
   withTimeouts,
@@ -176,16 +177,16 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   }
 
   /**
-   * Adds several jobs: `[{ value, key, delayMs }]`. If the brokers reject some jobs, the others may still be added,
-   * except in a transaction.
+   * Adds the jobs of an array or another iterable: `[{ value, key, delayMs }]`. If the brokers reject some jobs, the
+   * others may still be added, except in a transaction.
    */
-  addMany(jobs: readonly NewJob<In>[], options: AddManyOptions = {}, ...further: never[]): Promise<void> {
+  addMany(jobs: Iterable<NewJob<In>>, options: AddManyOptions = {}, ...further: never[]): Promise<void> {
     return this.#add(options, () => {
       requireNoThird('addMany()', further)
-      if (!Array.isArray(jobs)) throw invalidConfig(`addMany() takes a list of { value }, not ${describeType(jobs)}`)
       requireOptions('addMany()', options, addManyNames)
-      for (const job of jobs) requireOptions('A job of addMany()', job, newJobNames, jobHints)
-      return jobs
+      const list = readList('addMany', jobs)
+      for (const job of list) requireOptions('A job of addMany()', job, newJobNames, jobHints)
+      return list
     })
   }
 

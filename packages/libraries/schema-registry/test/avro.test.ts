@@ -294,3 +294,33 @@ test('a field that the schema lacks is rejected at any depth, instead of being d
     assert.equal(write({ [name]: [{}], card: undefined, pay() {}, total: 1 }), write({ total: 1, [name]: [{}] }))
   }
 })
+
+for (const longs of ['number', 'bigint'] as const)
+  test(`a timestamp is written from a Date, with longs as ${longs}`, async () => {
+    await using fake = await startFakeRegistry()
+    const registry = new SchemaRegistry({ url: fake.url })
+    let count = 0
+    const roundTrip = async (type: unknown, at: unknown) => {
+      const topic = `topic-${count++}`
+      const serde = await avro<{ at: unknown }>({ registry, schema: record({ name: 'at', type }), topic, longs })
+      return serde.deserialize(Buffer.from(serde.serialize({ at }, topic) as Uint8Array), topic).at
+    }
+    const long = (logicalType: string) => ({ type: 'long', logicalType })
+    const millis = long('timestamp-millis')
+    const date = new Date(1_700_000_000_123)
+
+    assert.equal(await roundTrip(millis, date), 1_700_000_000_123)
+    assert.equal(await roundTrip(millis, new Date(-5)), -5)
+    assert.equal(await roundTrip(millis, 7), 7)
+    assert.equal(await roundTrip(long('timestamp-micros'), date), 1_700_000_000_123_000)
+    assert.deepEqual(await roundTrip({ type: 'array', items: millis }, [date]), [1_700_000_000_123])
+    const other = { type: 'record', name: 'Other', fields: [total] }
+    for (const [value, read] of [[date, 1_700_000_000_123], [7], [null], [{ total: 1 }]])
+      assert.deepEqual(await roundTrip(['null', other, millis], value), read ?? value)
+    if (longs === 'bigint') assert.equal(await roundTrip(long('timestamp-nanos'), date), 1_700_000_000_123_000_000n)
+
+    await assert.rejects(roundTrip(millis, new Date(Number.NaN)), /invalid Date/)
+    await assert.rejects(roundTrip(long('timestamp-nanos'), new Date('2300-01-01')), /beyond the range/)
+    for (const type of ['long', long('local-timestamp-millis'), { type: 'int', logicalType: 'date' }])
+      await assert.rejects(roundTrip(type, date), { code: 'SERIALIZATION_FAILED' })
+  })

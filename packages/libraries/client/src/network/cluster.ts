@@ -20,6 +20,7 @@ import { NetworkMetrics } from '../metrics/network-metrics.ts'
 import type { SensorOptions } from '../metrics/sensor.ts'
 import type { CallOptions } from '../types.ts'
 import { type Endpoint, type FindBrokers, parseBrokers } from './bootstrap.ts'
+import { BrokerDiscovery } from './broker-discovery.ts'
 import { ConnectionLog } from './connection-log.ts'
 import { type Broker, ConnectionPool, type PoolOptions, type Purpose } from './connection-pool.ts'
 import { CoordinatorCache, type CoordinatorKind } from './coordinators.ts'
@@ -181,6 +182,7 @@ export class Cluster {
   readonly #connectionLog: ConnectionLog
   readonly #loader: MetadataLoader
   readonly #monitor: SilenceMonitor
+  readonly #discovery: BrokerDiscovery
   readonly #coordinators = new CoordinatorCache()
   readonly #closing = new AbortController()
   readonly #staleTopics = new Set<string>()
@@ -274,6 +276,17 @@ export class Cluster {
       probe: (witness, topics) => this.#loader.probe(witness, { ...nothing, names: new Set(topics) }),
       onReplaced: (brokers, metadata, witness) => this.#onReplaced(brokers, metadata, witness)
     })
+    this.#discovery = this.#createDiscovery()
+  }
+
+  #createDiscovery(): BrokerDiscovery {
+    return new BrokerDiscovery({
+      world: this.world,
+      pool: this.#pool,
+      known: () => this.#metadata,
+      isRunning: () => this.#listeners.size > 0,
+      onFound: (metadata) => this.#onLoaded(metadata)
+    })
   }
 
   #trackWork(): WorkTracker {
@@ -366,6 +379,7 @@ export class Cluster {
     return () => {
       this.#listeners.delete(listener)
       if (this.#listeners.size > 0) return
+      this.#discovery.update()
       this.#refreshTimer?.cancel()
       this.#refreshTimer = undefined
     }
@@ -586,6 +600,7 @@ export class Cluster {
     this.#closing.abort(closedError())
     this.#refreshTimer?.cancel()
     this.#listeners.clear()
+    this.#discovery.update()
     this.#monitor.close()
     this.work.close()
     this.#health.remove(this)
@@ -666,6 +681,7 @@ export class Cluster {
   async #knowNodes(signal?: AbortSignal): Promise<void> {
     if (this.isClosed) throw closedError()
     if (!this.#isFresh(nothing)) await this.#load(nothing, signal)
+    else if (!this.usesControllers) this.#discovery.onCall()
   }
 
   #isFresh({ isAll, names }: MetadataQuery): boolean {
@@ -758,6 +774,7 @@ export class Cluster {
 
   /** The periodic refresh covers all topics, and requests for some topics do not delay it. */
   #scheduleRefresh(): void {
+    if (!this.isClosed) this.#discovery.update()
     if (this.#refreshTimer !== undefined || this.#listeners.size === 0 || this.isClosed) return
     // A client that was never used does not keep the process alive.
     if (this.#metadata === emptyMetadata) return

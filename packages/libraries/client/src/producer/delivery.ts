@@ -1,10 +1,14 @@
 // The result of one send, as a thenable that creates a real promise only on demand. An application that sends a million
 // records and awaits only `flush` allocates one small object per record. With `await` there is one promise per record,
 // and all promises of a batch resolve together.
-import { unlessAborted } from '@odradek/world'
-import { KafkaError } from '../errors.ts'
+import { unlessAborted, type World } from '@odradek/world'
+import { withTimeouts } from '../call-checks.ts'
+import { KafkaError, timedOut, withOutcome } from '../errors.ts'
+import { linked } from '../network/retry.ts'
 import type { BatchWait, ProducerBatch } from './producer-batch.ts'
-import type { RecordMetadata, SendCallback } from './types.ts'
+import type { RecordMetadata, SendCallback, SendOptions } from './types.ts'
+
+const TIMER_MAX_MS = 2 ** 31 - 1
 
 export class Delivery implements Promise<RecordMetadata> {
   readonly #batch: ProducerBatch
@@ -178,4 +182,23 @@ export function waitFor(batch: ProducerBatch, signal: AbortSignal, onCancel?: (r
     batch.lastWait.done.catch((reason) => onCancel?.(reason))
   }
   return batch.lastWait
+}
+
+/** Calls `send` with options whose signal also aborts after `timeoutMs`. */
+export async function sendWithin<O extends SendOptions, T>(
+  world: World,
+  options: O,
+  send: (options: O) => Promise<T>
+): Promise<T> {
+  const { timeoutMs = Infinity, signal } = withTimeouts('send()', options)
+  const { controller, unlink } = linked(signal)
+  // A retry by the caller could store the record twice.
+  const expire = () => controller.abort(withOutcome(timedOut('The send', timeoutMs), 'unknown', false))
+  const timer = timeoutMs > TIMER_MAX_MS ? undefined : world.timers.schedule(Math.max(0, timeoutMs), expire)
+  try {
+    return await send({ ...options, timeoutMs: undefined, signal: controller.signal })
+  } finally {
+    timer?.cancel()
+    unlink()
+  }
 }

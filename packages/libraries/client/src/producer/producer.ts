@@ -10,6 +10,7 @@ import type { ProducerSettings } from '@odradek/config'
 import { type CompressionType, ErrorCode, InitProducerIdRequest, InitProducerIdResponse } from '@odradek/protocol'
 import { rejectUnknownNames, type World } from '@odradek/world'
 import type { OffsetToCommit } from '../admin/group-offsets.ts'
+import { readList, requireList } from '../call-checks.ts'
 import { FIND_LEADER_EPOCH } from '../consumer/resume/inspection.ts'
 import { nameWritePermission } from '../denials.ts'
 import { hasSubscribers, publish } from '../diagnostics.ts'
@@ -28,7 +29,7 @@ import { type CallOptions, type TopicName, toTopicName } from '../types.ts'
 import { Accumulator } from './accumulator.ts'
 import { type CallPart, PLAN_CALL } from './call-plan.ts'
 import { DelayChecks } from './delay-checks.ts'
-import { Delivery, report, waitFor } from './delivery.ts'
+import { Delivery, report, sendWithin, waitFor } from './delivery.ts'
 import { SequenceManager } from './identity.ts'
 import { Interceptors } from './interceptors.ts'
 import { type BatchOptions, DELAY_CONDITION, DELIVERIES, JOIN, type Joinable, type JoinedWork } from './joining.ts'
@@ -118,6 +119,8 @@ const ID_REFUSALS: ReadonlySet<number> = new Set([
   ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
   ErrorCode.UNSUPPORTED_VERSION
 ])
+
+const SEND_OPTIONS = ['signal', 'timeoutMs', 'attempt']
 
 export class Producer extends MeasuredClient implements AsyncDisposable {
   readonly clientId: string;
@@ -292,7 +295,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
     // The waiting records of an earlier sendBatch go first, to keep the order.
     if (this.#lists.isWaiting) this.#lists.drain(topicName(topic))
-    if (typeof options !== 'function') return this.#send(topic, record, options)
+    if (typeof options !== 'function') {
+      if (options?.timeoutMs === undefined) return this.#send(topic, record, options)
+      return this.#sendWithin(options, (own) => this.#send(topic, record, own))
+    }
 
     const sent = this.#send(topic, record, undefined)
     report(sent, options)
@@ -300,29 +306,40 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Sends a list of records in order. Resolves to their metadata, including offsets, or rejects with the first failure.
-   * A failure does not stop the other records from being sent.
+   * Sends the records of an array or another iterable in order. Resolves to their metadata, including offsets, or rejects
+   * with the first failure. A failure does not stop the other records from being sent. The iterable is read in full first.
    */
   sendBatch<T extends Exclude<SendTarget, { readonly topic: unknown }>>(
     topic: T,
-    records: readonly RecordFor<T>[],
+    records: Iterable<RecordFor<T>>,
     options: SendOptions = {}
   ): Promise<RecordMetadata[]> {
+    let list: readonly AnyRecord[]
+    try {
+      list = readList('sendBatch', records as Iterable<AnyRecord>)
+      requireList('sendBatch', list, [])
+    } catch (error) {
+      return this.#trackInTransaction(Promise.reject(error))
+    }
+    const send = (own: SendOptions) => this.#sendList(topic as AnyTopic, list, own)
+    return options.timeoutMs === undefined ? send(options) : this.#sendWithin(options, send)
+  }
+
+  #sendList(target: AnyTopic, records: readonly AnyRecord[], options: BatchOptions): Promise<RecordMetadata[]> {
     const refusal = this.#runner?.refuseWrite()
     if (refusal !== undefined) return refusal
 
-    const target = topic as AnyTopic
     const stalled = this.#waiting.findRefusal() ?? this.#waiting.findRefusal(topicName(target))
     if (stalled !== undefined) return this.#trackInTransaction(Promise.reject(stalled))
 
-    const { signal, [DELIVERIES]: deliveries, [DELAY_CONDITION]: delay }: BatchOptions = options
+    const { signal, [DELIVERIES]: deliveries, [DELAY_CONDITION]: delay } = options
     // An interceptor may change the headers or the topic of each record.
-    const isDelayed = this.#interceptors === undefined && this.#delays.isDelayedList(records as readonly AnyRecord[])
+    const isDelayed = this.#interceptors === undefined && this.#delays.isDelayedList(records)
     const list = { nowMs: this.#world.clock.now(), isDelayed, delay }
 
     const send = (index: number) => {
       this.#accumulator.isInList = true
-      const sent = this.#send(target, records[index] as AnyRecord, options, list)
+      const sent = this.#send(target, records[index], options, list)
       this.#accumulator.isInList = false
       return sent
     }
@@ -495,6 +512,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     }
   }
 
+  #sendWithin<T>(options: SendOptions, send: (options: SendOptions) => Promise<T>): Promise<T> {
+    return this.#trackInTransaction(sendWithin(this.#world, options, send))
+  }
+
   /** Serializes a record and sends it. Every error becomes a rejection. */
   #send(
     topic: AnyTopic,
@@ -504,7 +525,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   ): Promise<RecordMetadata> {
     try {
       // `sendBatch`, which passes `list`, has checked its options once for all records.
-      if (options !== undefined && list === undefined) rejectUnknownNames('send()', options, ['signal'])
+      if (options !== undefined && list === undefined) rejectUnknownNames('send()', options, SEND_OPTIONS)
       const signal = options?.signal
       const interceptors = this.#interceptors
       if (interceptors === undefined) return this.#sendPrepared(this.#prepare(topic, record, list), signal)

@@ -50,7 +50,15 @@ export interface RecordMetadata {
 
 export type SendCallback = (error: Error | null, metadata: RecordMetadata | null) => void
 
-export type SendOptions = Pick<CallOptions, 'signal'>
+export interface SendOptions extends Pick<CallOptions, 'signal'> {
+  /**
+   * The longest wait for the acknowledgement, in ms. The call then rejects with REQUEST_TIMED_OUT, but the record may
+   * still be stored. Default: `max.block.ms` and `delivery.timeout.ms` apply.
+   */
+  readonly timeoutMs?: number
+  /** Ignored, so that a handler can pass its context as the options. */
+  readonly attempt?: number
+}
 
 // `send` has one signature instead of several, so that the compiler reports a wrong field instead of "no overload
 // matches".

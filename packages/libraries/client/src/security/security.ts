@@ -5,6 +5,7 @@
 import type { AdminSettings } from '@odradek/config'
 import { type ClientSecurity, type TlsSettings, tlsLoader } from '@odradek/transport'
 import { rejectUnknownNames, type TlsOptions, type World } from '@odradek/world'
+import type { NativeTlsOptions } from '@odradek/world/socket-factory'
 import { KafkaError } from '../errors.ts'
 import { invalidConfig } from '../options.ts'
 import type { SaslSettings } from './sasl.ts'
@@ -33,6 +34,18 @@ export interface TlsClientOptions {
    * which enables the check.
    */
   readonly checksHostName?: boolean
+  /** The client's key and certificate in PKCS #12 format, instead of `key` and `cert`. */
+  readonly pfx?: NativeTlsOptions['pfx']
+  /** Certificate revocation lists, in PEM format. */
+  readonly crl?: NativeTlsOptions['crl']
+  /**
+   * Replaces the check of the host name, and returns an error to reject a certificate. A function cannot run on the
+   * heartbeat thread, so consumers then send their heartbeats only from the event loop.
+   */
+  readonly checkServerIdentity?: NativeTlsOptions['checkServerIdentity']
+  readonly ecdhCurve?: string
+  readonly sigalgs?: string
+  readonly secureOptions?: number
 }
 
 /** The security options that exist in addition to Kafka's settings. */
@@ -48,6 +61,7 @@ export interface TypedSecurity {
   readonly sasl?: SaslOptions
 }
 
+const nativeTlsNames = ['pfx', 'crl', 'checkServerIdentity', 'ecdhCurve', 'sigalgs', 'secureOptions']
 const tlsNames = [
   'ca',
   'cert',
@@ -58,13 +72,19 @@ const tlsNames = [
   'maxVersion',
   'servername',
   'rejectUnauthorized',
-  'checksHostName'
+  'checksHostName',
+  ...nativeTlsNames
 ]
 const saslNames = ['mechanism', 'username', 'password', 'token', 'keytab', 'principal', 'serviceName', 'authenticate']
 
 export function checkSecurityNames({ tls, sasl }: TypedSecurity): void {
   rejectUnknownNames('tls', tls, tlsNames)
   rejectUnknownNames('sasl', sasl, saslNames)
+}
+
+/** The heartbeat thread cannot call the application's certificate check, and must not connect without it. */
+export function withCertificateCheck(world: World, { tls }: TypedSecurity): World {
+  return typeof tls === 'object' && tls.checkServerIdentity ? { ...world, heartbeatThread: undefined } : world
 }
 
 const protocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
@@ -111,8 +131,14 @@ export function clientSecurity(
 function tlsOptions(loaded: TlsOptions, typed: boolean | TlsClientOptions): TlsOptions {
   if (typeof typed === 'boolean') return loaded
   const { ca, ...rest } = typed
-  const own = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined))
-  return { ...loaded, ...own, ...(ca !== undefined && { ca: [ca].flat() }) }
+  const given = Object.entries(rest).filter(([, value]) => value !== undefined)
+  const { native, own = [] } = Object.groupBy(given, ([name]) => (nativeTlsNames.includes(name) ? 'native' : 'own'))
+  return {
+    ...loaded,
+    ...Object.fromEntries(own),
+    ...(ca !== undefined && { ca: [ca].flat() }),
+    ...(native !== undefined && { native: Object.fromEntries(native) })
+  }
 }
 
 /** True for failures that only other settings can fix: wrong credentials, untrusted certificates. */

@@ -7,12 +7,17 @@ import { ErrorCode, SaslAuthenticateRequest, SaslAuthenticateResponse } from '@o
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { partial } from '@odradek/testkit/partial'
 import { CachedToken, unsecuredJwt } from '@odradek/transport'
-import type { HttpRequest, HttpResponse } from '@odradek/world'
+import type { HttpRequest, HttpResponse, World } from '@odradek/world'
 import { createSimulation } from '@odradek/world/sim'
 import { Kafka } from '../../src/kafka.ts'
 import type { SaslSettings } from '../../src/security/sasl.ts'
 import { checkedTokenFetcher } from '../../src/security/sasl.ts'
-import { clientSecurity, type SecuritySettings, type TypedSecurity } from '../../src/security/security.ts'
+import {
+  clientSecurity,
+  type SecuritySettings,
+  type TypedSecurity,
+  withCertificateCheck
+} from '../../src/security/security.ts'
 import { type Application, scenariosOn } from '../support/application.ts'
 import { settled } from '../support/settled.ts'
 
@@ -297,4 +302,13 @@ test('each login with a delegation token indicates it, and has a new nonce', asy
   const first = async () => String((await sasl.begin()).step(undefined))
   assert.match(await first(), /,tokenauth=true$/)
   assert.notEqual(await first(), await first())
+})
+
+test('a certificate check of the application disables the heartbeat thread, which cannot call it', () => {
+  const world = partial<World>({ heartbeatThread: partial<NonNullable<World['heartbeatThread']>>({}) })
+  assert.ok(withCertificateCheck(world, { tls: { crl: '' } }).heartbeatThread)
+  assert.equal(
+    withCertificateCheck(world, { tls: { checkServerIdentity: () => undefined } }).heartbeatThread,
+    undefined
+  )
 })

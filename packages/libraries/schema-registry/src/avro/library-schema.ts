@@ -26,6 +26,8 @@ export class LibrarySchema {
     const { kind, properties, fullName } = type
     const inner = type.inner.map((each) => this.#type(each))
     if (kind === 'union') return inner
+    if (kind === 'long' && this.#role === 'writer' && 'logicalType' in properties)
+      return { type: kind, logicalType: String(properties.logicalType) }
     if (!['record', 'enum', 'fixed'].includes(kind))
       return 'type' in properties ? { type: kind, items: inner[0], values: inner[0] } : kind
     const name = fullName && this.#typeName(fullName)

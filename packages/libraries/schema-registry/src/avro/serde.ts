@@ -13,7 +13,7 @@ export interface AvroOptions extends SerdeOptions {
   /**
    * Avro: the JavaScript type of a long, `number` or `bigint`. With `number` (default), a value beyond ±2^53 is an
    * error. A logical type (timestamp-millis, decimal, …) is its underlying value; such a long is a `bigint` only beyond
-   * ±2^53.
+   * ±2^53. A timestamp can also be written from a `Date`.
    */
   readonly longs?: 'number' | 'bigint'
 }

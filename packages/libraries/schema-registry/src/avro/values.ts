@@ -22,12 +22,21 @@ interface Internals {
   _write(tap: Tap, value: unknown): void
   _check(value: unknown, ...rest: unknown[]): boolean
   _update(resolver: { _read?: Read }, written: avsc.Type): void
+  _getIndex(value: unknown): number | undefined
   _bucketIndices: Record<string, number>
 }
 
 /** avsc is exact below this magnitude. */
 const EXACT_MAX = 2 ** 52
 const LONG_BYTES_MAX = 10
+
+/** The logical types that accept a `Date`. Local timestamps and dates do not, because they depend on a time zone. */
+const TICKS_PER_MS: ReadonlyMap<unknown, bigint> = new Map([
+  ['timestamp-millis', 1n],
+  ['timestamp-micros', 1_000n],
+  ['timestamp-nanos', 1_000_000n]
+])
+const timestamps = new WeakSet<avsc.Type>()
 
 /** avsc freezes its types, so the hook returns objects that inherit from them. */
 export function createTypeHook(longs: 'number' | 'bigint'): avsc.ForSchemaOptions['typeHook'] {
@@ -37,7 +46,7 @@ export function createTypeHook(longs: 'number' | 'bigint'): avsc.ForSchemaOption
     isOwnCall = !isOwnCall
     if (!isOwnCall) return undefined
     const type = avsc.Type.forSchema(schema, options)
-    if (!mended.has(type)) mended.set(type, mendType(type, longs === 'bigint'))
+    if (!mended.has(type)) mended.set(type, acceptDates(mendType(type, longs === 'bigint'), Object(schema).logicalType))
     return mended.get(type)
   }
 }
@@ -57,6 +66,31 @@ function mendType(type: avsc.Type, allowsBigint: boolean): avsc.Type {
     if (index >= 0) internals._bucketIndices.bigint = index
   }
   return type
+}
+
+/** Lets a timestamp, or a union with one, write a `Date`. */
+function acceptDates(type: avsc.Type, logicalType: unknown): avsc.Type {
+  const internals = type as unknown as Internals
+  const inherit = (methods: Partial<Internals>): avsc.Type => Object.setPrototypeOf(methods, type)
+  if (type.typeName === 'union:unwrapped') {
+    const index = (type as avsc.types.UnwrappedUnionType).types.findIndex((branch) => timestamps.has(branch))
+    if (index < 0) return type
+    return inherit({ _getIndex: (value) => (value instanceof Date ? index : internals._getIndex(value)) })
+  }
+
+  const ticksPerMs = TICKS_PER_MS.get(logicalType)
+  if (ticksPerMs === undefined) return type
+  const timestamp = inherit({
+    _write(tap, value) {
+      if (!(value instanceof Date)) return internals._write(tap, value)
+      if (Number.isNaN(value.getTime())) throw new Error(`an invalid Date cannot be a ${logicalType}`)
+      const ticks = BigInt(value.getTime()) * ticksPerMs
+      if (BigInt.asIntN(64, ticks) !== ticks) throw new Error(`${value.toJSON()} is beyond the range of ${logicalType}`)
+      writeLong(tap, ticks)
+    }
+  })
+  timestamps.add(timestamp)
+  return timestamp
 }
 
 /**

@@ -74,13 +74,14 @@ scenario(
     assert.ok(watch.caughtUpAgoMs('middle', 0) < 1000, 'the end of the deleted topic is forgotten')
     assert.ok(watch.caughtUpAgoMs('middle', 600) > 3000, 'only a fetch after the proof counts')
 
-    cluster.inject('ListOffsets', { error: 'LEADER_NOT_AVAILABLE' })
+    const requests = cluster.inject('ListOffsets', { error: 'LEADER_NOT_AVAILABLE' })
     await look()
     watch.close()
     await cluster.sleep(500)
-    const requests = cluster.inject('Metadata', {})
+    const { count } = requests
+    assert.ok(count > 1)
     await cluster.sleep(5000)
-    assert.equal(requests.count, 0, 'a close ends the retries')
+    assert.equal(requests.count, count, 'a close ends the retries')
     assert.equal(host.warnings.filter((line) => line.includes('idle clock')).length, 1)
   }
 )

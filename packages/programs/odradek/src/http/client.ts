@@ -113,11 +113,12 @@ export class KafkaHttp {
   }
 
   /** Resolves when all records are stored. Otherwise `records` of the error says which are. */
-  async sendBatch(topic: string, records: readonly NewRecord[], options: SendOptions = {}): Promise<Stored[]> {
+  async sendBatch(topic: string, records: Iterable<NewRecord>, options: SendOptions = {}): Promise<Stored[]> {
     const { signal, id = createSendId() } = requireNames('A send', options, 'signal, id')
     if (typeof id !== 'string' || !/^[!-~]{1,255}$/.test(id))
       throw new TypeError('id must be a string of 1 to 255 printable ASCII characters without spaces')
-    const send = { id, body: JSON.stringify({ records: records.map(encodeRecord) }) }
+    const list = [...records]
+    const send = { id, body: JSON.stringify({ records: list.map(encodeRecord) }) }
 
     try {
       const response = await this.#request({
@@ -139,7 +140,7 @@ export class KafkaHttp {
           message,
           retryAfterMs,
           sendId: id,
-          records: error.records ?? records.map(() => ({ stored, code, message }))
+          records: error.records ?? list.map(() => ({ stored, code, message }))
         },
         error.cause
       )

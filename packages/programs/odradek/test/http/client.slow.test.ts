@@ -31,7 +31,7 @@ test('a browser with a signed token follows its own records', { timeout: 60_000 
     for (const value of values)
       await connect({ verbs: ['send'] }).sendBatch(
         'news',
-        ['bob', 'ann'].map((key) => ({ key, value }))
+        ['bob', 'ann'].values().map((key) => ({ key, value }))
       )
   }
   assert.deepEqual(got, values)

@@ -39,3 +39,6 @@ export function withSocketFactory(world: World, factory: SocketFactory): World {
   }
   return { ...world, network: { ...world.network, connect }, heartbeatThread: undefined }
 }
+
+/** The options of `tls.connect`, for the packages that pass some of them on. */
+export type { ConnectionOptions as NativeTlsOptions } from 'node:tls'

@@ -32,7 +32,8 @@ export function tlsContextOptions(options: TlsOptions): tls.ConnectionOptions {
     minVersion,
     maxVersion,
     rejectUnauthorized: rejectUnauthorized ?? true,
-    checkServerIdentity
+    checkServerIdentity,
+    ...options.native
   }
 }
 
@@ -53,7 +54,9 @@ export function secure(socket: net.Socket, host: string, options: TlsOptions): P
       reject(createTlsError(error))
       return
     }
-    const onError = (error: Error): void => reject(knownTlsError(error))
+    // An error from the application's certificate check has no TLS error code.
+    const onError = (error: Error): void =>
+      reject(secured.authorizationError ? createTlsError(error) : knownTlsError(error))
     secured.once('error', onError)
     secured.once('secureConnect', () => {
       secured.removeListener('error', onError)
