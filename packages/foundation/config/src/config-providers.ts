@@ -170,13 +170,9 @@ function fileProvider(texts: Texts, prefix: string, sources: ProviderSources): P
     if (path === '') return { reason: 'it has no path between provider and key' }
     const allowed = allow(path)
     if (typeof allowed !== 'string') return allowed
-    let properties = files.get(allowed)
-    if (properties === undefined) {
-      properties = parseProperties(
-        readText(() => read(allowed, 'properties'), `Could not read properties from file ${path}`)
-      )
-      files.set(allowed, properties)
-    }
+    const properties = files.getOrInsertComputed(allowed, () =>
+      parseProperties(readText(() => read(allowed, 'properties'), `Could not read properties from file ${path}`))
+    )
     const value = properties.get(key)
     return value === undefined ? { reason: `${path} has no key "${key}"` } : { value }
   }

@@ -54,7 +54,7 @@ export function isApplicationVariable(variable: string | undefined): boolean {
   if (clients.some((definitions) => definitions.has(clientSetting))) return true
 
   const isMisspelling = (setting: string): boolean => editDistance(settingName(text), setting) <= 2
-  return APPLICATION_NAMES.some((each) => each.test(text)) && ![...brokerConfigDefinitions.keys()].some(isMisspelling)
+  return APPLICATION_NAMES.some((each) => each.test(text)) && !brokerConfigDefinitions.keys().some(isMisspelling)
 }
 
 /** The setting of a variable without its prefix. */

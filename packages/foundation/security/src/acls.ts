@@ -147,12 +147,12 @@ export class AclIndex {
   }
 
   #ofType(resourceType: number): OfType {
-    let ofType = this.#byType.get(resourceType)
-    if (ofType === undefined) {
-      ofType = { literal: new Map(), prefixed: new Map(), lengths: new Map(), all: new Map() }
-      this.#byType.set(resourceType, ofType)
-    }
-    return ofType
+    return this.#byType.getOrInsertComputed(resourceType, () => ({
+      literal: new Map(),
+      prefixed: new Map(),
+      lengths: new Map(),
+      all: new Map()
+    }))
   }
 
   #remove(entry: AclEntry): void {
@@ -168,7 +168,7 @@ export class AclIndex {
 }
 
 function addEntry(entries: ByPrincipal, entry: AclEntry): void {
-  entries.set(entry.principal, (entries.get(entry.principal) ?? new Set<AclEntry>()).add(entry))
+  entries.getOrInsert(entry.principal, new Set()).add(entry)
 }
 
 function removeEntry(entries: ByPrincipal, entry: AclEntry): void {

@@ -140,12 +140,10 @@ export class ConnectionQuotas {
   }
 
   #listenerCount(listenerName: string, limits: ListenerLimits, now: number): ListenerCount {
-    let listener = this.#listeners.get(listenerName)
-    if (listener === undefined) {
-      listener = { connections: 0, bucket: new TokenBucket(limits.creationRate, now, this.#limits()) }
-      this.#listeners.set(listenerName, listener)
-    }
-    return listener
+    return this.#listeners.getOrInsertComputed(listenerName, () => ({
+      connections: 0,
+      bucket: new TokenBucket(limits.creationRate, now, this.#limits())
+    }))
   }
 
   #nodeDelayMs(limits: ConnectionLimits, now: number): number {

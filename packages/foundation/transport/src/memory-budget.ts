@@ -58,8 +58,7 @@ export class MemoryBudget {
 
   /** Adds a connection to the share of a principal; call `part` when it closes. */
   join(principal: string): MemoryShare {
-    const share = this.#shares.get(principal) ?? new MemoryShare(this, principal)
-    this.#shares.set(principal, share)
+    const share = this.#shares.getOrInsertComputed(principal, () => new MemoryShare(this, principal))
     share.connections++
     return share
   }

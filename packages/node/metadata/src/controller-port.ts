@@ -279,9 +279,7 @@ export class ControllerPort {
 
   #connection(address: PeerAddress, purpose: string): Peer {
     this.#useAddress(address)
-    const connection = this.#connections.get(purpose) ?? this.#options.connect(address, purpose)
-    this.#connections.set(purpose, connection)
-    return connection
+    return this.#connections.getOrInsertComputed(purpose, () => this.#options.connect(address, purpose))
   }
 
   #closeConnections(): void {

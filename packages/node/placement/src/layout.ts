@@ -136,8 +136,7 @@ export class Layout {
     this.#count(placed, -1)
     placed.replicas = replicas
     this.#count(placed, 1)
-    const change = this.#changes.get(placed) ?? { reason, disks: new Map() }
-    this.#changes.set(placed, change)
+    const change = this.#changes.getOrInsertComputed(placed, () => ({ reason, disks: new Map() }))
     return change.disks
   }
 

@@ -98,12 +98,7 @@ export class Election {
   }
 
   #ballotFor(voterId: number): Ballot {
-    let ballot = this.#ballots.get(voterId)
-    if (ballot === undefined) {
-      ballot = { vote: 'open', askAtMs: 0 }
-      this.#ballots.set(voterId, ballot)
-    }
-    return ballot
+    return this.#ballots.getOrInsertComputed(voterId, () => ({ vote: 'open', askAtMs: 0 }))
   }
 }
 

@@ -115,8 +115,7 @@ export class SimulatedStore {
       const { capacityBytes } = this.conditions
       if (capacityBytes < Infinity && this.storedBytes + bytes.length > capacityBytes)
         throw remoteUnavailable('The simulated store is full')
-      const stored = this.segments.get(segment.segmentId) ?? { segment, parts: new Map() }
-      this.segments.set(segment.segmentId, stored)
+      const stored = this.segments.getOrInsertComputed(segment.segmentId, () => ({ segment, parts: new Map() }))
       stored.parts.set(name, bytes)
     }
     this.#respond()

@@ -52,8 +52,7 @@ export async function adoptAnnouncedFiles(environment: SinkEnvironment): Promise
     const payload = decodeEvent(rawValue, groupId(environment), schemas)
     if (payload?.table_reference === undefined) continue
     const name = [...payload.table_reference.namespace, payload.table_reference.name].join('.')
-    const earlier = byTable.get(name) ?? []
-    byTable.set(name, earlier)
+    const earlier = byTable.getOrInsert(name, [])
     if ('snapshot_id' in payload) committedTo.add(name)
     else earlier.push({ topic, topicId, partition, offset, payload })
     if (payload.valid_through_ts)

@@ -379,6 +379,10 @@ export class ZooKeeperClient {
     this.#socket.end()
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
   /** Disconnects without closing the session, like a client that crashes. */
   abandon(): void {
     this.#isClosed = true

@@ -122,9 +122,7 @@ function watchesBySession({ watches }: ZooKeeperServer): string {
   const paths = new Map<number, string[]>()
   for (const [path, watchers] of watches.byPath()) {
     for (const { sessionId } of watchers) {
-      const watched = paths.get(sessionId)
-      if (watched === undefined) paths.set(sessionId, [path])
-      else watched.push(path)
+      paths.getOrInsert(sessionId, []).push(path)
     }
   }
   return lines(Array.from(paths, ([id, watched]) => [hex(id), ...watched.map((path) => `\t${path}`)]).flat())

@@ -36,11 +36,13 @@ export class WatchTable<W> {
     if (watchers === undefined) table.set(path, new Set([watcher]))
     else if (watchers.has(watcher)) return
     else watchers.add(watcher)
-    let paths = this.#pathsByWatcher.get(watcher)
-    if (paths === undefined) {
-      paths = { data: new Set(), children: new Set(), persistent: new Set(), recursive: new Set(), bytes: 0 }
-      this.#pathsByWatcher.set(watcher, paths)
-    }
+    const paths = this.#pathsByWatcher.getOrInsertComputed(watcher, () => ({
+      data: new Set(),
+      children: new Set(),
+      persistent: new Set(),
+      recursive: new Set(),
+      bytes: 0
+    }))
     paths[kind].add(path)
     paths.bytes += WATCH_BYTES + path.length
     this.sizeInBytes += WATCH_BYTES + path.length

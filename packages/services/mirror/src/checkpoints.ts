@@ -290,7 +290,7 @@ export class Groups {
 
     // Keep the last checkpoints of a group whose coordinator is temporarily unavailable in the source.
     const kept = this.#lastCheckpoints().filter(({ group }) => errors.get(group)?.retriable)
-    const isComplete = ![...errors.values()].some(({ retriable }) => retriable)
+    const isComplete = !errors.values().some(({ retriable }) => retriable)
     return { checkpoints: await this.#withinTargetLogs(kept, checkpoints), isComplete }
   }
 

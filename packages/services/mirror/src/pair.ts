@@ -195,17 +195,13 @@ export class ClusterPair {
     replicasSetting: ReplicasSetting,
     partitions = 1
   ): Promise<void> {
-    const admin = this.admin(kafka)
-    try {
-      if ((await admin.listTopics()).has(name)) return
-      const replicationFactor = await this.replicationFactor(replicasSetting, async () =>
-        Math.min(REPLICAS, countMachines((await admin.describeCluster()).nodes))
-      )
-      const configs = { 'cleanup.policy': 'compact' } as const
-      await admin.createTopics([{ name, numPartitions: partitions, replicationFactor, configs }], ACCEPT_EXISTING)
-    } finally {
-      await admin.close()
-    }
+    await using admin = this.admin(kafka)
+    if ((await admin.listTopics()).has(name)) return
+    const replicationFactor = await this.replicationFactor(replicasSetting, async () =>
+      Math.min(REPLICAS, countMachines((await admin.describeCluster()).nodes))
+    )
+    const configs = { 'cleanup.policy': 'compact' } as const
+    await admin.createTopics([{ name, numPartitions: partitions, replicationFactor, configs }], ACCEPT_EXISTING)
   }
 
   /**
@@ -220,6 +216,10 @@ export class ClusterPair {
 
   async close(): Promise<void> {
     await Promise.all([this.sourceKafka.close(), this.targetKafka.close()])
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 }
 

@@ -139,7 +139,7 @@ export class Topics {
     // partition count.
     const described = await this.#target.describeTopics(copies.map(({ name }) => name)).outcomes()
     // The broker may not know a new topic yet.
-    if ([...described.errors.values()].some(({ retriable }) => retriable)) this.isIncomplete = true
+    if (described.errors.values().some(({ retriable }) => retriable)) this.isIncomplete = true
     const count = (name: string): number | undefined => described.values.get(name)?.partitions.length
     const short = copies.filter(({ name, partitions }) => (count(name) ?? partitions) < partitions)
     if (short.length === 0) return ready

@@ -295,7 +295,7 @@ export class Store {
     if (partitions.length === 1) return
     const others = partitions.slice(1).map((_, index) => ({ topic, partition: index + 1, spec: 'latest' as const }))
     const ends = await this.#admin.listOffsets(others, CALL)
-    if ([...ends.values()].some(({ offset }) => offset > 0))
+    if (ends.values().some(({ offset }) => offset > 0))
       refuse(Code.STORE_ERROR, `${topic} has records outside partition 0: copy it to a topic with one partition`)
   }
 
@@ -353,8 +353,7 @@ export class Store {
     try {
       const key: Key = JSON.parse(keyText)
       const canonical = JSON.stringify(canonicalKey(key))
-      if (canonical !== keyText && value !== null)
-        this.#spellings.set(canonical, (this.#spellings.get(canonical) ?? new Set<string>()).add(keyText))
+      if (canonical !== keyText && value !== null) this.#spellings.getOrInsert(canonical, new Set()).add(keyText)
       if (isForeign && key.keytype === 'CONFIG') this.#hasNewForeignConfigs = true
       return state.replay({ key, value: value?.length ? JSON.parse(value.toString()) : null }, offset, { isForeign })
     } catch (error) {

@@ -157,7 +157,7 @@ function checkRequired(texts: ReadonlyMap<string, string>): void {
     .map(({ name }) => name)
   const missing = ['process.roles', 'node.id', ...required].find((name) => !texts.has(name))
   if (missing === undefined) return
-  const old = missing === 'process.roles' ? [...texts.keys()].find((name) => name.startsWith('zookeeper.')) : undefined
+  const old = missing === 'process.roles' ? texts.keys().find((name) => name.startsWith('zookeeper.')) : undefined
   const hint =
     old === undefined
       ? ''

@@ -139,9 +139,7 @@ export class FaultProxy {
 
   async #listen(id: number, host: string, port: number): Promise<Listener> {
     const listener = await this.world.network.listen({ host, port }, (socket) => {
-      const connections = this.#connections.get(id) ?? new Set()
-      this.#connections.set(id, connections)
-      connections.add(new ProxyConnection(this, id, socket))
+      this.#connections.getOrInsert(id, new Set()).add(new ProxyConnection(this, id, socket))
     })
     this.#listeners.set(id, listener)
     return listener

@@ -18,9 +18,9 @@ export class Resolver {
 
   /** Node tries the addresses in turn until one accepts the connection. */
   readonly lookup: LookupFunction = (host, options, done) => {
-    const running =
-      this.#running.get(host) ?? lookup(host, { ...options, all: true }).finally(() => this.#running.delete(host))
-    this.#running.set(host, running)
+    const running = this.#running.getOrInsertComputed(host, () =>
+      lookup(host, { ...options, all: true }).finally(() => this.#running.delete(host))
+    )
     running.then(
       (found) => {
         const first = (this.#passes.get(host) ?? 0) % found.length

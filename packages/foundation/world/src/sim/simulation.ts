@@ -147,12 +147,10 @@ export class Simulation {
 
   /** The node with that name, created on the first call. The name is also its host name. */
   node(name: string, options: NodeOptions = {}): SimNode {
-    let node = this.#nodes.get(name)
-    if (node === undefined) {
-      node = new SimNode(this, name, options.storage ?? new SimStorage(this, name, this.#options.disk ?? {}))
-      this.#nodes.set(name, node)
-    }
-    return node
+    return this.#nodes.getOrInsertComputed(
+      name,
+      () => new SimNode(this, name, options.storage ?? new SimStorage(this, name, this.#options.disk ?? {}))
+    )
   }
 
   nodes(): SimNode[] {

@@ -73,8 +73,7 @@ function convertFrom(writer: Type, reader: Type, known: Known): Convert {
 
 /** Records can be recursive: inner ones use the converter that is being created. */
 function recursive(writer: Type, reader: Type, known: Known, make: () => Convert): Convert {
-  const ofWriter = known.get(writer) ?? new Map<Type, Convert>()
-  known.set(writer, ofWriter)
+  const ofWriter = known.getOrInsert(writer, new Map())
   const found = ofWriter.get(reader)
   if (found !== undefined) return found
   let made: Convert | undefined

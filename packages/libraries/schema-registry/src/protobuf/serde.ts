@@ -101,7 +101,7 @@ export class CompiledFile implements ProtobufFile {
         const extension = each.extension.filter(({ extendee }) => !extendee?.startsWith('.google.protobuf.'))
         texts.add(printFile({ ...each, extension }, { foldsAllMaps: true, mergesOptions: true }))
       }
-      const hasDashes = [...files.values()].some((each) => each.package?.includes('-'))
+      const hasDashes = files.values().some((each) => each.package?.includes('-'))
       for (const text of texts) protobufjs.parse(hasDashes ? escapeDashes(text) : text, this.#root, { keepCase })
       for (const name of wellKnown) addWellKnown(this.#root, name)
       this.#root.resolveAll()

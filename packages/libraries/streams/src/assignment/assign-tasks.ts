@@ -129,7 +129,7 @@ export function delayMoves(
 }
 
 function spread(members: readonly AssignableMember[], tasks: readonly TaskId[], assigned: Map<string, TaskId[]>): void {
-  const before = [...assigned.values()].reduce((count, each) => count + each.length, 0)
+  const before = assigned.values().reduce((count, each) => count + each.length, 0)
   const total = before + tasks.length
   const least = Math.floor(total / members.length)
   /** The number of members that may have one task more than the others. */

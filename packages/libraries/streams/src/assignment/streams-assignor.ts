@@ -92,7 +92,7 @@ export class StreamsAssignor implements ConsumerAssignor {
   async assign({ partitions, members }: AssignorInput): Promise<Map<string, MemberAssignment>> {
     const infos = new Map([...members].map(([id, { userData }]) => [id, decodeSubscription(id, userData)]))
     const failed = (errorCode: number) => new Map([...members.keys()].map((id) => [id, emptyAssignment(errorCode)]))
-    if ([...infos.values()].some(({ errorCode }) => errorCode === AssignmentError.SHUTDOWN_REQUESTED))
+    if (infos.values().some(({ errorCode }) => errorCode === AssignmentError.SHUTDOWN_REQUESTED))
       return failed(AssignmentError.SHUTDOWN_REQUESTED)
     this.#warnOfAddresses([...infos.values()])
     const counts = new Map(

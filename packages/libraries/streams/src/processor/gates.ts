@@ -103,7 +103,7 @@ export class Gates {
 export function areKeysIndependent({ nodes, stores }: TopologyBuilder): boolean {
   return (
     stores.size === 0 &&
-    [...nodes.values()].every((node) => node.kind !== 'processor' || supplierTraits(node.supplier).isPerKey === true)
+    nodes.values().every((node) => node.kind !== 'processor' || supplierTraits(node.supplier).isPerKey === true)
   )
 }
 

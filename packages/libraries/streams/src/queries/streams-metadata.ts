@@ -58,11 +58,9 @@ export class StreamsMetadata {
       const key = partitionKey(topic, partition)
       return this.#owners.has(key) && (this.#owners.get(key) ?? ownHost) === ownHost
     }
-    const partitions =
-      this.#expected.get(store) ??
+    return this.#expected.getOrInsertComputed(store, () =>
       this.#tasksForStore(store).flatMap(([, inputs]) => (inputs.every(isExpected) ? (inputs[0]?.partition ?? []) : []))
-    this.#expected.set(store, partitions)
-    return partitions
+    )
   }
 
   hosts(store?: string): string[] {

@@ -30,7 +30,7 @@ export async function readSettings(
     const { values, errors } = await admin.describeConfigs([{ type: 'TOPIC', name: topic }]).outcomes()
     const [found] = values.values()
     if (found !== undefined) return toConfigs([...found.entries.values()].filter(filter))
-    return [...errors.values()].some(({ code }) => code.endsWith('AUTHORIZATION_FAILED')) ? 'denied' : 'unknown'
+    return errors.values().some(({ code }) => code.endsWith('AUTHORIZATION_FAILED')) ? 'denied' : 'unknown'
   } catch {
     return 'unknown'
   }

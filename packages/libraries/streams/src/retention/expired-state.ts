@@ -43,7 +43,7 @@ export async function hasRecordSince(
   options: CallOptions
 ): Promise<boolean> {
   const wanted = changelogs.map(({ topic, partition }) => ({ topic, partition, spec: { timestamp } }))
-  return [...(await admin.listOffsets(wanted, options)).values()].some(({ offset }) => offset >= 0)
+  return (await admin.listOffsets(wanted, options)).values().some(({ offset }) => offset >= 0)
 }
 
 /** Describes the loss of a restored store that has missed records, unless those had expired. */

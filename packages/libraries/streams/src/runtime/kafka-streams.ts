@@ -292,9 +292,7 @@ export class KafkaStreams implements AsyncDisposable {
 
   #remove(thread: StreamThread): Promise<void> {
     this.#threads.delete(thread)
-    const stopped = this.#leaving.get(thread) ?? thread.stop().finally(() => this.#leaving.delete(thread))
-    this.#leaving.set(thread, stopped)
-    return stopped
+    return this.#leaving.getOrInsertComputed(thread, () => thread.stop().finally(() => this.#leaving.delete(thread)))
   }
 
   /** Keeps the tasks but processes nothing until `resume`. */

@@ -106,8 +106,7 @@ export class MemoryStorage implements TaskStorage {
 
   open({ name, format }: StoreBuilder, part?: string): SortedBytes {
     const { maps } = this.#store(name)
-    const map = maps.get(part) ?? new StoreBytes()
-    maps.set(part, map)
+    const map = maps.getOrInsertComputed(part, () => new StoreBytes())
     if (format === JOIN_FORMAT) map.joinLog ??= new JoinLog()
     return map
   }
@@ -142,7 +141,7 @@ export class MemoryStorage implements TaskStorage {
     const detached = new Map<string, MemoryStore>()
     for (const name of names) {
       const store = this.#stores.get(name)
-      if (store?.checkpoint === undefined || [...store.maps.values()].some(({ isChanged }) => isChanged)) continue
+      if (store?.checkpoint === undefined || store.maps.values().some(({ isChanged }) => isChanged)) continue
       // An asynchronous call of the closed task may still write to the old maps.
       const maps = new Map([...store.maps].map(([part, map]) => [part, map.detach()]))
       detached.set(name, { ...store, maps })
@@ -168,8 +167,6 @@ export class MemoryStorage implements TaskStorage {
   }
 
   #store(name: string): MemoryStore {
-    const store = this.#stores.get(name) ?? { maps: new Map(), details: new CheckpointDetails() }
-    this.#stores.set(name, store)
-    return store
+    return this.#stores.getOrInsertComputed(name, () => ({ maps: new Map(), details: new CheckpointDetails() }))
   }
 }

@@ -148,7 +148,7 @@ export class ThreadTasks {
   }
 
   get isRestoring(): boolean {
-    return [...this.#slots.values()].some(({ state, task }) => state === 'restoring' || task.isFilling)
+    return this.#slots.values().some(({ state, task }) => state === 'restoring' || task.isFilling)
   }
 
   at(topic: string, partition: number): TaskSlot | undefined {
@@ -158,7 +158,9 @@ export class ThreadTasks {
   /** The information for the assignor: the tasks that run here, and the amount of local state of other tasks. */
   offsetSums(): Map<TaskId, number> {
     const offsetSum = (slot: TaskSlot): number =>
-      [...readPositions(slot).values()].reduce((sum, position) => sum + position, 0)
+      readPositions(slot)
+        .values()
+        .reduce((sum, position) => sum + position, 0)
     const open = [...this.#slots].map(
       ([id, slot]) => [id, slot.state === 'running' ? RUNNING_TASK_OFFSET : offsetSum(slot)] as const
     )

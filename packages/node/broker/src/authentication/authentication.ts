@@ -93,9 +93,7 @@ export class Authentication {
   }
 
   loginCounts(listenerName: string): LoginCounts {
-    const counts = this.#counts.get(listenerName) ?? new LoginCounts()
-    this.#counts.set(listenerName, counts)
-    return counts
+    return this.#counts.getOrInsertComputed(listenerName, () => new LoginCounts())
   }
 
   #transportIdentity(listenerName: string, { remoteAddress: host, peerCertificate }: Socket): Identity | 'unknown' {

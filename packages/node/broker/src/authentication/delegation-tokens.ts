@@ -36,10 +36,10 @@ export class TokenLogins {
     wallClockMs: number
   ): ScramUser | undefined {
     if (token === undefined || !secretKey || isExpired(token, wallClockMs)) return undefined
-    const keys = this.#keys.get(token) ?? new Map<ScramMechanismName, ScramUser['keys']>()
-    this.#keys.set(token, keys)
-    const known = keys.get(mechanism) ?? this.#make(tokenSecret(secretKey, token.tokenId).toString('base64'), mechanism)
-    keys.set(mechanism, known)
+    const keys = this.#keys.getOrInsert(token, new Map())
+    const known = keys.getOrInsertComputed(mechanism, () =>
+      this.#make(tokenSecret(secretKey, token.tokenId).toString('base64'), mechanism)
+    )
     const expiresAtMs = Math.min(token.maxTimestamp, token.expirationTimestamp, Number.MAX_SAFE_INTEGER)
     return { keys: known, proof: { user: parsePrincipal(token.owner).name, tokenId: token.tokenId, expiresAtMs } }
   }

@@ -98,8 +98,7 @@ function requestedPartitions({ topics }: ListOffsetsRequest): Wanted[] {
   const all: Wanted[] = []
 
   for (const [topicIndex, { name, partitions }] of topics.entries()) {
-    const ofTopic = seen.get(name) ?? new Map<number, Wanted>()
-    seen.set(name, ofTopic)
+    const ofTopic = seen.getOrInsert(name, new Map())
 
     for (const wanted of partitions) {
       const before = ofTopic.get(wanted.partitionIndex)

@@ -53,7 +53,7 @@ function accessTransaction(
   const errorCode = gate.codeFor(WRITE, TRANSACTIONAL_ID, request.v3AndBelowTransactionalId)
   if (errorCode !== ErrorCode.NONE) return { rest: undefined, refused: [{ request, errorCode }] }
   const codes = new Map(request.v3AndBelowTopics.map(({ name }) => [name, gate.codeFor(WRITE, TOPIC, name)]))
-  if ([...codes.values()].every((code) => code === ErrorCode.NONE)) return undefined
+  if (codes.values().every((code) => code === ErrorCode.NONE)) return undefined
   const response = {
     resultsByTopicV3AndBelow: topicResults(
       request.v3AndBelowTopics,

@@ -33,9 +33,8 @@ function* describeResources(entries: readonly AclEntry[]): Steps<Response> {
   for (const [index, entry] of entries.entries()) {
     const { resourceType, resourceName, patternType, principal, host, operation, permissionType } = entry
     const key = `${resourceType} ${patternType} ${resourceName}`
-    const resource = resources.get(key) ?? { resourceType, resourceName, patternType, acls: [] }
+    const resource = resources.getOrInsertComputed(key, () => ({ resourceType, resourceName, patternType, acls: [] }))
     resource.acls.push({ principal, host, operation, permissionType })
-    resources.set(key, resource)
     if (index % SLICE_ITEMS === 0) yield
   }
   return { errorCode: ErrorCode.NONE, errorMessage: null, resources: [...resources.values()] }

@@ -98,9 +98,8 @@ export function byDirectory(replicas: Iterable<{ topicId: Uuid; partition: numbe
   const directories = new Map<Uuid, Map<Uuid, number[]>>()
   for (const { directoryId, topicId, partition } of replicas) {
     if (directoryId === undefined) continue
-    const topics = directories.get(directoryId) ?? new Map<Uuid, number[]>()
-    directories.set(directoryId, topics)
-    topics.set(topicId, [...(topics.get(topicId) ?? []), partition])
+    const topics = directories.getOrInsert(directoryId, new Map())
+    topics.getOrInsert(topicId, []).push(partition)
   }
   return Array.from(directories, ([id, topics]) => ({
     id,

@@ -77,8 +77,7 @@ async function collectOffsets({
       const partitions = byTopic.get(topic)
       if (partitions === undefined) continue
 
-      const counted = partitions.get(partition) ?? { topic, partition, lags: new Map() }
-      partitions.set(partition, counted)
+      const counted = partitions.getOrInsertComputed(partition, () => ({ topic, partition, lags: new Map() }))
       counted.lags.set(offset, Number.NaN)
     }
     await pause()

@@ -33,8 +33,7 @@ export class DiskMetrics {
 
   async #measure(directory: LogDirectory) {
     const { path } = directory
-    const read = this.#spaces.get(path) ?? new DiskRead(this.#world, () => this.#logs.space(path))
-    this.#spaces.set(path, read)
+    const read = this.#spaces.getOrInsertComputed(path, () => new DiskRead(this.#world, () => this.#logs.space(path)))
     const space = await read.get()
     return {
       logDirectory: path,

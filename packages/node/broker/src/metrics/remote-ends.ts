@@ -35,11 +35,7 @@ export async function remoteEnds(broker: Sources, peers: Peers): Promise<RemoteE
         .get(leader)
         ?.request(ListOffsetsRequest, ListOffsetsResponse, { replicaId: CONSUMER, topics }, { signal: late.signal })
       for (const { name, partitions } of response?.topics ?? []) {
-        let ofTopic = ends.get(name)
-        if (ofTopic === undefined) {
-          ofTopic = []
-          ends.set(name, ofTopic)
-        }
+        const ofTopic = ends.getOrInsert(name, [])
         for (const { partitionIndex, errorCode, offset } of partitions) {
           if (errorCode === ErrorCode.NONE) ofTopic[partitionIndex] = offset
         }

@@ -42,8 +42,7 @@ export class FairCache<K, V> {
       return
     }
     this.delete(key)
-    const holding = this.#holdings.get(owner) ?? { owner, keys: new Set<K>(), bytes: 0 }
-    this.#holdings.set(owner, holding)
+    const holding = this.#holdings.getOrInsertComputed(owner, () => ({ owner, keys: new Set<K>(), bytes: 0 }))
     this.#entries.set(key, { value, holding, bytes })
     holding.keys.add(key)
     holding.bytes += bytes

@@ -79,7 +79,7 @@ export async function withinQuota<Q extends object>(
   }
   const whole = refusedCount === 0 ? response : withRefused(response, refuse(refused))
   // A client that understands the error is throttled only after a rejection.
-  const ownMs = refusedCount > 0 || (!isStrict && [...taken.values()].some((count) => count > 0)) ? quota.delayMs() : 0
+  const ownMs = refusedCount > 0 || (!isStrict && taken.values().some((count) => count > 0)) ? quota.delayMs() : 0
   // The controller counts the requests that come through all brokers.
   const throttleTimeMs = Math.max(ownMs, (response as { throttleTimeMs?: number } | undefined)?.throttleTimeMs ?? 0)
   return { ...(whole as object), throttleTimeMs }

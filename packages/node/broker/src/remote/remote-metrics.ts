@@ -96,8 +96,7 @@ export class RemoteTraffic {
   readonly reads = { count: 0, totalMs: 0 }
 
   add(topic: string, key: keyof Counts, amount = 1): void {
-    const counts = this.byTopic.get(topic) ?? zeroCounts()
-    this.byTopic.set(topic, counts)
+    const counts = this.byTopic.getOrInsertComputed(topic, () => zeroCounts())
     counts[key] += amount
     this.total[key] += amount
   }

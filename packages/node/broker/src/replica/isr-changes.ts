@@ -156,8 +156,7 @@ function byTopic(changes: ReadonlyMap<Partition, IsrChange>) {
     { partitionIndex: number; leaderEpoch: number; partitionEpoch: number; newIsrWithEpochs: IsrChange['isr'] }[]
   >()
   for (const [{ topicId, partition }, { isr, leaderEpoch, partitionEpoch }] of changes) {
-    const partitions = topics.get(topicId) ?? []
-    topics.set(topicId, partitions)
+    const partitions = topics.getOrInsert(topicId, [])
     partitions.push({ partitionIndex: partition, leaderEpoch, partitionEpoch, newIsrWithEpochs: isr })
   }
   return Array.from(topics, ([topicId, partitions]) => ({ topicId, partitions }))

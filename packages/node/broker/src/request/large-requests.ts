@@ -142,8 +142,7 @@ class Permits {
 
   /** Resolves to the function that returns the permit, which can be called twice. */
   take(owner: string): Promise<() => void> {
-    const own = this.#byOwner.get(owner) ?? new Semaphore(() => LARGE_REQUESTS.runningPerOwnerMax)
-    this.#byOwner.set(owner, own)
+    const own = this.#byOwner.getOrInsertComputed(owner, () => new Semaphore(() => LARGE_REQUESTS.runningPerOwnerMax))
     return new Promise((grant) => {
       const hold = () => new Promise<void>((release) => grant(release))
       void own

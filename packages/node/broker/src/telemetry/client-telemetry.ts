@@ -151,9 +151,7 @@ export class ClientTelemetry {
     const byName = new Map<string, [Client, Series][]>()
     for (const [, client] of this.#clients) {
       for (const series of client.series.values()) {
-        const family = byName.get(series.name)
-        if (family === undefined) byName.set(series.name, [[client, series]])
-        else family.push([client, series])
+        byName.getOrInsert(series.name, []).push([client, series])
       }
     }
     for (const [name, family] of byName)

@@ -63,9 +63,7 @@ export class GroupMetadataCache {
   }
 
   union(group: CachedGroup): TopicUnion {
-    const union = this.#unions.get(group) ?? new TopicUnion()
-    this.#unions.set(group, union)
-    return union
+    return this.#unions.getOrInsertComputed(group, () => new TopicUnion())
   }
 
   nameSet(list: TopicList): ReadonlySet<string> {

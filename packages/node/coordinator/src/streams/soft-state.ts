@@ -39,9 +39,7 @@ export class StreamsSoftState {
 
   /** Caches by member object, which is safe because members are immutable and are replaced on every change. */
   servedBy(member: StreamsMember, snapshot: () => ServedPartitions): ServedPartitions {
-    const known = this.#served.get(member) ?? snapshot()
-    this.#served.set(member, known)
-    return known
+    return this.#served.getOrInsertComputed(member, () => snapshot())
   }
 }
 
@@ -54,8 +52,6 @@ export class StreamsSoftStates {
   }
 
   of(group: StreamsGroup): StreamsSoftState {
-    const softState = this.#states.get(group) ?? new StreamsSoftState()
-    this.#states.set(group, softState)
-    return softState
+    return this.#states.getOrInsertComputed(group, () => new StreamsSoftState())
   }
 }

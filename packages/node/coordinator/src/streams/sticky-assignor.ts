@@ -107,12 +107,11 @@ class Assignment {
     this.#totalQuota = new Quota(tasks.all, members.length)
     const byProcess = new Map<string, Process>()
     this.workers = members.map(({ memberId, processId, current }) => {
-      const process = byProcess.get(processId) ?? {
+      const process = byProcess.getOrInsertComputed(processId, () => ({
         workers: new MinHeap<Worker>(({ load }) => load),
         taskIds: new Set<string>(),
         load: 0
-      }
-      byProcess.set(processId, process)
+      }))
       const worker: Worker = { memberId, process, tasks: new Map(), load: 0 }
       process.workers.push(worker)
       this.#remember(worker, current)
@@ -142,7 +141,7 @@ class Assignment {
       for (const partition of partitions) {
         const id = taskId(parseSubtopologyId(key), partition)
         if (parseTaskKind(key) === 'active') this.#owners.set(id, worker)
-        else this.#standbys.set(id, [...(this.#standbys.get(id) ?? []), worker])
+        else this.#standbys.getOrInsert(id, []).push(worker)
       }
     }
   }

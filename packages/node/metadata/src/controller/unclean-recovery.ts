@@ -263,7 +263,7 @@ function chooseLeader(knownLogs: KnownLogs, isOverdue: boolean): number | Leader
   const best = mostComplete(knownLogs)
   if (silent.length > 0 && lastLeader === undefined) {
     if (silent.length === 1 && !logs.get(best[0])?.endOffset) return silent[0]
-    if (![...logs.keys()].some(wasEligible)) return silent.find(wasEligible) ?? { kind: 'silent', brokers: silent }
+    if (!logs.keys().some(wasEligible)) return silent.find(wasEligible) ?? { kind: 'silent', brokers: silent }
   }
   return best.find(canLead) ?? { kind: 'best', brokers: best }
 }

@@ -79,8 +79,7 @@ export class DecisionLog implements MetadataPublisher {
       this.#windowStartMs = clock.monotonicMs()
     }
     const key = `${level} ${type}`
-    const counted = this.#counts.get(key) ?? { type, level, count: 0 }
-    this.#counts.set(key, counted)
+    const counted = this.#counts.getOrInsertComputed(key, () => ({ type, level, count: 0 }))
     if (++counted.count <= LINES_MAX) logger.log(level, LOGGER, message)
     else this.#timer ??= timers.schedule(WINDOW_MS, () => this.#logCounts())
   }

@@ -36,8 +36,7 @@ export function partitionEvents(delta: MetadataDelta, image: MetadataImage): Clu
       const change = { before, after, cause, isStopping }
       for (const event of [reassignmentEvent(change), leaderEvent(change), isrEvent(change)]) {
         if (event === undefined) continue
-        const group = groups.get(event.message) ?? { event, names: [] }
-        groups.set(event.message, group)
+        const group = groups.getOrInsertComputed(event.message, () => ({ event, names: [] }))
         group.names.push(`${name}-${index}`)
       }
     }

@@ -97,7 +97,7 @@ export class FilePool {
   onOpened(file: LogFile): void {
     const folder = folderOf(file.path)
     this.#open.set(file, folder)
-    this.#openByFolder.set(folder, (this.#openByFolder.get(folder) ?? new Set<LogFile>()).add(file))
+    this.#openByFolder.getOrInsert(folder, new Set()).add(file)
     if (this.#open.size > this.#limit) this.#closeOldest()
   }
 

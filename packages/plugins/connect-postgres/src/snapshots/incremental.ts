@@ -113,13 +113,11 @@ export class IncrementalSnapshots {
   }
 
   #track(tableId: number): Progress {
-    const progress = this.#progress.get(tableId) ?? {
+    return this.#progress.getOrInsertComputed(tableId, () => ({
       writers: new EarlierWriters(this.#session.database, tableId),
       delivered: new Set(),
       dueMs: this.#session.world.clock.monotonicMs()
-    }
-    this.#progress.set(tableId, progress)
-    return progress
+    }))
   }
 
   async *#read(position: Position): AsyncGenerator<Batch, Position> {

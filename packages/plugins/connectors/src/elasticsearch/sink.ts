@@ -263,8 +263,7 @@ class ElasticsearchSink implements Sink {
       this.#warnOfVersions(
         `${operation.index} has documents of an earlier topic or another partition; ${key} replaces them`
       )
-    const conflicts = this.#conflicts.get(key) ?? new Conflicts()
-    this.#conflicts.set(key, conflicts)
+    const conflicts = this.#conflicts.getOrInsertComputed(key, () => new Conflicts())
     this.#settle(operation)
     conflicts.hold(operation, { version, endOffset })
   }

@@ -78,8 +78,7 @@ export class FileNames {
       const add = (name: string, path: string, isWanted: boolean): void => {
         const log = findLog(name)
         if (log === undefined) return
-        const files = logs.get(folder + log) ?? [liveName(folder + log)]
-        logs.set(folder + log, files)
+        const files = logs.getOrInsertComputed(folder + log, () => [liveName(folder + log)])
         if (path !== folder + log) files.push({ path, isLive: false, isWanted })
       }
 
@@ -138,6 +137,6 @@ function splitPath(path: string): { folder: string; name: string } {
 
 /** As in a shell, `*` does not match the leading dot of a hidden file. */
 function compile(name: string): RegExp {
-  const parts = name.split('*').map((part) => part.replace(/[\\^$.+?()[\]{}|]/g, '\\$&'))
+  const parts = name.split('*').map(RegExp.escape)
   return new RegExp(`^${name.startsWith('*') ? '(?!\\.)' : ''}${parts.join('.*')}$`, 's')
 }

@@ -57,9 +57,7 @@ export function openRestFiles(world: World, table: RestTable): BucketFiles {
   const byPrefix = new Map<string, Access>()
   return new BucketFiles(world, properties, (location) => {
     const { prefix } = findVended(table.response, location)
-    const access = byPrefix.get(prefix) ?? createAccess(table, location)
-    byPrefix.set(prefix, access)
-    return access
+    return byPrefix.getOrInsertComputed(prefix, () => createAccess(table, location))
   })
 }
 

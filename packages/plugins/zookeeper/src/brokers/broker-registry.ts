@@ -159,19 +159,14 @@ export class BrokerRegistry {
  * listener.
  */
 export async function registeredBrokers(world: World, servers: string): Promise<string[]> {
-  const client = await ZooKeeperClient.connect({ world, servers })
-  try {
-    const texts = await mapInBatches(await listChildren(client, '/brokers/ids'), (id) =>
-      readText(client, `/brokers/ids/${id}`)
-    )
-    return texts.map(parseJsonObject).flatMap(({ host, port, endpoints }) => {
-      if (typeof host === 'string' && typeof port === 'number')
-        return formatAddress({ host: host || 'localhost', port })
-      return Array.isArray(endpoints)
-        ? endpoints.slice(0, 1).map((endpoint) => String(endpoint).replace(/^.*:\/\//, ''))
-        : []
-    })
-  } finally {
-    await client.close()
-  }
+  await using client = await ZooKeeperClient.connect({ world, servers })
+  const texts = await mapInBatches(await listChildren(client, '/brokers/ids'), (id) =>
+    readText(client, `/brokers/ids/${id}`)
+  )
+  return texts.map(parseJsonObject).flatMap(({ host, port, endpoints }) => {
+    if (typeof host === 'string' && typeof port === 'number') return formatAddress({ host: host || 'localhost', port })
+    return Array.isArray(endpoints)
+      ? endpoints.slice(0, 1).map((endpoint) => String(endpoint).replace(/^.*:\/\//, ''))
+      : []
+  })
 }

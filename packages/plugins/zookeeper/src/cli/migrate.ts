@@ -57,28 +57,24 @@ export async function run(read: CommandArguments, io: MigrateHost): Promise<numb
   const servers = read.text('connect')
   if (servers === undefined)
     throw usageError('--connect is missing: set it to the zookeeper.connect value of the old cluster')
-  const client = await ZooKeeperClient.connect({ world, servers })
-  try {
-    const options = {
-      world,
-      config,
-      cluster: await readOldCluster(client),
-      releaseVersion: read.text('release-version')
-    }
-    const plan = await planMigration(options)
-    io.out(`Carried over:\n${plan.summary.map((line) => `  ${line}\n`).join('')}`)
-    if (plan.leftOut.length > 0) io.out(`Not carried over:\n${plan.leftOut.map((line) => `  ${line}\n`).join('')}`)
-    if (!read.has('execute')) {
-      io.out('Nothing is changed yet. Add --execute to perform the migration.\n')
-      return 0
-    }
-    await migrateDirectories(options, plan)
-    const needed = `process.roles, node.id=${config.nodeId}, log.dirs=${config.logDirs.join(',')} and controller.quorum.voters`
-    io.out(`Done: start the node with ${file ?? `a server.properties that sets ${needed}`}.\n`)
-    return 0
-  } finally {
-    await client.close()
+  await using client = await ZooKeeperClient.connect({ world, servers })
+  const options = {
+    world,
+    config,
+    cluster: await readOldCluster(client),
+    releaseVersion: read.text('release-version')
   }
+  const plan = await planMigration(options)
+  io.out(`Carried over:\n${plan.summary.map((line) => `  ${line}\n`).join('')}`)
+  if (plan.leftOut.length > 0) io.out(`Not carried over:\n${plan.leftOut.map((line) => `  ${line}\n`).join('')}`)
+  if (!read.has('execute')) {
+    io.out('Nothing is changed yet. Add --execute to perform the migration.\n')
+    return 0
+  }
+  await migrateDirectories(options, plan)
+  const needed = `process.roles, node.id=${config.nodeId}, log.dirs=${config.logDirs.join(',')} and controller.quorum.voters`
+  io.out(`Done: start the node with ${file ?? `a server.properties that sets ${needed}`}.\n`)
+  return 0
 }
 
 function configOfFile(file: string, logDirs: string | undefined, io: MigrateHost): BrokerConfig {

@@ -42,25 +42,21 @@ export async function dumpBatches(
   output: OutputBuffer,
   findings: Findings
 ): Promise<boolean> {
-  const file = new LogFile(path, name)
-  try {
-    const batches = file.batches(0, options.maxBytes)
-    let last = -1
-    for (;;) {
-      const next = batches.next()
-      if (next.done === true) {
-        const left = file.size - next.value
-        if (left > 0 && options.maxBytes === UNLIMITED)
-          output.text(`Found ${left} invalid bytes at the end of ${basename(path)}\n`)
-        return true
-      }
-      const { batch, position } = next.value
-      output.text(`${batchLine(batch, position)}\n`)
-      if (options.isDeep) last = dumpRecords(batch, { path, last, options, output, findings })
-      if (output.isFull && !(await output.flush())) return false
+  using file = new LogFile(path, name)
+  const batches = file.batches(0, options.maxBytes)
+  let last = -1
+  for (;;) {
+    const next = batches.next()
+    if (next.done === true) {
+      const left = file.size - next.value
+      if (left > 0 && options.maxBytes === UNLIMITED)
+        output.text(`Found ${left} invalid bytes at the end of ${basename(path)}\n`)
+      return true
     }
-  } finally {
-    file.close()
+    const { batch, position } = next.value
+    output.text(`${batchLine(batch, position)}\n`)
+    if (options.isDeep) last = dumpRecords(batch, { path, last, options, output, findings })
+    if (output.isFull && !(await output.flush())) return false
   }
 }
 
@@ -97,9 +93,7 @@ function dumpRecords(batch: RecordBatch, { path, last, options, output, findings
     batch,
     (record) => {
       if (record.offset !== previous + 1) {
-        const pairs = findings.nonConsecutive.get(path) ?? []
-        findings.nonConsecutive.set(path, pairs)
-        pairs.push([previous, record.offset])
+        findings.nonConsecutive.getOrInsert(path, []).push([previous, record.offset])
       }
       previous = record.offset
       if (!options.skipMetadata) output.text(recordMetadata(batch, record, sequence))

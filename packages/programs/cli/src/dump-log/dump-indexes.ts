@@ -31,9 +31,7 @@ const TIME_ENTRY_BYTES = 12
 const parseBaseOffset = (path: string): number => Number(basename(path).split('.')[0].split('-')[0])
 
 function add<P>(findings: Map<string, P[]>, path: string, pair: P): void {
-  const pairs = findings.get(path) ?? []
-  findings.set(path, pairs)
-  pairs.push(pair)
+  findings.getOrInsert(path, []).push(pair)
 }
 
 function readIndex(path: string, entryBytes: number): Buffer {
@@ -89,18 +87,14 @@ export function dumpOffsetIndex(
     output.text(`${name} passed sanity check.\n`)
     return
   }
-  const log = new LogFile(path.replace(/\.index$/, '.log'))
-  try {
-    for (let index = 0; index < count; index++) {
-      const { offset, position } = entry(index)
-      // unused space of an index contains zeros
-      if (offset === base && index > 0) return
-      const found = log.batchAt(position)
-      if (found?.lastOffset !== offset) add(findings.offsets, path, [offset, found?.lastOffset ?? -1])
-      if (!options.isVerifyOnly) output.text(`offset: ${offset} position: ${position}\n`)
-    }
-  } finally {
-    log.close()
+  using log = new LogFile(path.replace(/\.index$/, '.log'))
+  for (let index = 0; index < count; index++) {
+    const { offset, position } = entry(index)
+    // unused space of an index contains zeros
+    if (offset === base && index > 0) return
+    const found = log.batchAt(position)
+    if (found?.lastOffset !== offset) add(findings.offsets, path, [offset, found?.lastOffset ?? -1])
+    if (!options.isVerifyOnly) output.text(`offset: ${offset} position: ${position}\n`)
   }
 }
 
@@ -124,19 +118,15 @@ export function dumpTimeIndex(
   }
   const indexPath = path.replace(/\.timeindex$/, '.index')
   const offsets = existsSync(indexPath) ? readIndex(indexPath, OFFSET_ENTRY_BYTES) : Buffer.alloc(0)
-  const log = new LogFile(path.replace(/\.timeindex$/, '.log'))
-  try {
-    let previous = -1n
-    for (let index = 0; index < count; index++) {
-      const { timestamp, offset } = entry(index)
-      if (offset === base && index > 0) return
-      verifyTime({ path, timestamp, offset, start: lookUpPosition(offsets, base, offset) }, log, findings)
-      if (timestamp < previous) add(findings.timeOrder, path, [timestamp, previous])
-      previous = timestamp
-      if (!options.isVerifyOnly) output.text(`timestamp: ${timestamp} offset: ${offset}\n`)
-    }
-  } finally {
-    log.close()
+  using log = new LogFile(path.replace(/\.timeindex$/, '.log'))
+  let previous = -1n
+  for (let index = 0; index < count; index++) {
+    const { timestamp, offset } = entry(index)
+    if (offset === base && index > 0) return
+    verifyTime({ path, timestamp, offset, start: lookUpPosition(offsets, base, offset) }, log, findings)
+    if (timestamp < previous) add(findings.timeOrder, path, [timestamp, previous])
+    previous = timestamp
+    if (!options.isVerifyOnly) output.text(`timestamp: ${timestamp} offset: ${offset}\n`)
   }
 }
 

@@ -24,7 +24,7 @@ export class LogFile {
     this.size = fstatSync(this.#fd).size
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     closeSync(this.#fd)
   }
 

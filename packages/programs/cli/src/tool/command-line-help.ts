@@ -17,7 +17,7 @@ export const listedOptions = ({ options }: Level): readonly Option[] => options.
 export function groupOptions(options: readonly Option[]): ReadonlyMap<Group, readonly Option[]> {
   const groups = new Map<Group, Option[]>()
   for (const option of options) {
-    if (option.group !== undefined) groups.set(option.group, [...(groups.get(option.group) ?? []), option])
+    if (option.group !== undefined) groups.getOrInsert(option.group, []).push(option)
   }
   return groups
 }

@@ -153,8 +153,7 @@ class Parser {
       if (other !== option) throw fail(`not allowed with argument ${slashed(other)}`)
       groups.set(option.group, option)
     }
-    const values = this.#given.get(option.long) ?? []
-    this.#given.set(option.long, values)
+    const values = this.#given.getOrInsert(option.long, [])
     if (option.flag === true) {
       if (attached !== undefined) throw fail(`ignore implicit argument '${attached}'`)
       return

@@ -67,8 +67,7 @@ export class Options {
       const [, name, attached] = /^--?([^=]*)(?:=(.*))?$/s.exec(argument) as RegExpExecArray
       const spec = this.#specs.get(name)
       if (spec === undefined) throw unrecognized(argument, name)
-      const values = this.#given.get(name) ?? []
-      this.#given.set(name, values)
+      const values = this.#given.getOrInsert(name, [])
       order.push(name)
       if (spec.argument === undefined) continue
       const mayFollow = spec.argument.isOptional !== true || isValue(argv[index + 1], spec.argument)

@@ -1,7 +1,9 @@
 // odradek doctor: reports the problems of a cluster or a data directory, with advice.
+
 import { randomUUID } from 'node:crypto'
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { styleText } from 'node:util'
 import { OdradekError } from '@odradek/base'
 import { escapeControls } from '@odradek/cli/tool'
 import type { Checkup, Finding } from '@odradek/operations/checkup'
@@ -138,7 +140,7 @@ async function formatCheckup(checkup: Checkup, io: CommandIo): Promise<string> {
   const findingLines = (finding: Finding): string[] => namedExamples(finding).map((one) => `  ${one}\n`)
   const isColoured = io.isOutputTerminal && io.env.NO_COLOR === undefined
   const marked = (severity: 'error' | 'warning'): string =>
-    isColoured ? `\u001b[${severity === 'error' ? 31 : 33}m${severity}\u001b[0m` : severity
+    isColoured ? styleText(severity === 'error' ? 'red' : 'yellow', severity, { validateStream: false }) : severity
   const shown = (text: string): string => (io.isOutputTerminal ? escapeControls(text) : text)
   const lines = findings.map(
     (one) => marked(one.severity) + shown(`: ${one.what}.\n${findingLines(one).join('')}  ${one.advice}\n`)

@@ -56,7 +56,7 @@ export async function loadPlugins(
       const generate: GenerateTaskConfigs | undefined =
         taskIsolation(worker) === 'none' ? undefined : (call) => requestTaskConfigs(world, worker, { ...call, entry })
       for (const { name } of await load(plugins, guard, { entry, item, generate }))
-        packageFiles.set(name, [...(packageFiles.get(name) ?? []), entry])
+        packageFiles.getOrInsert(name, []).push(entry)
     }
   }
   return { plugins, packageFiles }

@@ -39,9 +39,7 @@ export async function openMetricsListener(
 export function toFamilies(metrics: readonly Metric[]): Family[] {
   const families = new Map<string, Metric[]>()
   for (const metric of metrics) {
-    const samples = families.get(metric.name) ?? []
-    samples.push(metric)
-    families.set(metric.name, samples)
+    families.getOrInsert(metric.name, []).push(metric)
   }
   return Array.from(
     families,

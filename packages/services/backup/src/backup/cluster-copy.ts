@@ -116,8 +116,7 @@ export class ClusterCopy {
     const leaderless: PartitionCopy[] = []
     for (const { saved, traits, partitions } of found.topics) {
       const { name: topic, topicId } = saved
-      const copies = this.#copies.get(topicId) ?? []
-      this.#copies.set(topicId, copies)
+      const copies = this.#copies.getOrInsert(topicId, [])
       for (const { partition, leader } of partitions) {
         const source = new SourceLog(job, { topic, topicId, partition }, traits)
         copies[partition] ??= new PartitionCopy(job, source)

@@ -107,8 +107,10 @@ export class Catalog {
   }
 
   findTopic(manifest: Manifest, topicId: string): SavedTopic | undefined {
-    const byId = this.#topicsById.get(manifest) ?? new Map(manifest.topics.map((topic) => [topic.topicId, topic]))
-    this.#topicsById.set(manifest, byId)
+    const byId = this.#topicsById.getOrInsertComputed(
+      manifest,
+      () => new Map(manifest.topics.map((topic) => [topic.topicId, topic]))
+    )
     return byId.get(topicId)
   }
 

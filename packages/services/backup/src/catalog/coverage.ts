@@ -11,7 +11,7 @@ export interface TopicChoice {
 }
 
 export function matchesPattern(name: string, pattern: string): boolean {
-  const literals = pattern.split(/\*+/).map((literal) => literal.replace(/\W/g, '\\$&'))
+  const literals = pattern.split(/\*+/).map(RegExp.escape)
   return new RegExp(`^${literals.join('.*')}$`).test(name)
 }
 

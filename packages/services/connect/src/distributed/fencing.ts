@@ -123,12 +123,8 @@ export class Fencing {
     // A single old task and a single new one share their transactional.id, so the new producer fences the old one by
     // itself.
     if (before !== undefined && !(before === 1 && count === 1)) {
-      const admin = options.kafka.admin()
-      try {
-        await admin.fenceProducers(Array.from({ length: before }, (_, task) => `${groupId}-${name}-${task}`))
-      } finally {
-        await admin.close()
-      }
+      await using admin = options.kafka.admin()
+      await admin.fenceProducers(Array.from({ length: before }, (_, task) => `${groupId}-${name}-${task}`))
     }
 
     // The task count record is valid only for the generation of task configs that was read above.

@@ -236,7 +236,7 @@ export class WorkerGroup {
 
     // Revoked work is assigned in the next rebalance. Schedule it, or other members would only notice it at their next
     // heartbeat.
-    const isMoving = [...revoked.values()].some(({ size }) => size > 0)
+    const isMoving = revoked.values().some(({ size }) => size > 0)
     const nextMs = delayMs === 0 && isMoving ? NEXT_REBALANCE_MS : delayMs
     return send((member) => ({
       assigned: assigned.get(member) ?? nothing,

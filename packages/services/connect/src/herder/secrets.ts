@@ -39,7 +39,7 @@ export function createSecretMasker(
   if (references.size === 0) return (text) => text
   // Match the references too, so that a short secret is not replaced inside a reference.
   const texts = [...references].flat().sort((a, b) => b.length - a.length)
-  const pattern = new RegExp(texts.map((text) => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')).join('|'), 'g')
+  const pattern = new RegExp(texts.map(RegExp.escape).join('|'), 'g')
   return (text) => text.replace(pattern, (found) => references.get(found) ?? found)
 }
 

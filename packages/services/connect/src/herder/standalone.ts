@@ -196,9 +196,7 @@ export class StandaloneHerder implements Herder {
   }
 
   #addTopic(connector: string, topic: string): void {
-    const known = this.#topics.get(connector) ?? new Set()
-    known.add(topic)
-    this.#topics.set(connector, known)
+    this.#topics.getOrInsert(connector, new Set()).add(topic)
   }
 
   // ---- offsets

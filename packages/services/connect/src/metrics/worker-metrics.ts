@@ -29,9 +29,7 @@ export interface LocalUnits {
 export async function workerMetrics({ connectors, tasks }: LocalUnits): Promise<Metric[]> {
   const byConnector = new Map<string, State[]>(connectors.map(({ connector }) => [connector, []]))
   for (const { connector, state } of tasks) {
-    const states = byConnector.get(connector) ?? []
-    states.push(state)
-    byConnector.set(connector, states)
+    byConnector.getOrInsert(connector, []).push(state)
   }
 
   return [

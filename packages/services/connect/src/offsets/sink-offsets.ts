@@ -59,15 +59,11 @@ export async function alterSinkOffsets(
     return { topic, partition: Number(number), offset: offset === null ? undefined : Number(to) }
   })
 
-  const admin = createAdmin(host, settings)
-  try {
-    const set = positions.flatMap(({ topic, partition, offset }) =>
-      offset === undefined ? [] : [{ topic, partition, offset }]
-    )
-    const dropped = positions.filter(({ offset }) => offset === undefined)
-    if (set.length > 0) await admin.alterConsumerGroupOffsets(group, set)
-    if (dropped.length > 0) await admin.deleteConsumerGroupOffsets(group, dropped)
-  } finally {
-    await admin.close()
-  }
+  await using admin = createAdmin(host, settings)
+  const set = positions.flatMap(({ topic, partition, offset }) =>
+    offset === undefined ? [] : [{ topic, partition, offset }]
+  )
+  const dropped = positions.filter(({ offset }) => offset === undefined)
+  if (set.length > 0) await admin.alterConsumerGroupOffsets(group, set)
+  if (dropped.length > 0) await admin.deleteConsumerGroupOffsets(group, dropped)
 }

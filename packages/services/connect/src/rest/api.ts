@@ -66,13 +66,9 @@ const routes: Readonly<Record<string, Readonly<Record<string, Handler>>>> = {
   '/': {
     GET: async ({ herder }) => {
       const { kafka, worker } = herder.options
-      const admin = kafka.admin()
-      try {
-        const { clusterId } = await admin.describeCluster()
-        return ok({ version: worker['odradek.version'] ?? VERSION, commit: 'odradek', kafka_cluster_id: clusterId })
-      } finally {
-        await admin.close()
-      }
+      await using admin = kafka.admin()
+      const { clusterId } = await admin.describeCluster()
+      return ok({ version: worker['odradek.version'] ?? VERSION, commit: 'odradek', kafka_cluster_id: clusterId })
     }
   },
   '/health': { GET: ({ herder }) => checkHealth(herder) },

@@ -48,13 +48,9 @@ export class SourceTopicCreator {
   }
 
   async ensure(topic: string): Promise<void> {
-    const admin = createAdmin(this.#host, this.#settings)
-    try {
-      if (!(await admin.listTopics()).has(topic)) await admin.createTopics([this.#describe(topic)], ACCEPT_EXISTING)
-      this.#known.add(topic)
-    } finally {
-      await admin.close()
-    }
+    await using admin = createAdmin(this.#host, this.#settings)
+    if (!(await admin.listTopics()).has(topic)) await admin.createTopics([this.#describe(topic)], ACCEPT_EXISTING)
+    this.#known.add(topic)
   }
 
   #describe(name: string): NewTopic {
@@ -90,16 +86,12 @@ export function checkTopicCreation(settings: Settings): void {
 export async function createDeadLetterQueue(host: TaskHost, settings: Settings): Promise<void> {
   const name = settings['errors.deadletterqueue.topic.name']?.trim() ?? ''
   if (name === '') return
-  const admin = createAdmin(host, settings)
-  try {
-    if ((await admin.listTopics()).has(name)) return await admin[DECLARE](deadLetterTopic(name), DECLARING)
-    const replicas = Number(
-      settings['errors.deadletterqueue.topic.replication.factor'] ??
-        Math.min(3, countMachines((await admin.describeCluster()).nodes))
-    )
-    const replicationFactor = replicas === -1 ? undefined : replicas
-    await admin.createTopics([deadLetterTopic(name, { numPartitions: 1, replicationFactor })], { ifNotExists: true })
-  } finally {
-    await admin.close()
-  }
+  await using admin = createAdmin(host, settings)
+  if ((await admin.listTopics()).has(name)) return await admin[DECLARE](deadLetterTopic(name), DECLARING)
+  const replicas = Number(
+    settings['errors.deadletterqueue.topic.replication.factor'] ??
+      Math.min(3, countMachines((await admin.describeCluster()).nodes))
+  )
+  const replicationFactor = replicas === -1 ? undefined : replicas
+  await admin.createTopics([deadLetterTopic(name, { numPartitions: 1, replicationFactor })], { ifNotExists: true })
 }

@@ -38,10 +38,7 @@ async function readVersions(
     const { id, schema, schemaType, references } = parseObject(rawValue)
     if (typeof id !== 'number') continue
     const digest = hash('sha256', JSON.stringify([schema, schemaType ?? 'AVRO', references ?? []]))
-    versions.set(key, [
-      ...(versions.get(key) ?? []),
-      { subject: String(subject), version: Number(version), id, digest }
-    ])
+    versions.getOrInsert(key, []).push({ subject: String(subject), version: Number(version), id, digest })
   }
   return versions
 }

@@ -47,9 +47,11 @@ export class SyncHistory {
   /** Returns the history of a source partition. */
   get(partition: TopicPartition): PartitionHistory {
     const key = topicPartitionKey(partition)
-    const history = this.#partitions.get(key) ?? { firstCopiedOffset: 0, closest: new Map(), checkpoints: new Map() }
-    this.#partitions.set(key, history)
-    return history
+    return this.#partitions.getOrInsertComputed(key, () => ({
+      firstCopiedOffset: 0,
+      closest: new Map(),
+      checkpoints: new Map()
+    }))
   }
 
   #add(sync: OffsetSync): void {

@@ -62,7 +62,7 @@ export async function readStandby(pair: ClusterPair, offsetsTopic: string): Prom
   const inputs = new Map<string, Set<string>>()
   const cluster = { topicIds: existing, committed: reader }
   for await (const { group, topic } of readParsed(cluster, pair.policy.checkpointsTopic(pair.source), parseCheckpoint))
-    inputs.set(group, (inputs.get(group) ?? new Set<string>()).add(topic))
+    inputs.getOrInsert(group, new Set()).add(topic)
 
   const groups = await readGroups(pair, reader, { logs, inputs })
   const brokers = list(pair.settings['target.cluster.bootstrap.servers'])

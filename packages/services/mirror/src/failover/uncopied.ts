@@ -28,39 +28,35 @@ export interface UncopiedReport {
 /** `sourceName` is the name in `clusters`, if `source.cluster.alias` differs from it. */
 export async function listUncopied(world: World, settings: Settings, sourceName?: string): Promise<UncopiedReport> {
   checkPair(settings)
-  const pair = new ClusterPair(world, { 'admin.timeout.ms': '15000', ...settings })
-  try {
-    const offsetsTopic = workerSettings(sourceName ?? pair.source, settings)['offset.storage.topic']
-    const { source, target } = await viewClusters(pair)
-    if (!target.topicIds.has(offsetsTopic))
-      throw new ConfigError(
-        `Cannot tell what was copied: ${offsetsTopic} is missing in ${pair.target}, or hidden by ACLs.`
-      )
-    const offsets = await readSourceOffsets(target.committed, offsetsTopic)
-    const { positions, incidents } = findProgress(pair, offsets, source.topicIds)
-    const warnings = (await findUncopiedJobs(source, [...source.topics.keys()])).map(({ message }) => message)
+  await using pair = new ClusterPair(world, { 'admin.timeout.ms': '15000', ...settings })
+  const offsetsTopic = workerSettings(sourceName ?? pair.source, settings)['offset.storage.topic']
+  const { source, target } = await viewClusters(pair)
+  if (!target.topicIds.has(offsetsTopic))
+    throw new ConfigError(
+      `Cannot tell what was copied: ${offsetsTopic} is missing in ${pair.target}, or hidden by ACLs.`
+    )
+  const offsets = await readSourceOffsets(target.committed, offsetsTopic)
+  const { positions, incidents } = findProgress(pair, offsets, source.topicIds)
+  const warnings = (await findUncopiedJobs(source, [...source.topics.keys()])).map(({ message }) => message)
 
-    const ranges: UncopiedRange[] = []
-    for (const log of source.logs.values()) {
-      const { topic, partition, start, end, highWatermark } = log
-      const key = topicPartitionKey(log)
-      const position = positions.get(key) ?? 0
-      for (const [name, incident] of incidents) {
-        if (name === key && incident.kind === 'gap')
-          ranges.push({ topic, partition, from: incident.from, to: incident.offset, isDeleted: true })
-      }
-      if (position < start) ranges.push({ topic, partition, from: position, to: start - 1, isDeleted: true })
-      if (position > highWatermark)
-        warnings.push(
-          `${key} ends before the copied position ${position}, so records written since it was truncated are not listed.`
-        )
-
-      // The offsets from `end` on are behind an open transaction, which may still commit.
-      const from = (await source.committed.first(log, position))?.offset ?? Math.max(position, end)
-      if (from < highWatermark) ranges.push({ topic, partition, from, to: highWatermark - 1, isDeleted: false })
+  const ranges: UncopiedRange[] = []
+  for (const log of source.logs.values()) {
+    const { topic, partition, start, end, highWatermark } = log
+    const key = topicPartitionKey(log)
+    const position = positions.get(key) ?? 0
+    for (const [name, incident] of incidents) {
+      if (name === key && incident.kind === 'gap')
+        ranges.push({ topic, partition, from: incident.from, to: incident.offset, isDeleted: true })
     }
-    return { flow: `${pair.source}->${pair.target}`, ranges, warnings }
-  } finally {
-    await pair.close()
+    if (position < start) ranges.push({ topic, partition, from: position, to: start - 1, isDeleted: true })
+    if (position > highWatermark)
+      warnings.push(
+        `${key} ends before the copied position ${position}, so records written since it was truncated are not listed.`
+      )
+
+    // The offsets from `end` on are behind an open transaction, which may still commit.
+    const from = (await source.committed.first(log, position))?.offset ?? Math.max(position, end)
+    if (from < highWatermark) ranges.push({ topic, partition, from, to: highWatermark - 1, isDeleted: false })
   }
+  return { flow: `${pair.source}->${pair.target}`, ranges, warnings }
 }

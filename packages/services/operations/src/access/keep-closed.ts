@@ -12,7 +12,7 @@ async function mayBeOpen(admin: Admin): Promise<boolean> {
   const { nodes } = await admin.describeCluster()
   const brokers = nodes.map(({ id }) => ({ type: 'BROKER', name: String(id) }) as const)
   const { values, errors } = await admin.describeConfigs(brokers, { names: [OPEN] }).outcomes()
-  return errors.size > 0 || [...values.values()].some(({ entries }) => entries.has(OPEN))
+  return errors.size > 0 || values.values().some(({ entries }) => entries.has(OPEN))
 }
 
 /**

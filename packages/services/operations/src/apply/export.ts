@@ -221,7 +221,7 @@ async function exportUsers({ clients: { admin }, select, omissions }: ExportCont
   const rules = new Map<string, Required<AclBinding>[]>()
   for (const acl of acls) {
     const name = /^User:(.+)/s.exec(acl.principal)?.[1]
-    if (name !== undefined && isExpressible(acl)) rules.set(name, [...(rules.get(name) ?? []), acl])
+    if (name !== undefined && isExpressible(acl)) rules.getOrInsert(name, []).push(acl)
     else omissions.push(`"${formatAcl(acl)}" of ${acl.principal}`)
   }
 

@@ -70,7 +70,7 @@ export async function restoreFindings({ admin }: Clients, topics: Iterable<strin
   const { values, errors } = await admin.describeConfigs(resources, { names: ['retention.ms'] }).outcomes()
 
   const marked = [...values.values()].filter(({ entries }) => isRestoreMark(Number(entries.get('retention.ms')?.value)))
-  const failure = [...errors.values()].find(({ code }) => code !== 'UNKNOWN_TOPIC_OR_PARTITION')
+  const failure = errors.values().find(({ code }) => code !== 'UNKNOWN_TOPIC_OR_PARTITION')
   if (marked.length === 0 && failure !== undefined) throw failure
 
   return createFinding('restore-unfinished', 'error', marked.map(({ name }) => name).sort(), () => ({

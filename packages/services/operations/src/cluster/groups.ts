@@ -235,7 +235,7 @@ export async function groupPartitions(
   for (const { name, partitions: owned } of members) {
     for (const one of owned) {
       partitions.set(topicPartitionKey(one), one)
-      owners.set(topicPartitionKey(one), [...(owners.get(topicPartitionKey(one)) ?? []), name])
+      owners.getOrInsert(topicPartitionKey(one), []).push(name)
     }
   }
   const offsetAt = new Map(offsets.map((one) => [topicPartitionKey(one), one]))

@@ -162,7 +162,7 @@ const unescaped = (bytes: Buffer): string =>
 function textFilter(search: string, isWholeId: boolean): Test {
   const wanted = Buffer.from(search)
   const whole = new RegExp(
-    `${/^[a-z\d]/i.test(search) ? '(?<![a-zA-Z\\d])' : ''}${search.replace(/[^\w\s]/g, '\\$&')}${/[a-z\d]$/i.test(search) ? '(?![a-zA-Z\\d])' : ''}`
+    `${/^[a-z\d]/i.test(search) ? '(?<![a-zA-Z\\d])' : ''}${RegExp.escape(search)}${/[a-z\d]$/i.test(search) ? '(?![a-zA-Z\\d])' : ''}`
   )
   const isIn = (text: string): boolean => (isWholeId ? whole.test(text) : text.includes(search))
   const has = (bytes: Uint8Array | null): boolean => {

@@ -67,9 +67,7 @@ function guessProtobuf(bytes: Buffer, depth: number): string | undefined {
     const tag = varint() ?? 0n
     const value = tag >> 3n > 0n && tag >> 3n <= FIELD_NUMBER_MAX ? readValue(tag & 7n) : undefined
     if (value === undefined) return undefined
-    const values = fields.get(tag >> 3n) ?? []
-    values.push(value)
-    fields.set(tag >> 3n, values)
+    fields.getOrInsert(tag >> 3n, []).push(value)
   }
   return `{${Array.from(fields, ([number, values]) => `"${number}":${values.length === 1 ? values[0] : `[${values}]`}`)}}`
 }

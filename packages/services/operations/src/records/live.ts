@@ -83,8 +83,7 @@ export async function* liveRecords(clients: Clients, query: LiveQuery, signal: A
 }
 
 async function subscribe(clients: Clients, query: LiveQuery): Promise<Subscription> {
-  const follower = followers.get(clients) ?? new Follower(clients, new FollowerBudget(LIMITS))
-  followers.set(clients, follower)
+  const follower = followers.getOrInsertComputed(clients, () => new Follower(clients, new FollowerBudget(LIMITS)))
 
   const { topic, partition, isCommittedOnly = false } = query
   try {

@@ -105,8 +105,7 @@ const branchesByUnion = new WeakMap<AvroType, ReadonlyMap<string, readonly AvroT
 
 /** The branches that may read the writer: those with its name or alias, and those without a name. */
 function findCandidates(union: AvroType, { fullName }: AvroType): AvroType[] {
-  const byName = branchesByUnion.get(union) ?? indexBranches(union)
-  branchesByUnion.set(union, byName)
+  const byName = branchesByUnion.getOrInsertComputed(union, () => indexBranches(union))
   const names = fullName === undefined ? [''] : [shortName(fullName), fullName, '']
   return names.flatMap((name) => byName.get(name) ?? [])
 }
@@ -116,9 +115,7 @@ function indexBranches(union: AvroType): Map<string, AvroType[]> {
   for (const branch of union.inner) {
     const names = branch.fullName === undefined ? [''] : [shortName(branch.fullName), ...aliases(branch)]
     for (const name of names) {
-      const branches = byName.get(name) ?? []
-      branches.push(branch)
-      byName.set(name, branches)
+      byName.getOrInsert(name, []).push(branch)
     }
   }
   return byName

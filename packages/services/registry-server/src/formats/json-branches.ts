@@ -17,9 +17,7 @@ export class Branches {
       if (values === undefined) this.#open.push(branch)
 
       for (const key of new Set(values?.map(valueKey))) {
-        const listing = this.#byValue.get(key) ?? []
-        listing.push(branch)
-        this.#byValue.set(key, listing)
+        this.#byValue.getOrInsert(key, []).push(branch)
       }
     }
   }

@@ -197,9 +197,7 @@ class Comparison {
       this.#pairs.step(values?.length ?? 0)
       return values
     }
-    const index = this.#branches.get(branches) ?? new Branches(branches, listValues)
-    this.#branches.set(branches, index)
-    return index
+    return this.#branches.getOrInsertComputed(branches, () => new Branches(branches, listValues))
   }
 
   #anyBranch(branches: unknown[], writer: JsonObject, type: string, path: string, seen = new Set<unknown>()): boolean {
@@ -255,8 +253,7 @@ class Comparison {
     if (read === undefined) return []
     if (written === undefined) return reason('ENUM_ADDED', path, 'only the reader has a list of values')
     this.#pairs.step(written.length + (this.#valueKeys.has(reader) ? 0 : read.length))
-    const texts = this.#valueKeys.get(reader) ?? new Set(read.map(valueKey))
-    this.#valueKeys.set(reader, texts)
+    const texts = this.#valueKeys.getOrInsertComputed(reader, () => new Set(read.map(valueKey)))
     const missing = written.map(valueKey).filter((each) => !texts.has(each))
     return missing.length === 0
       ? []
@@ -353,8 +350,7 @@ class Comparison {
   #matches(pattern: string, { name, isNeeded }: { name: string; isNeeded: boolean }): boolean {
     this.#pairs.step(1 + (pattern.length * name.length) / 100)
     if (!isNeeded && BEYOND_RE2.test(pattern)) return false
-    const compiled = this.#patterns.get(pattern) ?? RE2JS.compile(pattern)
-    this.#patterns.set(pattern, compiled)
+    const compiled = this.#patterns.getOrInsertComputed(pattern, () => RE2JS.compile(pattern))
     return compiled.matcher(name).find()
   }
 }

@@ -75,8 +75,7 @@ export class SendIds {
   }
 
   #remember(key: string, entry: Finished): void {
-    const own = this.#callers.get(entry.caller) ?? { keys: new Set<string>(), bytes: 0 }
-    this.#callers.set(entry.caller, own)
+    const own = this.#callers.getOrInsertComputed(entry.caller, () => ({ keys: new Set<string>(), bytes: 0 }))
     this.#finished.set(key, entry)
     own.keys.add(key)
     own.bytes += entry.bytes

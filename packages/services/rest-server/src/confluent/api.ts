@@ -58,9 +58,7 @@ export function createConfluentApi(options: ClientOptions): Api {
 
   const schemas = new WeakMap<Principal, Promise<Schemas>>()
   const findSchemas = ({ principal, caller }: Call): Promise<Schemas> => {
-    const found = schemas.get(principal) ?? openSchemas(options, caller.client, principal)
-    schemas.set(principal, found)
-    return found
+    return schemas.getOrInsertComputed(principal, () => openSchemas(options, caller.client, principal))
   }
 
   return {

@@ -15,8 +15,7 @@ export class SendWindows {
 
   /** Resolves to the function that releases the bytes. The last record may exceed the window. */
   acquire(subject: string, bytes: number): Promise<() => void> {
-    const window = this.#windows.get(subject) ?? { bytes: 0, waiting: new Queue<() => void>() }
-    this.#windows.set(subject, window)
+    const window = this.#windows.getOrInsertComputed(subject, () => ({ bytes: 0, waiting: new Queue<() => void>() }))
 
     const admitWaiting = (): void => {
       while (window.bytes < WINDOW_BYTES && window.waiting.length > 0) window.waiting.shift()?.()

@@ -189,9 +189,7 @@ export class Library {
   }
 
   #function(declaration: string): NativeFunction {
-    const known = this.#functions.get(declaration) ?? this.#native.func(declaration)
-    this.#functions.set(declaration, known)
-    return known
+    return this.#functions.getOrInsertComputed(declaration, () => this.#native.func(declaration))
   }
 
   #gssFunction(name: keyof typeof GSS): NativeFunction {

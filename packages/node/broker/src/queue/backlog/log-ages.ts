@@ -34,11 +34,7 @@ export class LogAges {
   sample(partition: Partition): Samples {
     const { lastStableOffset: offset, state } = partition.log
     const atMs = this.#cluster.world.clock.now()
-    let samples = this.#samples.get(partition)
-    if (samples === undefined) {
-      samples = { stable: [], open: undefined }
-      this.#samples.set(partition, samples)
-    }
+    const samples = this.#samples.getOrInsertComputed(partition, () => ({ stable: [], open: undefined }))
 
     const { stable } = samples
     // The log was truncated, or the clock was set back.

@@ -133,7 +133,7 @@ export class RemoteLogMetadataManager {
   }
 
   async #catchUp(index: number, ageMsMax: number): Promise<Consumed> {
-    const consumed = this.#consumed.get(index) ?? {
+    const consumed = this.#consumed.getOrInsertComputed(index, () => ({
       index,
       byPartition: new Map(),
       nextOffset: 0,
@@ -142,8 +142,7 @@ export class RemoteLogMetadataManager {
       caughtUpMs: Number.NEGATIVE_INFINITY,
       running: Promise.resolve(),
       queued: undefined
-    }
-    this.#consumed.set(index, consumed)
+    }))
     if (this.#world.clock.monotonicMs() - consumed.caughtUpMs < ageMsMax) return consumed
     if (consumed.queued === undefined) {
       consumed.queued = consumed.running.then(() => {
@@ -231,8 +230,7 @@ export class RemoteLogMetadataManager {
       throw new Error(`${where()} cannot be read by this release: ${(error as Error).message}`)
     }
     const key = topicIdPartitionKey(record.topicIdPartition)
-    const segments = byPartition.get(key) ?? new RemoteSegments(record.topicIdPartition)
-    byPartition.set(key, segments)
+    const segments = byPartition.getOrInsertComputed(key, () => new RemoteSegments(record.topicIdPartition))
     // Retried writes and former leaders produce records that the replay ignores.
     segments.replay(record)
   }

@@ -213,7 +213,7 @@ export class StoreCheck {
     const image = this.#cluster.image()
     const mark = this.#mark
     const hasTopics =
-      mark !== undefined && [...image.topicsById.values()].some(({ name }) => hasRemoteStorageEnabled(image, name))
+      mark !== undefined && image.topicsById.values().some(({ name }) => hasRemoteStorageEnabled(image, name))
     if (mark === undefined || (this.#isUnused && !hasTopics)) return
     const isOwner = await this.#renew()
     // A broker that was added to a clone owns its mark too.

@@ -40,9 +40,7 @@ export function subscribersByTopic(members: readonly AssignedMember[]): Map<Uuid
   const subscribers = new Map<Uuid, AssignedMember[]>()
   for (const member of members) {
     for (const topicId of member.topicIds) {
-      const of = subscribers.get(topicId)
-      if (of === undefined) subscribers.set(topicId, [member])
-      else of.push(member)
+      subscribers.getOrInsert(topicId, []).push(member)
     }
   }
   return subscribers

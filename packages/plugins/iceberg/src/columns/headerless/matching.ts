@@ -71,7 +71,7 @@ export class ColumnMatcher extends NameIndex {
     const all = new Map<string, number[]>()
     for (const [position, column] of columns.entries()) {
       const known = takesField(column) ? this.knownNames(column) : []
-      for (const name of known.map((each) => this.normalize(each))) all.set(name, [...(all.get(name) ?? []), position])
+      for (const name of known.map((each) => this.normalize(each))) all.getOrInsert(name, []).push(position)
     }
 
     return {
@@ -85,7 +85,7 @@ export class ColumnMatcher extends NameIndex {
     const byNumber = new Map<string | undefined, { position: number; isSameField: boolean }[]>()
     for (const [position, column] of columns.entries()) {
       for (const [number, span] of Object.entries(takesField(column) ? (column.origin?.numbers ?? {}) : {}))
-        byNumber.set(number, [...(byNumber.get(number) ?? []), { position, isSameField: isWithinSpan(span, version) }])
+        byNumber.getOrInsert(number, []).push({ position, isSameField: isWithinSpan(span, version) })
     }
 
     const holders = (field: Field) => byNumber.get(fieldTag(schema, field)) ?? []

@@ -1,6 +1,8 @@
 // Prints rows in human-readable (table, wide) and machine-readable (json, yaml) formats.
+
 import { createRequire } from 'node:module'
 import { setTimeout } from 'node:timers/promises'
+import { styleText } from 'node:util'
 import { escapeControls } from '@odradek/cli/tool'
 import type { Arguments } from './arguments.ts'
 import type { CommandIo } from './io.ts'
@@ -62,7 +64,7 @@ function table(rows: readonly Row[], columns: readonly string[], io: CommandIo):
       .join('  ')
       .trimEnd()
   const isColoured = io.isOutputTerminal && io.env.NO_COLOR === undefined
-  return [isColoured ? `\u001b[1m${line(titles)}\u001b[0m` : line(titles), ...cells.map(line)]
+  return [isColoured ? styleText('bold', line(titles), { validateStream: false }) : line(titles), ...cells.map(line)]
     .map((text) => `${text}\n`)
     .join('')
 }

@@ -5,8 +5,7 @@ const targetsByDocument = new WeakMap<Document, ReadonlyMap<Alias, Node | undefi
 
 /** An alias refers to the last node before it that has its anchor. */
 export function resolveAlias(alias: Alias, document: Document): Node | undefined {
-  const targets = targetsByDocument.get(document) ?? findTargets(document)
-  targetsByDocument.set(document, targets)
+  const targets = targetsByDocument.getOrInsertComputed(document, () => findTargets(document))
   return targets.get(alias)
 }
 
