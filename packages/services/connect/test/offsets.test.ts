@@ -33,6 +33,7 @@ test("a sink's offsets are whole numbers, and their client is closed after a fai
   const close = t.mock.fn()
   const admin = {
     close,
+    [Symbol.asyncDispose]: close,
     alterConsumerGroupOffsets: fail('alter'),
     deleteConsumerGroupOffsets: fail('delete'),
     listConsumerGroupOffsets: fail('list')
