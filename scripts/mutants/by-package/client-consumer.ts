@@ -26,7 +26,7 @@ export const clientConsumerMutants: readonly Mutant[] = [
     name: 'defaults: an overtaken consumer skips to the end',
     breaks: 'one deleted record costs no retained one',
     file: 'packages/libraries/client/src/consumer/fetch/positions.ts',
-    edits: [["strategy.kind === 'earliest' ? strategy", 'true ? strategy']],
+    edits: [["strategy.kind !== 'earliest' && !this.#options.acceptsDeletions", 'false']],
     killedBy: {
       file: 'packages/libraries/client/test/consumer/defaults.sim.ts',
       title: 'without a group, the position'

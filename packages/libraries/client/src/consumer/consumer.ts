@@ -172,7 +172,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       warnings: this.#resetWarnings,
       starts: this.#starts,
       onStarted: (started) => this.#storeStart(started),
-      acceptsDeletions: groupId === undefined && settings['auto.offset.reset'].toLowerCase() === 'earliest',
+      acceptsDeletions: groupId === undefined && init.given.has('auto.offset.reset'),
       onReset: init.onOffsetReset,
       isReadCommitted,
       states,

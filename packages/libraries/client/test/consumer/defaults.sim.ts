@@ -113,7 +113,7 @@ for (const [offset, autoOffsetReset, expected] of [
   [undefined, undefined, []],
   [1, undefined, ['v3', 'v4']],
   [99, undefined, []],
-  [1, 'latest', ['v3', 'v4']]
+  [1, 'latest', []]
 ] as const)
   scenario(
     `without a group, the position ${offset} and the reset ${autoOffsetReset} give [${expected}]`,

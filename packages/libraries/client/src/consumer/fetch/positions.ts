@@ -25,7 +25,7 @@ export interface PositionsOptions {
   readonly starts: StartOffsets
   /** Called with the partitions that have just got their start offsets. */
   readonly onStarted: (states: readonly PartitionState[]) => void
-  /** True if a reader without a group has set `earliest`, and so wants whatever the log still has. */
+  /** True if a reader without a group has set a strategy, and so wants to continue there when retention overtakes it. */
   readonly acceptsDeletions: boolean
   readonly isReadCommitted: boolean
   readonly states: () => Iterable<PartitionState>
@@ -198,15 +198,15 @@ export class Positions {
   }
 
   /**
-   * Resets a position that the log does not have. One below the log continues at the oldest record, whatever the
-   * strategy. A seek beyond the end is a way to skip records on purpose.
+   * Resets a position that the log does not have. One below the log continues at the oldest record, so that a deleted
+   * record costs no retained one. A seek beyond the end is a way to skip records on purpose.
    */
   #resetInvalid(state: PartitionState, strategy: ResetStrategy, isReported = false): void {
     const previous = state.position.offset
     const isCommitted = this.#committedVersions.get(state) === state.version
     const reportSkipped = this.#options.warnings?.watch(state, strategy.kind, previous)
-    const first: ResetStrategy = strategy.kind === 'earliest' ? strategy : { kind: 'earliest', onlyAbove: previous }
-    state.requestReset(first, (offset) => {
+    const triesLogStart = strategy.kind !== 'earliest' && !this.#options.acceptsDeletions
+    state.requestReset(triesLogStart ? { kind: 'earliest', onlyAbove: previous } : strategy, (offset) => {
       if (state.reset?.kind === 'earliest') {
         if (!isReported) this.#reportDeleted(state, { from: previous, to: offset })
       } else if (isCommitted || offset > previous) reportSkipped?.(offset)
