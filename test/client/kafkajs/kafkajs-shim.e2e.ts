@@ -224,6 +224,7 @@ describe('the log of odradek/kafkajs', { timeout: 180_000 }, () => {
     await consumer.disconnect()
     assert.deepEqual(lines, [
       'INFO [Consumer] Starting',
+      `INFO [odradek.client.Consumer] The group has no committed offset for ${topic}-0, and starts at offset 0`,
       'INFO [ConsumerGroup] Consumer has joined the group',
       'INFO [Consumer] Stopped'
     ])

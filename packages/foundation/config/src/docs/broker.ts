@@ -224,7 +224,8 @@ export const brokerDocs: Readonly<Record<string, string>> = {
   'offsets.commit.timeout.ms': 'How long an offset commit waits for the replicas.',
   'offsets.load.buffer.size': 'Bytes of the offsets topic that are read at a time while loading.',
   'offsets.retention.check.interval.ms': 'How often the broker checks for expired offsets.',
-  'offsets.retention.minutes': 'Committed offsets of an empty group expire after this time.',
+  'offsets.retention.minutes':
+    'Committed offsets expire this long after their last use. If it is not set, they also last while their topic can have the records before them, up to 400 days.',
   'offsets.topic.compression.codec': 'Numeric id of the compression codec of the offsets topic; 0 for none.',
   'offsets.topic.num.partitions': 'Partition count of the offsets topic, fixed when the topic is created.',
   'offsets.topic.replication.factor': 'Replication factor of the offsets topic.',

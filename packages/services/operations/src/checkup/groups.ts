@@ -132,7 +132,7 @@ function stoppedGroupFindings(
     ...createFinding('groups-offsets-expiring', 'warning', urgent, () => ({
       what: `The committed offsets of ${counted(urgent.length, 'stopped group', 'stopped groups')} with unread records will expire`,
       advice:
-        'Start the consumers before then, or they will skip or repeat records as auto.offset.reset says. For a longer stop, raise offsets.retention.minutes on the brokers.'
+        'Start the consumers before then, or they will skip or repeat records as auto.offset.reset says. For a longer stop, set a higher offsets.retention.minutes on the brokers.'
     }))
   ]
 }

@@ -152,3 +152,16 @@ for (const isRunning of [true, false])
       }
     }
   )
+
+scenario('a group without auto-commit stores its start with a commit after ready()', async (app) => {
+  await app.fill(at(1), 3, 'history')
+  const [first, second] = [0, 1].map(() => create(app, { enableAutoCommit: false }))
+  first.subscribe('a')
+  await first.ready()
+  await first.commitSync()
+  await first.close()
+
+  await app.fill(at(1), 1)
+  second.subscribe('a')
+  assert.deepEqual(await read(app, second), ['v0'])
+})
