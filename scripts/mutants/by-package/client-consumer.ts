@@ -84,7 +84,7 @@ export const clientConsumerMutants: readonly Mutant[] = [
     name: 'start offsets: they are not stored at once',
     breaks: 'a reader gets every record that is sent after it first started',
     file: 'packages/libraries/client/src/consumer/consumer.ts',
-    edits: [['this.#storeStart(started)', 'started']],
+    edits: [['this.#commits.storeStart(started).then(wake)', 'started']],
     killedBy: {
       file: 'packages/libraries/client/test/consumer/fetch/start-offsets.sim.ts',
       title: 'ready() resolves when the start offsets are stored'

@@ -45,6 +45,11 @@ export class Assignment {
     return [...this.#states.values()].map(({ topic, partition }) => ({ topic, partition }))
   }
 
+  /** The topic of each partition. */
+  topics(): string[] {
+    return Array.from(this.#states.values(), ({ topic }) => topic)
+  }
+
   pick(partitions: readonly TopicPartition[]): PartitionState[] {
     return partitions.flatMap(({ topic, partition }) => this.#states.get(partitionKey(topic, partition)) ?? [])
   }

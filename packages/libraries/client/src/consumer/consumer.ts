@@ -11,7 +11,6 @@ import { nameReadPermission } from '../denials.ts'
 import { publish } from '../diagnostics.ts'
 import { closedError, illegalState, type KafkaError, writeError } from '../errors.ts'
 import type { DeadLetterSender } from '../failures/copies.ts'
-import type { Work } from '../health/work-tracker.ts'
 import { metadataSources } from '../metadata-sources.ts'
 import { MeasuredClient } from '../metrics/measured-client.ts'
 import { CloseCoordinator } from '../network/close-coordinator.ts'
@@ -25,13 +24,12 @@ import type { Topic } from '../topic.ts'
 import { type CallOptions, type Named, type TopicName, type TopicPartition, toTopicName, withNames } from '../types.ts'
 import { Assignment } from './assignment.ts'
 import { ConsumerMetrics } from './consumer-metrics.ts'
-import { ConsumerRecords, listWhileIterated, type RecordRange } from './consumer-records.ts'
+import { ConsumerRecords, type RecordRange } from './consumer-records.ts'
 import { Collector } from './fetch/collector.ts'
 import { Fetcher, fetcherSettings } from './fetch/fetcher.ts'
 import { type Isolation, listLogOffsets, offsetsForTimes } from './fetch/log-offsets.ts'
 import type { PartitionState } from './fetch/partition-state.ts'
 import { Positions } from './fetch/positions.ts'
-import { parseResetStrategy } from './fetch/reset-strategy.ts'
 import { ResetWarnings, WATCH_RESET } from './fetch/reset-warnings.ts'
 import { START_OFFSETS, StartOffsets } from './fetch/start-offsets.ts'
 import { TopicDeserializers } from './fetch/topic-deserializers.ts'
@@ -48,6 +46,7 @@ import { Subscriber, type SubscribeTo } from './group/subscriber.ts'
 import { ConsumerInterceptors } from './interceptors.ts'
 import { type ConsumerInit, withSafeDefaults } from './options.ts'
 import { PollWait } from './poll-wait.ts'
+import { PollWork } from './poll-work.ts'
 import { busyError, ReaderSlot } from './reader-slot.ts'
 import { awaitReady } from './readiness.ts'
 import type { ConsumerRecord } from './record.ts'
@@ -103,10 +102,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   readonly #wait: PollWait
   #isPolling = false
   readonly #slot = new ReaderSlot({ isPolling: () => this.#isPolling, isClosed: () => this.#closed !== undefined })
-  /** Lists the work of the last `poll`, until the next poll. */
-  #polled: (() => Work[]) | undefined
-  #pollCount = 0
-  #unwatchPolls: (() => void) | undefined
+  readonly #pollWork: PollWork
   readonly #groupWork: GroupWork
   /** The group work that `ready` does while no poll runs. A poll that starts meanwhile waits for it. */
   #joining: Promise<void> | undefined
@@ -125,6 +121,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#cluster = cluster
     this.#world = cluster.world
     this.#wait = new PollWait(cluster.world)
+    this.#pollWork = new PollWork(cluster.work)
     this.#groupWork = new GroupWork(cluster, this.#wait)
     this.#pollTimer = new PollTimer(cluster.world, settings['max.poll.interval.ms'], () => this.#onPollTimeout())
     this.#closing = new CloseCoordinator(cluster, settings['max.poll.interval.ms'])
@@ -160,18 +157,14 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#commits = this.#createCommits()
     this.commitsAutomatically = this.#commits.isAutomatic
 
-    this.#starts = new StartOffsets({
-      cluster,
-      strategy: parseResetStrategy(settings['auto.offset.reset']),
-      isAutoCommit: this.commitsAutomatically,
-      isRetryTopic: (topic) => this.#deserializers.retries?.findOrigin(topic) !== undefined
-    })
+    const isRetryTopic = (topic: string): boolean => this.#deserializers.retries?.findOrigin(topic) !== undefined
+    this.#starts = new StartOffsets({ cluster, settings, isRetryTopic })
     this.#positions = new Positions({
       cluster,
       offsets: this.#offsets,
       warnings: this.#resetWarnings,
       starts: this.#starts,
-      onStarted: (started) => this.#storeStart(started),
+      onStarted: (started) => void this.#commits.storeStart(started).then(wake),
       acceptsDeletions: groupId === undefined && init.given.has('auto.offset.reset'),
       onReset: init.onOffsetReset,
       isReadCommitted,
@@ -219,12 +212,11 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     if (this.#subscriber.isManual) throw illegalState('Partitions were assigned with assign(): unsubscribe first')
 
     const { retries } = this.#deserializers
-    const assigned = this.#assignment.list().map(({ topic }) => topic)
-    const held = [...this.#subscriber.topics, ...assigned]
+    const held = [...this.#subscriber.topics, ...this.#assignment.topics()]
     this.#subscriber.subscribe(to as SubscribeTo, retries && ((names) => retries.expand(names)))
     this.#starts.subscribe(this.#subscriber.selection, held)
     this.#handover.listener = listener
-    this.#deserializers.subscribe(to, assigned)
+    this.#deserializers.subscribe(to, this.#assignment.topics())
     this.#armPollTimer()
     this.#wait.wake()
   }
@@ -242,7 +234,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     if (this.#subscriber.isAutomatic) throw illegalState('Topics are subscribed: unsubscribe first')
     this.#commits.autoCommit()
     const partitions = withNames<TopicPartition>(given)
-    const held = this.#assignment.list().map(({ topic }) => topic)
+    const held = this.#assignment.topics()
     this.#assignment.replace(partitions)
     this.#starts.assign(partitions, held)
     this.#subscriber.assign(partitions)
@@ -303,7 +295,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       // ranges, and the program may leave its loop between them.
       for (const { state, from } of taken) state.onPolled(records[from].offset)
       const result = new ConsumerRecords(records, taken, this.#assignment.takeSkipped())
-      if (records.length > 0) this.#watchPoll(records[0], result)
+      if (records.length > 0) this.#pollWork.begin(records[0], result, this.#subscriber.isAutomatic)
       return result
     } finally {
       this.#isPolling = false
@@ -633,16 +625,6 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
   // ---- internals
 
-  /**
-   * A group member must poll again. With `assign`, a program may stop polling, so only its loop over the records is
-   * work. Streams and Connect report their own callbacks, which are more specific.
-   */
-  #watchPoll({ topic, partition, offset }: ConsumerRecord<K, V>, result: ConsumerRecords<K, V>): void {
-    const work = { kind: 'poll loop', topic, partition, offset, attempt: ++this.#pollCount }
-    this.#polled = this.#subscriber.isAutomatic ? () => [work] : listWhileIterated(result, work)
-    this.#unwatchPolls ??= this.#cluster.work.watch(() => this.#polled?.() ?? [], { isFallback: true })
-  }
-
   #createHost(): MembershipHost {
     return {
       assigned: () => this.#assignment.list(),
@@ -674,11 +656,6 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     })
   }
 
-  #storeStart(started: readonly PartitionState[]): void {
-    const states = started.filter(({ topic }) => this.#starts.isStored(topic))
-    if (states.length > 0) void this.#commits.storeStart(states).then(() => this.#wait.wake())
-  }
-
   #createCommits(): Commits {
     return new Commits({
       cluster: this.#cluster,
@@ -699,7 +676,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       allowsCreation: settings['allow.auto.create.topics'],
       excludesInternal: settings['exclude.internal.topics'],
       metadataMaxAgeMs: settings['metadata.max.age.ms'],
-      assignedTopics: () => this.#assignment.list().map(({ topic }) => topic),
+      assignedTopics: () => this.#assignment.topics(),
       onSubscription: (subscription) => this.#membership?.subscribe(subscription),
       onMetadata: () => this.#onMetadata(),
       onError
@@ -792,7 +769,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     if (!this.#subscriber.isAutomatic && !this.#subscriber.isManual)
       throw illegalState('Nothing to read: subscribe to topics or assign partitions first')
     this.#isPolling = true
-    this.#polled = undefined
+    this.#pollWork.end()
     this.#handover.onPoll()
   }
 
@@ -855,8 +832,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       maxPollIntervalMs: this.#settings['max.poll.interval.ms'],
       commitFinished: (options, only) => {
         const commit = () => this.#commits.finished(options, only)
-        const needsPositions = this.commitsAutomatically || only.some(({ topic }) => this.#starts.isStored(topic))
-        const resets = needsPositions ? this.#positions.awaitPendingResets(options.timeoutMs) : undefined
+        const resets = this.#starts.isAutomatic ? this.#positions.awaitPendingResets(options.timeoutMs) : undefined
         return resets?.then(commit) ?? commit()
       },
       onRemoved: () => this.#fetcher.sweep(),
@@ -885,8 +861,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
   async #leave(shutdown: ShutdownDeadline, leaves?: boolean): Promise<void> {
     this.#pollTimer.cancel()
-    this.#unwatchPolls?.()
-    this.#unwatchPolls = undefined
+    this.#pollWork.unwatch()
     this.#shutdown = shutdown
     void this.#releasePoll(shutdown)
     await this.#handover.revoke(this.#assignment.list(), shutdown)

@@ -23,7 +23,7 @@ export interface PositionsOptions {
   readonly offsets: OffsetStore | undefined
   readonly warnings: ResetWarnings | undefined
   readonly starts: StartOffsets
-  /** Called with the partitions that have just got their start offsets. */
+  /** Called with the partitions that have just got a start offset that is to be stored. */
   readonly onStarted: (states: readonly PartitionState[]) => void
   /** True if a reader without a group has set a strategy, and so wants to continue there when retention overtakes it. */
   readonly acceptsDeletions: boolean
@@ -383,11 +383,11 @@ export class Positions {
         // The topic may be recreated before the first fetch. A stale id also resets the position to the start of the
         // new topic, which would be wrong after a seek to the end.
         if (!isSeekToEnd) state.topicId = topics.get(state.topic)?.topicId
-        if (isStart) started.push(state)
+        if (isStart && starts.isStored(state.topic)) started.push(state)
       }
     }
 
-    onStarted(started)
+    if (started.length > 0) onStarted(started)
     if (failure !== undefined) throw failure
   }
 

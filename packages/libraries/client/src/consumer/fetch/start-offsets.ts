@@ -6,11 +6,13 @@
 // stores that count as the metadata of its offsets, for members that start later, and commits each start offset at once.
 // While the count is unknown, a partition is taken to have existed.
 import type { Uuid } from '@odradek/base'
+import type { ConsumerSettings } from '@odradek/config'
 import { ErrorCode } from '@odradek/protocol'
 import type { Cluster } from '../../network/cluster.ts'
 import type { ClusterMetadata, TopicMetadata } from '../../network/metadata.ts'
 import type { TopicPartition } from '../../types.ts'
 import type { ResetStrategy } from './partition-state.ts'
+import { parseResetStrategy } from './reset-strategy.ts'
 
 /** The property of a consumer through which the kafkajs adapter, Streams and Connect reach its `StartOffsets`. */
 export const START_OFFSETS = Symbol('startOffsets')
@@ -32,9 +34,7 @@ interface FrameworkStart {
 
 interface StartOffsetsOptions {
   readonly cluster: Cluster
-  /** Undefined for `auto.offset.reset=none`. */
-  readonly strategy: ResetStrategy | undefined
-  readonly isAutoCommit: boolean
+  readonly settings: ConsumerSettings
   /** Retry topics have no history to skip. */
   readonly isRetryTopic: (topic: string) => boolean
 }
@@ -57,6 +57,7 @@ export function parseStartNote(metadata: string | null | undefined): number | un
 export class StartOffsets {
   framework: FrameworkStart = {}
   readonly #options: StartOffsetsOptions
+  readonly #strategy: ResetStrategy | undefined
   #firstSeen = new Map<string, FirstSeen>()
   /** The topics whose first metadata is awaited, or all topics for a pattern. */
   #awaited: Set<string> | 'all' = new Set()
@@ -66,19 +67,24 @@ export class StartOffsets {
 
   constructor(options: StartOffsetsOptions) {
     this.#options = options
+    this.#strategy = parseResetStrategy(options.settings['auto.offset.reset'])
     options.cluster.onMetadata((metadata) => this.#onMetadata(metadata))
+  }
+
+  /** True if the consumer or its framework commits without the application. */
+  get isAutomatic(): boolean {
+    const { 'group.id': groupId, 'enable.auto.commit': isAutoCommit } = this.#options.settings
+    return Boolean(groupId) && (isAutoCommit || this.framework.commitsAutomatically === true)
   }
 
   /** Returns undefined for `auto.offset.reset=none`. */
   strategyFor(topic: string): ResetStrategy | undefined {
-    const { strategy, isRetryTopic } = this.#options
-    return isRetryTopic(topic) || this.framework.isFromBeginning?.(topic) ? EARLIEST : strategy
+    return this.#options.isRetryTopic(topic) || this.framework.isFromBeginning?.(topic) ? EARLIEST : this.#strategy
   }
 
   /** True if the topic's start offsets are committed, because the next reader would otherwise find later ones. */
   isStored(topic: string): boolean {
-    const isAutomatic = this.#options.isAutoCommit || this.framework.commitsAutomatically === true
-    return isAutomatic && maySkip(this.strategyFor(topic))
+    return this.isAutomatic && maySkip(this.strategyFor(topic))
   }
 
   /** True if the partition was created after the reader first started. */
@@ -88,7 +94,7 @@ export class StartOffsets {
 
   /** Begins a subscription. The topics that the consumer `held` until now keep their first start. */
   subscribe(to: readonly string[] | 'pattern' | 'regex', held: Iterable<string>): void {
-    const { cluster, strategy } = this.#options
+    const { cluster } = this.#options
     const kept = new Map(this.framework.firstSeen)
     for (const topic of held) {
       const first = this.#find(topic)
@@ -101,7 +107,7 @@ export class StartOffsets {
     this.#sinceMs = cluster.world.clock.monotonicMs()
 
     // The coordinator matches a regex, so nothing else lists the topics. The subscriber reports a lasting failure.
-    if (to === 'regex' && maySkip(strategy))
+    if (to === 'regex' && maySkip(this.#strategy))
       cluster.metadata(undefined, { refresh: true, isOnce: true, timeoutMs: Infinity }).catch(() => {})
   }
 

@@ -17,7 +17,7 @@ function create({ kafka }: Application, options: ConsumerOptions = {}): Consumer
 
 async function read({ cluster }: Application, consumer: Consumer, ms = 3000): Promise<string[]> {
   const values: string[] = []
-  for (const endMs = cluster.sim.nowMs + ms; cluster.sim.nowMs < endMs; )
+  for (const endMs = cluster.sim.nowMs + ms; cluster.sim.nowMs < endMs;)
     for (const { value } of await consumer.poll(250)) values.push(String(value))
   return values
 }
