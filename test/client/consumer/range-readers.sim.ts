@@ -8,10 +8,10 @@ import { clientsOf } from '@odradek/server/console'
 import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import { partial } from '@odradek/testkit/partial'
 import type { World } from '@odradek/world'
-import { ClusterState } from '../../packages/libraries/streams/src/upgrade/cluster-state.ts'
-import { LogReader } from '../../packages/services/mirror/src/log-reader.ts'
-import { ClusterPair } from '../../packages/services/mirror/src/pair.ts'
-import { readAll } from '../../packages/services/operations/src/records/read.ts'
+import { ClusterState } from '../../../packages/libraries/streams/src/upgrade/cluster-state.ts'
+import { LogReader } from '../../../packages/services/mirror/src/log-reader.ts'
+import { ClusterPair } from '../../../packages/services/mirror/src/pair.ts'
+import { readAll } from '../../../packages/services/operations/src/records/read.ts'
 
 const ABORTED_COUNT = 20
 /** Smaller than an aborted record. */
