@@ -53,6 +53,14 @@ scenario('a group without members is reported only while a committed record wait
   assert.deepEqual(await examine(site), [], 'the record is deleted')
 })
 
+scenario('the lag of a group counts if its records cannot be fetched', ONE, async (site) => {
+  await (await joinAtEnd(site, 'billing')).close()
+  for (const _ of [0, 1]) await site.clients.producer.send(TOPIC, oldRecord(site))
+  hideProgress(site.clients)
+  site.inject('Fetch', { error: 'KAFKA_STORAGE_ERROR' })
+  assert.deepEqual(await examine(site), ['groups-without-members'])
+})
+
 scenario('a stopped group with unread records is reported before its offsets expire', ONE, async (site) => {
   const { admin, producer } = site.clients
   await (await joinAtEnd(site, 'billing')).close()
