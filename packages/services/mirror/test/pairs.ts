@@ -15,7 +15,9 @@ export function createPair(settings: Settings, source: Fake = {}, target: Fake =
   }
   const aliases = { 'source.cluster.alias': 'west', 'target.cluster.alias': 'east', 'replication.factor': '1' }
   const pair = new ClusterPair(world, { ...servers, ...aliases, ...settings })
-  pair.admin = (kafka) => ({ close: async () => undefined, ...(kafka === pair.sourceKafka ? source : target) }) as Admin
+  const close = async () => undefined
+  pair.admin = (kafka) =>
+    ({ close, [Symbol.asyncDispose]: close, ...(kafka === pair.sourceKafka ? source : target) }) as Admin
   return pair
 }
 

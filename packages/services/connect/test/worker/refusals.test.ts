@@ -84,7 +84,7 @@ test('a dead letter queue has a replica on each of up to three machines, unless 
       listTopics: () => new Set(),
       describeCluster: () => ({ nodes: Array.from(hosts, (host, id) => ({ host, id })) }),
       createTopics: (topics: object[]) => created.push(...topics) && { outcomes: () => ({ errors: new Map() }) },
-      close() {}
+      async [Symbol.asyncDispose]() {}
     })
     await createDeadLetterQueue(partial({ kafka: { admin }, worker: {} }), {
       'errors.deadletterqueue.topic.name': 'dead',
