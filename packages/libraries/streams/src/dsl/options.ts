@@ -118,7 +118,7 @@ export interface WritableTopic<K, V> {
   readonly name: string
   readonly key: Serializer<K>
   readonly value: Serializer<V>
-  readonly config?: TopicCreation
+  readonly config?: TopicCreation | undefined
 }
 
 /** Merges option objects, because Java has separate ones for `Named` and `Materialized`. */
