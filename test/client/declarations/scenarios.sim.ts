@@ -142,6 +142,19 @@ scenario('a writer can neither change a setting nor see the records through a de
   assert.equal(await read(cluster, 'events', SIZE), '1000')
 })
 
+test('the audit log has the changes of a declaration, and not its repetitions', () =>
+  withCluster({ settings: { ...settings, 'odradek.audit.log': '/data/audit.log' } }, async (cluster) => {
+    await start(cluster, 'old').producer().send(sized(1000), RECORD)
+    await start(cluster, 'new').producer().send(sized(2000), RECORD)
+    await cluster.sleep(60_000)
+
+    const lines = String(await cluster.sim.node('broker-1').world.disk.readFile('/data/audit.log')).split('\n')
+    const altered = lines
+      .filter((line) => line.includes('IncrementalAlterConfigs'))
+      .map((line) => JSON.parse(line).detail)
+    assert.deepEqual(altered, [SIZE])
+  }))
+
 scenario('a refused setting does not keep the others from applying', async (cluster) => {
   await cluster.createTopics({ events: 1 })
   const kafka = start(cluster, 'service')

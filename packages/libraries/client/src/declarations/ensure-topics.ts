@@ -8,6 +8,7 @@ import {
   type CreatedTopic,
   type CreateTopicsOptions,
   createTopics,
+  describeTopics,
   isTyped,
   type NewTopic,
   newTopic,
@@ -89,7 +90,12 @@ export function ensureTopics(
 /** Applies the declaration of a `topic()` without creating it. If it is missing, that is done once it exists. */
 export async function declareTopic(cluster: Cluster, { name, config }: Topic, options?: DeclareOptions): Promise<void> {
   const declaration = toDeclaration(config)
-  if (declaration !== undefined) await declarationsOf(cluster).declare(name, declaration, options)
+  if (declaration === undefined) return
+
+  const needsCount = declaration.numPartitions !== undefined && options?.partitionCount === undefined
+  const described = needsCount ? await describeTopics(cluster, [name]).catch(() => undefined) : undefined
+  const partitionCount = described?.get(name)?.partitions.length
+  await declarationsOf(cluster).declare(name, declaration, { partitionCount, ...options })
 }
 
 /** Keeps the dead letters that the topic already has from expiring, even if no further record fails. */

@@ -58,6 +58,8 @@ import {
   RenewDelegationTokenRequest,
   RenewDelegationTokenResponse,
   ResourceType,
+  readDeclarationRequest,
+  readDeclarationResponse,
   UnregisterBrokerRequest,
   UnregisterBrokerResponse,
   UnregisterControllerRequest,
@@ -121,22 +123,23 @@ function aclChange(entry: Entry, patternType: number, errorCode: number): Change
   return { resource, errorCode, detail: patternType === PatternType.PREFIXED ? `${what}, by prefix` : what }
 }
 
-interface AlteredResource {
-  readonly resourceType: number
-  readonly resourceName: string
-  readonly configs: readonly { readonly name: string }[]
-}
-
 function configChanges(
-  { resources }: { readonly resources: readonly AlteredResource[] },
-  { responses }: { readonly responses: readonly { resourceType: number; resourceName: string; errorCode: number }[] }
+  { resources }: AlterConfigsRequest | IncrementalAlterConfigsRequest,
+  { responses }: AlterConfigsResponse | IncrementalAlterConfigsResponse
 ): Change[] {
-  return responses.map(({ resourceType, resourceName, errorCode }) => {
+  return responses.flatMap((response) => {
+    const { resourceType, resourceName, errorCode } = response
     const altered = resources.find(
       (resource) => resource.resourceType === resourceType && resource.resourceName === resourceName
     )
-    const detail = (altered?.configs ?? []).map(({ name }) => name).join(', ')
-    return { resource: `${nameIn(ConfigResourceType, resourceType)}:${resourceName}`, errorCode, detail }
+    const names = readDeclarationResponse(response)?.changed ?? altered?.configs.map(({ name }) => name) ?? []
+    // Programs repeat their declarations, which is an action only when it changes a setting.
+    if (names.length === 0 && altered !== undefined && readDeclarationRequest(altered) !== undefined) return []
+    return {
+      resource: `${nameIn(ConfigResourceType, resourceType)}:${resourceName}`,
+      errorCode,
+      detail: names.join(', ')
+    }
   })
 }
 

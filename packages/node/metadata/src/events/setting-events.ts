@@ -1,6 +1,13 @@
 // Describes changes to configs, features, ACLs, quotas and credentials as human-readable events, without secrets.
 import { brokerConfigDefinitions } from '@odradek/config'
-import { AclOperation, AclPermissionType, ConfigResourceType, PatternType, ResourceType } from '@odradek/protocol'
+import {
+  AclOperation,
+  AclPermissionType,
+  ConfigResourceType,
+  PatternType,
+  RECORDED_DECLARATIONS,
+  ResourceType
+} from '@odradek/protocol'
 import type { MetadataDelta } from '../image/metadata-delta.ts'
 import { type AccessControlEntry, CONFIG_RESOURCE_BROKER, type MetadataImage } from '../image/metadata-image.ts'
 import { abbreviateNames, type ClusterEvent, info } from './cluster-event.ts'
@@ -58,6 +65,7 @@ export function* settingEvents(delta: MetadataDelta, image: MetadataImage): Iter
 
 function differences<T>(before: ReadonlyMap<string, T>, after: ReadonlyMap<string, T>, hasSecrets: boolean): string[] {
   return [...new Set([...before.keys(), ...after.keys()])]
+    .filter((name) => name !== RECORDED_DECLARATIONS)
     .filter((name) => before.get(name) !== after.get(name))
     .map((name) => {
       // Names with a listener's prefix are unknown here, and count as secrets.

@@ -9,7 +9,7 @@ import {
   type MetadataImage,
   type TopicImage
 } from '@odradek/metadata'
-import { SecurityProtocol } from '@odradek/protocol'
+import { RECORDED_DECLARATIONS, SecurityProtocol } from '@odradek/protocol'
 
 /** The children of these znodes mirror the metadata. */
 export const MIRRORED_PATHS: readonly string[] = ['/config/topics', '/config/brokers', '/brokers/topics']
@@ -48,7 +48,11 @@ export function buildBranches(image: MetadataImage, controllerEpoch: number): Ma
   }
   for (const topic of image.topics()) {
     const path = `/brokers/topics/${topic.name}`
-    addConfig(`/config/topics/${topic.name}`, image.configs(CONFIG_RESOURCE_TOPIC, topic.name))
+    addConfig(
+      `/config/topics/${topic.name}`,
+      image.configs(CONFIG_RESOURCE_TOPIC, topic.name),
+      (name) => name !== RECORDED_DECLARATIONS
+    )
     branches.set(path, { source: topic, znodes: () => topicZnodes(path, topic, controllerEpoch) })
   }
   for (const { type, name, values } of image.configResources.values()) {
