@@ -131,7 +131,10 @@ for (const [line, ...expected] of CHANGES)
       const what = `request ${index} (${refused}) was refused, ${writes} passed: ${text}`
       // A cluster whose settings cannot be read may be open to everyone, so a removed user leaves a placeholder.
       const needsPlaceholder = line.startsWith('DELETE /api/users') && refused === 'DescribeConfigs'
-      const all = needsPlaceholder ? ['CreateAcls', ...expected] : expected
+      // The retention of a dead letter topic is optional. Each of its two settings is tried alone, and then declared.
+      const isRetried = line.includes('/skip') && refused === 'CreateTopics'
+      const retried = ['CreateTopics', 'CreateTopics', 'CreateTopics', 'IncrementalAlterConfigs', ...expected.slice(1)]
+      const all = needsPlaceholder ? ['CreateAcls', ...expected] : isRetried ? retried : expected
       assert.deepEqual(writes, isSuccess ? all : all.slice(0, writes.length), what)
       if (refused === undefined) return assert.ok(isSuccess && hasChanged, what)
       if (hasChanged) name = await bench.prepare()

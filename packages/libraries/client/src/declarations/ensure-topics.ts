@@ -28,8 +28,11 @@ export interface TopicTraits {
   /** Settings without which the topic also works, in addition to its `configs`. */
   readonly optionalConfigs?: Readonly<Record<string, string>>
   readonly hasDeadLetters?: boolean
-  /** The part of `configs` to record as declared, for a caller that applies later changes itself. */
-  readonly declared?: DeclaredSettings
+  /**
+   * The part of `configs` to record as declared, for a caller that applies later changes itself. With null, a new topic
+   * is an operator's, and has exactly the given replicas.
+   */
+  readonly declared?: DeclaredSettings | null
 }
 
 type WithTraits<T> = T & { readonly [TRAITS]?: TopicTraits }
@@ -60,8 +63,8 @@ export function ensureTopics(
     if (declaration !== undefined) declarations.set(topic.name, declaration)
 
     const { declared } = topic[TRAITS] ?? {}
-    const recorded = declared === undefined ? declaration : { settings: declared }
-    return recorded === undefined ? topic : { ...topic, [TAGGED_FIELDS]: [declarationField(recorded)] }
+    const recorded = declared === undefined ? declaration : declared && { settings: declared }
+    return recorded ? { ...topic, [TAGGED_FIELDS]: [declarationField(recorded)] } : topic
   })
 
   const finish = async (first: Outcomes<CreatedTopic>): Promise<Outcomes<CreatedTopic>> => {

@@ -370,12 +370,16 @@ scenario('a run whose first dead letter is due survives a three-minute outage', 
   assert.deepEqual(await scene.cluster.values('out'), ['v0'])
 })
 
-scenario('a missing dead letter topic ends the run, with the record and its error in the log', async (scene) => {
-  const call = scene.follow(scene.consumer().run('t', fail, { deadLetter: 'missing' }))
-  await scene.cluster.until(() => call.state !== 'pending', 70_000)
-  assert.equal(call.state, 'REQUEST_TIMED_OUT')
-  scene.assertWarned(/t-0 at offset 0.*a bug.*missing: the run ends/)
-})
+scenario(
+  'a dead letter topic that cannot be created ends the run, with the record and its error in the log',
+  async (scene) => {
+    scene.cluster.inject('CreateTopics', { error: 'TOPIC_AUTHORIZATION_FAILED' })
+    const call = scene.follow(scene.consumer().run('t', fail, { deadLetter: 'missing' }))
+    await scene.cluster.until(() => call.state !== 'pending', 10_000)
+    assert.equal(call.state, 'TOPIC_AUTHORIZATION_FAILED')
+    scene.assertWarned(/t-0 at offset 0.*a bug.*missing: the run ends/)
+  }
+)
 
 // ---- what counts as finished
 

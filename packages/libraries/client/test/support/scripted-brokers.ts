@@ -184,7 +184,7 @@ export class ScriptedBrokers extends VirtualWorld {
       inFlight: 0,
       isClosedByUs: false as boolean,
       features: this.features,
-      apiVersions: { ranges: new Map(), supports: () => true },
+      apiVersions: { ranges: new Map(), supports: () => true, hasExtension: () => false },
       close: end(true),
       destroy: end(true),
       onClose: (listener: () => void) => closing.signal.addEventListener('abort', listener),

@@ -2,6 +2,7 @@
 
 import { counted, topicPartitionKey } from '@odradek/base'
 import type { TopicPartitionInfo } from '@odradek/client'
+import { TRAITS } from '@odradek/client/internal'
 import { readTieredPartitions } from '@odradek/operations/tiers'
 import { topicReplicas } from './replicas.ts'
 import { type Arguments, outputOption, parsePattern, runVerb, usageError, type Verb } from './support/arguments.ts'
@@ -109,7 +110,7 @@ const create: Verb = {
       partitions: { short: 'p', value: 'N', help: "number of partitions (default: the broker's)" },
       replicas: { short: 'r', value: 'N', help: "replication factor (default: the broker's)" },
       config: { short: 'c', value: 'KEY=VALUE', isMany: true, help: 'set a topic-level setting; can be repeated' },
-      'if-not-exists': { help: 'if the topic exists, apply --config as a program does' },
+      'if-not-exists': { help: 'accept an existing topic, and apply --config to the settings that it inherits' },
       ...dryRun
     },
     least: 1,
@@ -124,7 +125,7 @@ const create: Verb = {
       }
       const admin = kafka.admin(await adminSettings(settings))
       const made = admin.createTopics(
-        args.rest.map((name) => ({ name, ...wanted })),
+        args.rest.map((name) => ({ name, ...wanted, [TRAITS]: { declared: null } })),
         { validateOnly: args.has('dry-run'), ifNotExists: args.has('if-not-exists') }
       )
       const { values, errors } = await made.outcomes()

@@ -260,12 +260,14 @@ export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSign
     if (deadLetterTopic === topic)
       throw new Refusal('USAGE', 'The dead letter topic must differ from the topic of the skipped record')
     await requireGroupPermission(clients.admin, 'READ', [groupId], type)
-    await readPartitions(clients.admin, deadLetterTopic).catch(async (error) => {
-      if (!(error instanceof Refusal && error.code === 'NOT_FOUND')) throw error
-      const configs = await chooseSizeLimit(clients, topic, record)
-      await createTopic(clients, toDeadLetterTopic(deadLetterTopic, { configs }))
-    })
-    await clients.admin[DECLARE](toDeadLetterTopic(deadLetterTopic), { timeoutMs: DECLARING_MS })
+    await readPartitions(clients.admin, deadLetterTopic).then(
+      () => clients.admin[DECLARE](toDeadLetterTopic(deadLetterTopic), { timeoutMs: DECLARING_MS }),
+      async (error) => {
+        if (!(error instanceof Refusal && error.code === 'NOT_FOUND')) throw error
+        const configs = await chooseSizeLimit(clients, topic, record)
+        await createTopic(clients, toDeadLetterTopic(deadLetterTopic, { configs }))
+      }
+    )
     const facts = {
       'original.topic': topic,
       'original.partition': partition,

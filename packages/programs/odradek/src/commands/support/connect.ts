@@ -13,14 +13,17 @@ import { type Profile, readProfiles } from './profiles.ts'
 
 /**
  * On a terminal, shows why the client is waiting. A script gets only the final error, plus fetch warnings, because a
- * stalled read has no final error.
+ * stalled read has no final error, and the settings that a topic did not get.
  */
 export function createLogger(io: CommandIo): Logger {
   const isReported: Logger['isEnabled'] = (_level, name) =>
     name === 'odradek.client.Fetcher' || (io.isErrorTerminal && name === 'odradek.client.Connection')
   return {
     isEnabled: isReported,
-    log: (level, name, message) => void (isReported(level, name) && io.err(`${message}; retrying\n`))
+    log(level, name, message) {
+      if (name === 'odradek.client.Declarations') io.err(`${message}\n`)
+      else if (isReported(level, name)) io.err(`${message}; retrying\n`)
+    }
   }
 }
 
