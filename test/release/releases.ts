@@ -13,5 +13,6 @@ export const RELEASES_FILE = join(import.meta.dirname, 'fixtures/releases.json')
 
 /** Oldest first. */
 export const releases: readonly Release[] = JSON.parse(readFileSync(RELEASES_FILE, 'utf8'))
+export const LATEST_RELEASE = releases[releases.length - 1].commit
 
 export const fixtureFolder = (commit: string): string => join(import.meta.dirname, 'fixtures', commit)

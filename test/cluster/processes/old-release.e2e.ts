@@ -2,13 +2,12 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, readdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { eventually } from '@odradek/testkit'
 import { freePortWithQuorum } from '@odradek/testkit/ports'
 import { Kafka, startKafka } from 'odradek'
-import { extractRelease, hasCommit } from '../../release/previous/overlay.ts'
+import { findOdradekCommand, hasCommit, installCommit, loadEntryPoint } from '../../release/previous/checkout.ts'
 import { ROOT } from '../../release/releases.ts'
 import { temporaryDir } from '../../support/brokers.ts'
 
@@ -16,24 +15,8 @@ const COMMIT = '35c2bcc13'
 const WAIT_MS = 90_000
 const options = { skip: !hasCommit(COMMIT) && 'no git history', timeout: 300_000 }
 
-function unpackOldRelease(): string {
-  const folder = temporaryDir('old-release')
-  extractRelease({ folder, commit: COMMIT }, ['packages'])
-  mkdirSync(join(folder, 'node_modules/@odradek'), { recursive: true })
-  for (const name of readdirSync(join(folder, 'packages'))) {
-    symlinkSync(join(folder, 'packages', name), join(folder, 'node_modules/@odradek', name))
-  }
-  for (const name of readdirSync(join(ROOT, 'node_modules')).filter((each) => !each.includes('odradek'))) {
-    symlinkSync(join(ROOT, 'node_modules', name), join(folder, 'node_modules', name))
-  }
-  return folder
-}
-
 function runOdradek(t: TestContext, checkout: string, args: readonly string[]) {
-  const child = spawn(process.execPath, [
-    join(checkout, checkout === ROOT ? 'node_modules/odradek' : 'packages/odradek', 'bin/odradek.mjs'),
-    ...args
-  ])
+  const child = spawn(process.execPath, [findOdradekCommand(checkout), ...args])
   t.after(() => child.kill('SIGKILL'))
   let output = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text))
@@ -46,7 +29,7 @@ test(
   'a cluster of 0.11 cannot be upgraded node by node, but starts after all nodes were stopped',
   options,
   async (t) => {
-    const old = unpackOldRelease()
+    const old = installCommit(COMMIT)
     const data = temporaryDir('old-nodes')
     const ports = [await freePortWithQuorum(), await freePortWithQuorum()]
     const first = `localhost:${ports[0]}`
@@ -91,7 +74,7 @@ test(
 )
 
 test('a worker of 0.11 is refused, and its jobs wait for a current one', options, async () => {
-  const { Kafka: OldKafka } = await import(join(unpackOldRelease(), 'packages/client/src/index.ts'))
+  const { Kafka: OldKafka } = loadEntryPoint<{ Kafka: typeof Kafka }>(installCommit(COMMIT), 'odradek')
   await using broker = await startKafka()
   await using oldKafka: Kafka = new OldKafka({ brokers: broker.bootstrapServers })
   await using kafka = new Kafka({ brokers: broker.bootstrapServers })

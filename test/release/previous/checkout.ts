@@ -1,13 +1,16 @@
 // Installs a commit of this repository, and finds the packages of a checkout. Releases differ in their folder layout,
 // so a package is always found by its name.
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join, sep } from 'node:path'
 import { ROOT } from '../releases.ts'
-import { extractRelease } from './overlay.ts'
 
 const CACHE_FOLDER = join(ROOT, '.cache/releases')
+const INSTALLED_PATHS = ['package.json', 'package-lock.json', 'packages']
+
+export const hasCommit = (commit: string): boolean =>
+  spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status === 0
 
 /** Returns a folder with the packages of the commit, and the dependencies of its own lockfile. The folder is kept. */
 export function installCommit(commit: string): string {
@@ -17,8 +20,8 @@ export function installCommit(commit: string): string {
   mkdirSync(CACHE_FOLDER, { recursive: true })
   const draft = mkdtempSync(`${folder}-`)
   try {
-    extractRelease({ folder: draft, commit }, ['package.json', 'package-lock.json', 'packages'])
-    rmSync(join(draft, 'release.tar'))
+    const archive = execFileSync('git', ['archive', commit, ...INSTALLED_PATHS], { cwd: ROOT, maxBuffer: 2 ** 30 })
+    execFileSync('tar', ['-xf', '-'], { cwd: draft, input: archive })
     execFileSync('npm', ['ci', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'], { cwd: draft })
     renameSync(draft, folder)
   } catch (error) {
