@@ -11,7 +11,7 @@ import { ApiKey } from '@odradek/protocol'
 import { kafka21ClassPath, kafka28ClassPath, repositoryRoot, toolchain } from '../support/toolchains.ts'
 import { oldBroker, type Server, startZooKeeper } from '../support/zookeeper.ts'
 import { eventually } from './eventually.ts'
-import { startBehindFront } from './front.ts'
+import { startBehindFront } from './other-brokers/front.ts'
 
 const first = { topic: 'orders', partition: 0 }
 const orders = { type: 'TOPIC', name: 'orders' } as const

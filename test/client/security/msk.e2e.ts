@@ -18,7 +18,7 @@ import { iamMechanism, iamOAuthMechanism } from '../../../packages/libraries/cli
 import { freePort, temporaryDir } from '../../support/brokers.ts'
 import { compiledJava, lightJava, mskClassPath, repositoryRoot, toolchain } from '../../support/toolchains.ts'
 import { eventually } from '../eventually.ts'
-import { startBehindFront } from '../front.ts'
+import { startBehindFront } from '../other-brokers/front.ts'
 
 const run = promisify(execFile)
 const world = createNodeWorld({ logLevel: 'OFF' })

@@ -71,6 +71,8 @@ export function isOwnedByRegistry(name: string, configs: ReadonlyMap<string, str
  * administrator who wants to keep expired windows sets -1 instead.
  */
 export const CHANGELOG_SENTINEL_MS = '31536000000001'
+/** What Redpanda makes of that sentinel, because it stores durations as 64-bit nanoseconds: about 292 years. */
+const CLAMPED_SENTINEL_MS = '9223372036854'
 const COMPACT_SENTINEL_DIGITS = '4321'
 
 /**
@@ -86,5 +88,10 @@ export function hasChangelogSentinel(configs: Readonly<Record<string, string | n
   const policy = configs['cleanup.policy'] ?? ''
   const retentionMs = configs['retention.ms'] ?? ''
   if (policy === 'compact') return retentionMs.endsWith(COMPACT_SENTINEL_DIGITS)
-  return policy.includes('compact') && retentionMs === CHANGELOG_SENTINEL_MS
+  return policy.includes('compact') && isChangelogSentinelMs(retentionMs)
+}
+
+/** True if this `retention.ms` is `CHANGELOG_SENTINEL_MS`, as any broker reports it. */
+export function isChangelogSentinelMs(retentionMs: string | undefined): boolean {
+  return retentionMs === CHANGELOG_SENTINEL_MS || retentionMs === CLAMPED_SENTINEL_MS
 }

@@ -79,3 +79,25 @@ export class BrokerApiVersions {
  */
 export const newestApiVersionsVersion = 4
 export const checkingApiVersionsVersion = 5
+
+/** The version of ApiVersions that brokers have had since Kafka 2.4. It has all that a client needs. */
+const COMMON_VERSION = 3
+
+/**
+ * Chooses the version with which a connection starts. A broker should answer an unknown version with an error, but some
+ * services close the connection instead. A cluster that has answered the newest version once is not such a service.
+ */
+export class HandshakeHistory {
+  version = newestApiVersionsVersion
+  #hasAnsweredNewest = false
+
+  onClosed(): void {
+    if (!this.#hasAnsweredNewest) this.version = COMMON_VERSION
+  }
+
+  onResponse(version: number, { apiKeys }: ApiVersionsResponse): void {
+    this.#hasAnsweredNewest ||= version >= newestApiVersionsVersion
+    const offered = apiKeys.find(({ apiKey }) => apiKey === ApiKey.API_VERSIONS)?.maxVersion ?? 0
+    if (offered >= newestApiVersionsVersion) this.version = newestApiVersionsVersion
+  }
+}

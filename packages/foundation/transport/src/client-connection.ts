@@ -28,7 +28,12 @@ import {
   unlessAborted,
   type World
 } from '@odradek/world'
-import { BrokerApiVersions, checkingApiVersionsVersion, newestApiVersionsVersion } from './api-versions.ts'
+import {
+  BrokerApiVersions,
+  checkingApiVersionsVersion,
+  type HandshakeHistory,
+  newestApiVersionsVersion
+} from './api-versions.ts'
 import {
   connectionBusy,
   connectionClosed,
@@ -65,6 +70,8 @@ export interface ClientConnectionOptions {
   readonly software?: { readonly name: string; readonly version: string }
   /** From Kafka 4.4 on, a broker other than the expected one rejects the connection (KIP-1242). */
   readonly expectedBroker?: { readonly clusterId: string; readonly nodeId: number } | undefined
+  /** Shared by the connections of one client. Without it, a handshake always starts with the newest version. */
+  readonly handshakes?: HandshakeHistory
   readonly observer?: ConnectionObserver
   /** Called with `responseDueAtMs` whenever that may have become earlier. */
   readonly onResponseDue?: (atMs: number) => void
@@ -203,6 +210,7 @@ export class ClientConnection {
       throw error
     })
     const connection = new ClientConnection(options, socket)
+    const firstVersion = options.handshakes?.version ?? 0
     try {
       await connection.#handshake(options)
       if (security.sasl !== undefined) await unlessAborted(connection.#authenticate(security.sasl), signal)
@@ -210,6 +218,8 @@ export class ClientConnection {
       // A frozen peer would never close its side.
       if (signal?.aborted) connection.destroy()
       else connection.close()
+      const hasOlderVersion = (options.handshakes?.version ?? 0) < firstVersion
+      if (hasOlderVersion && !signal?.aborted) return ClientConnection.connect(options)
       throw error
     }
     return connection
@@ -374,14 +384,19 @@ export class ClientConnection {
   }
 
   async #handshake(options: ClientConnectionOptions): Promise<void> {
-    const { software = DEFAULT_SOFTWARE, expectedBroker } = options
+    const { software = DEFAULT_SOFTWARE, expectedBroker, handshakes } = options
     const body = { clientSoftwareName: software.name, clientSoftwareVersion: software.version, ...expectedBroker }
-    let version = expectedBroker === undefined ? newestApiVersionsVersion : checkingApiVersionsVersion
+    let version =
+      expectedBroker === undefined ? (handshakes?.version ?? newestApiVersionsVersion) : checkingApiVersionsVersion
     for (;;) {
       const decode: Decode = (frame, offset) => decodeApiVersions(frame, offset, version)
       const response = (await this.#enqueue(ApiVersionsRequest, body, version, decode, {
         signal: options.signal
+      }).catch((error) => {
+        if (error?.code === 'CONNECTION_CLOSED') handshakes?.onClosed()
+        throw error
       })) as ApiVersionsResponse
+      handshakes?.onResponse(version, response)
       if (response.errorCode === ErrorCode.NONE) {
         if (response.apiKeys.length === 0) throw protocolViolation(this.address, 'it supports no request')
         this.#apiVersions = new BrokerApiVersions(this.address, response)

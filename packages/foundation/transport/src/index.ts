@@ -12,7 +12,7 @@ export {
   scramMechanism,
   type TokenSource
 } from '@odradek/security'
-export { BrokerApiVersions, type VersionRange } from './api-versions.ts'
+export { BrokerApiVersions, HandshakeHistory, type VersionRange } from './api-versions.ts'
 export {
   ClientConnection,
   type ClientConnectionOptions,

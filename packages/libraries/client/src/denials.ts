@@ -88,7 +88,11 @@ export function nameDescribePermission(error: KafkaError, topic: string): KafkaE
 export function nameWritePermission(error: KafkaError, topic: string): KafkaError {
   // A user who may not write to any topic is refused a producer id, before the topic is checked.
   const resourceType = error.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED ? 'topic' : undefined
-  return namePermission(error, { topic: ['Write', topic], 'transactional id': ['Write'] }, resourceType)
+  const denial = namePermission(error, { topic: ['Write', topic], 'transactional id': ['Write'] }, resourceType)
+  if (resourceType === undefined || denial === error) return denial
+  const others =
+    'Some brokers also require IdempotentWrite on the cluster, which is the IAM action kafka-cluster:WriteDataIdempotently on Amazon MSK.'
+  return Object.assign(denial, { message: `${denial.message} ${others}` })
 }
 
 /** The error for a writer whose topic is missing. Without a `cause`, the broker has denied its auto-creation. */

@@ -425,7 +425,10 @@ export class Setup {
       .map(([name, value]) => `${name}=${value}`)
       .join(', ')
     const permission = `AlterConfigs on ${describe(resource)} to set ${changes}, or a call of setUp() by a user who has it`
-    await explainDenial(this.#context, permission, altering)
+    await explainDenial(this.#context, permission, altering).catch((error) => {
+      // Brokers without this request have no share groups either, and that is the obstacle to report.
+      throw hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION) ? noShareGroups() : error
+    })
     await awaitConfigPropagation(cluster, resource, required)
 
     if (resource.type === 'TOPIC' && !wanted.isRequested) {

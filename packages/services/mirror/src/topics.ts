@@ -1,7 +1,8 @@
 // Keeps the partition counts and settings of target topics in sync with their source topics.
 
+import { readTopicDurationMs } from '@odradek/base'
 import type { Admin, KafkaError, NewTopic } from '@odradek/client'
-import { explainError, QUEUE_SETTINGS } from '@odradek/client/internal'
+import { DELETE_RETENTION_MS, explainError, QUEUE_SETTINGS } from '@odradek/client/internal'
 import type { SourceContext } from '@odradek/connect'
 import { type Configs, chooseReplicationFactor, findUnsafeSettings, isLeftToTarget } from './copy-safety.ts'
 import { type ClusterPair, patternMatcher, unmatchedPatterns } from './pair.ts'
@@ -262,7 +263,8 @@ export class Topics {
     const { values } = await this.#source.describeConfigs(resources, { names }).outcomes()
     for (const { name: topic, entries } of values.values()) {
       const [policy, retentionMs] = names.map((name) => entries.get(name)?.value)
-      if (policy?.includes('compact')) this.#tombstoneRetentionsMs.set(topic, Number(retentionMs))
+      if (policy?.includes('compact'))
+        this.#tombstoneRetentionsMs.set(topic, readTopicDurationMs(retentionMs, DELETE_RETENTION_MS))
       else this.#tombstoneRetentionsMs.delete(topic)
     }
     return this.#tombstoneRetentionsMs

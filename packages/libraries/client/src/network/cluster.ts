@@ -6,7 +6,7 @@
 
 import { formatAddress, type Uuid } from '@odradek/base'
 import { ErrorCode, type Input, type MessageCodec } from '@odradek/protocol'
-import type { ClientConnection, ClientSecurity, SendOptions } from '@odradek/transport'
+import { type ClientConnection, type ClientSecurity, HandshakeHistory, type SendOptions } from '@odradek/transport'
 import type { SocketBuffers, TimerHandle, World } from '@odradek/world'
 import { nameCoordinatorPermission } from '../denials.ts'
 import { publish, trace } from '../diagnostics.ts'
@@ -228,7 +228,8 @@ export class Cluster {
     this.work = this.#trackWork()
 
     const checksCluster = (options.checksCluster ?? true) && (options.rebootstraps ?? true) && !this.usesControllers
-    this.#connectionOptions = { clientId, security, requestTimeoutMs, idleMs, inFlightMax, socketBuffers }
+    const handshakes = new HandshakeHistory()
+    this.#connectionOptions = { clientId, security, requestTimeoutMs, idleMs, inFlightMax, socketBuffers, handshakes }
     this.#connectionLog = new ConnectionLog(world, () => this.#metadata)
     this.#pool = new ConnectionPool({
       world,

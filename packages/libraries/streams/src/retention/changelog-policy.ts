@@ -1,7 +1,13 @@
 // Window, session and join stores expire their entries by stream time, so their changelogs should not expire by the wall
 // clock. These functions choose the settings that the application asks for. It asks once: the topic's owner has the last
 // word, and duties.ts decides what follows from the settings that the topic has. See docs/internals/streams-state.md.
-import { CHANGELOG_SENTINEL_MS, compactSentinelMs, hasChangelogSentinel } from '@odradek/base'
+import {
+  CHANGELOG_SENTINEL_MS,
+  compactSentinelMs,
+  hasChangelogSentinel,
+  isChangelogSentinelMs,
+  readTopicDurationMs
+} from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import { JOIN_FORMAT } from '../state/join/join-log.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
@@ -74,7 +80,7 @@ export function isOriginal(overrides: TopicConfigs, original: TopicConfigs): boo
 /** True if the brokers delete no record of the topic because of its age. */
 export function isProtected(configs: TopicConfigs): boolean {
   const isUnlimited =
-    retentionOf(configs) === Number.POSITIVE_INFINITY || configs['retention.ms'] === CHANGELOG_SENTINEL_MS
+    retentionOf(configs) === Number.POSITIVE_INFINITY || isChangelogSentinelMs(configs['retention.ms'])
   return isUnlimited || configs['cleanup.policy']?.includes('delete') === false
 }
 
@@ -86,8 +92,7 @@ export function keptForMs(configs: TopicConfigs): number {
 
 /** `retention.ms` as a duration; 0 if it is not set. */
 export function retentionOf(configs: TopicConfigs): number {
-  const ms = Number(configs['retention.ms'] ?? 0)
-  return ms < 0 || ms >= Number.MAX_SAFE_INTEGER ? Number.POSITIVE_INFINITY : ms
+  return readTopicDurationMs(configs['retention.ms'], 0)
 }
 
 /** Settings as arguments of `odradek config set`. */

@@ -1,6 +1,6 @@
 // Decides what the owner of a task does for the changelog of a window, session or join store. The decision depends only
 // on the topic's current settings and on what the brokers have refused, not on who chose the settings or when.
-import { CHANGELOG_SENTINEL_MS, hasChangelogSentinel } from '@odradek/base'
+import { hasChangelogSentinel, isChangelogSentinelMs, readTopicDurationMs } from '@odradek/base'
 import { isProtected, keptForMs, retentionOf, type TopicConfigs } from './changelog-policy.ts'
 
 /** What the topology and the options say about a changelog. */
@@ -75,7 +75,10 @@ export function decideDuties(
 function scheduleRewrites({ storeRetentionMs }: DeclaredChangelog, settings: TopicConfigs) {
   const retentionMs = retentionOf(settings)
   // A tombstone protects the rewritten entries, and compaction removes it after delete.retention.ms.
-  const tombstoneMs = Math.max(Number(settings['delete.retention.ms'] ?? DELETE_RETENTION_MS), 10 * RETENTION_MS_MIN)
+  const tombstoneMs = Math.max(
+    readTopicDurationMs(settings['delete.retention.ms'], DELETE_RETENTION_MS),
+    10 * RETENTION_MS_MIN
+  )
   return {
     lagMsMax: (retentionMs - storeRetentionMs) / 2,
     intervalMs: Math.max(Math.min(retentionMs, tombstoneMs), RETENTION_MS_MIN) / REWRITES_PER_RETENTION
@@ -83,7 +86,10 @@ function scheduleRewrites({ storeRetentionMs }: DeclaredChangelog, settings: Top
 }
 
 function segmentMs(settings: TopicConfigs): number {
-  return Math.min(Number(settings['segment.ms'] ?? SEGMENT_MS), Number(settings['max.compaction.lag.ms'] ?? NEVER))
+  return Math.min(
+    readTopicDurationMs(settings['segment.ms'], SEGMENT_MS),
+    readTopicDurationMs(settings['max.compaction.lag.ms'], NEVER)
+  )
 }
 
 function findWarning(
@@ -100,7 +106,7 @@ function findWarning(
   if (refused.tombstones !== undefined && duties.tombstonesAfterMs < NEVER) {
     return `Expired windows were not deleted from ${topic} (${refused.tombstones}). The topic can grow until that cause is removed`
   }
-  if (known?.['cleanup.policy'] === 'delete' && known['retention.ms'] === CHANGELOG_SENTINEL_MS) {
+  if (known?.['cleanup.policy'] === 'delete' && isChangelogSentinelMs(known['retention.ms'])) {
     return `Nothing deletes expired windows from ${topic}, because it is not compacted. Have the topic's owner set cleanup.policy=compact,delete, or a shorter retention.ms`
   }
   return undefined

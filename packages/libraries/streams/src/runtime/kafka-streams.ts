@@ -642,7 +642,10 @@ export class KafkaStreams implements AsyncDisposable {
     for (const [topicId, own] of Map.groupBy(this.#purgeable.values(), (each) => each.topicId)) {
       const before = own.map(({ topic, partition, offset }) => ({ topic, partition, beforeOffset: offset }))
       this.#admin[DELETE_RECORDS_BY_ID](before, topicId).catch((error) =>
-        this.#warn('Processed records of repartition topics were not deleted', error)
+        this.#warn(
+          'Processed records of repartition topics were not deleted. These topics have no retention, so they grow until a deletion succeeds',
+          error
+        )
       )
     }
     this.#purgeable.clear()

@@ -40,9 +40,15 @@ export async function requireTransactions(
     throw unavailable(ErrorCode.UNSUPPORTED_VERSION, 'Upgrade the brokers to Kafka 2.5 or later')
 }
 
-/** Rethrows the error, with the remedies if it denies the transactional id. */
+/** Rethrows the error, with the remedies if it denies the transactional id, or all transactions. */
 export function explainDenial(error: unknown): never {
-  if (!(error instanceof KafkaError) || error.code !== 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED') throw error
+  if (!(error instanceof KafkaError)) throw error
+  if (error.errorCode === ErrorCode.INVALID_REQUEST)
+    throw unavailable(
+      ErrorCode.INVALID_REQUEST,
+      `The brokers refuse transactions (${error.message}). Use a service tier that has them`
+    )
+  if (error.code !== 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED') throw error
   throw unavailable(
     ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
     `A transactional id was denied (${error.message}). Grant Write on all transactional ids that start with the application id and a hyphen, as the role streams-application does`

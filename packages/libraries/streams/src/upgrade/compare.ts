@@ -4,7 +4,7 @@
 // Invariant: if there are no problems, then after the adjustments every existing changelog is either read in the
 // format in which it was written, or recorded as dormant.
 
-import { CHANGELOG_SENTINEL_MS } from '@odradek/base'
+import { CHANGELOG_SENTINEL_MS, readTopicDurationMs } from '@odradek/base'
 import type { InternalTopicPlan } from '../assignment/topics-plan.ts'
 import { findConflicts, findRenumbered } from './conflicts.ts'
 import { type Progress, planDerivedStores } from './derived-stores.ts'
@@ -176,14 +176,10 @@ function retentionAdjustments({ previous, next }: Upgrade, facts: ClusterFacts):
 
     const before = previous?.stores.find(({ changelog }) => changelog === topic)
     const beforeMs = before === undefined ? retentionMs : (before.retentionMs ?? 0)
-    const currentMs = toDurationMs(facts.retention.get(topic)?.[name] ?? beforeMs)
-    const isNeeded = retentionMs > Math.min(beforeMs, currentMs) && currentMs < toDurationMs(Number(value))
+    const currentMs = readTopicDurationMs(facts.retention.get(topic)?.[name], beforeMs)
+    const isNeeded = retentionMs > Math.min(beforeMs, currentMs) && currentMs < readTopicDurationMs(value, 0)
     return isNeeded ? [{ kind: 'raise-config', topic, name, value }] : []
   })
-}
-
-function toDurationMs(config: number): number {
-  return config < 0 ? Number.POSITIVE_INFINITY : config
 }
 
 interface Outcome extends Record<'kept' | 'deleted' | 'discarded' | 'lost', readonly string[]> {

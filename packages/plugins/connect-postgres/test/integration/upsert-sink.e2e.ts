@@ -8,6 +8,7 @@ import { murmur2 } from '@odradek/base'
 import { type ConnectObject, JsonConverter, type Schema } from '@odradek/connect'
 import { createNodeWorld } from '@odradek/world/node'
 import { startKafka } from 'odradek'
+import { imitate, SERVICES } from '../../../../../test/client/other-brokers/services.ts'
 import { postgresTest, type TestDatabase } from '../../../../../test/support/postgres/server.ts'
 import { eventually, TestWorker } from '../../../../services/connect/test/support/test-worker.ts'
 import { findTable, readTable } from '../../../iceberg/test/integration/support/fake-lake.ts'
@@ -62,9 +63,14 @@ function toRecord(id: number, n: number | undefined, { keyType = 'INT32' as KeyT
 }
 
 /** A topic and its three copies. The connectors are stopped between their runs. */
-async function setUp(database: TestDatabase, context: TestContext, topic: object = {}) {
+async function setUp(
+  database: TestDatabase,
+  context: TestContext,
+  topic: object = {},
+  brokers = broker.bootstrapServers
+) {
   const worker = await TestWorker.start({
-    bootstrapServers: broker.bootstrapServers,
+    bootstrapServers: brokers,
     worker: { 'consumer.fetch.max.wait.ms': '20', 'consumer.retry.backoff.ms': '10' }
   })
   context.after(async () => {
@@ -159,7 +165,7 @@ async function setUp(database: TestDatabase, context: TestContext, topic: object
     table: (...flags: string[]) => copies.follow('-e', ...flags),
 
     async follow(...flags: string[]) {
-      const options = { cwd: worker.folder, env: { ODRADEK_BROKERS: broker.bootstrapServers } }
+      const options = { cwd: worker.folder, env: { ODRADEK_BROKERS: brokers } }
       const { code, stderr: errors } = await runCommand(['table', TOPIC, '--to', worker.folder, ...flags], options)
       return { code, errors }
     },
@@ -321,6 +327,33 @@ postgresTest(
     await copies.refuse(/items-0 was compacted ahead of the target table.*delete.retention.ms/)
   }
 )
+
+for (const [name, service] of Object.entries(SERVICES))
+  postgresTest(
+    `the upsert sinks continue after a compaction without tombstones, on ${name}`,
+    async (database, context) => {
+      const imitation = await imitate(service, broker.bootstrapServers)
+      const configs = { 'cleanup.policy': 'compact', 'max.compaction.lag.ms': '1', 'min.cleanable.dirty.ratio': '0' }
+      const copies = await setUp(database, context, { configs }, imitation.address)
+      context.after(imitation.close)
+      await copies.send(toRecord(1, 0))
+      await copies.reach([{ id: 1, n: 0 }])
+
+      // Compaction removes the offsets at which the stopped sinks continue.
+      await copies.send(toRecord(0, 1), toRecord(0, 2))
+      await eventually(async () => {
+        await copies.send(toRecord(0, 0))
+        await using consumer = copies.worker.kafka.consumer({ 'fetch.max.wait.ms': 20 })
+        consumer.assign([{ topic: TOPIC, partition: 0 }])
+        consumer.seek({ topic: TOPIC, partition: 0 }, 1)
+        assert.ok((await consumer.poll(1000)).toArray()[0].offset > 2)
+      })
+      await copies.reach([
+        { id: 0, n: 0 },
+        { id: 1, n: 0 }
+      ])
+    }
+  )
 
 postgresTest('a truncate takes its place among the records of several partitions', async (database, context) => {
   const copies = await setUp(database, context, { numPartitions: 3 })

@@ -1,6 +1,6 @@
 // odradek topic salvage: reads a log that no broker serves, and sends its records to a topic.
 import { resolve } from 'node:path'
-import { OdradekError } from '@odradek/base'
+import { OdradekError, readTopicDurationMs } from '@odradek/base'
 import type { Admin, Producer, ProducerRecord } from '@odradek/client'
 import { createNodeWorld, nodeDisk } from '@odradek/world/node'
 import type { SalvagedLog } from '../salvage.ts'
@@ -97,8 +97,8 @@ async function checkTarget(admin: Admin, target: { topic: string; partition: num
 /** The records keep their timestamps, so a short retention would delete them right after they are salvaged. */
 async function checkRetention(admin: Admin, topic: string, ageMs: number): Promise<void> {
   const [{ entries }] = (await admin.describeConfigs([{ type: 'TOPIC', name: topic }])).values()
-  const retentionMs = Number(entries.get('retention.ms')?.value ?? -1)
-  const deletesByAge = retentionMs >= 0 && entries.get('cleanup.policy')?.value?.includes('delete')
+  const retentionMs = readTopicDurationMs(entries.get('retention.ms')?.value, Infinity)
+  const deletesByAge = entries.get('cleanup.policy')?.value?.includes('delete')
   const keepsTimestamps = entries.get('message.timestamp.type')?.value !== 'LogAppendTime'
 
   if (deletesByAge && keepsTimestamps && ageMs > retentionMs) {

@@ -55,7 +55,7 @@ function explainDenial(cause: unknown): never {
 export async function readSettings(job: Job): Promise<{ settings: SavedSettings; status: ClusterStatus }> {
   const { admin } = job
   const acls = (await admin.describeAcls().catch(ignoreUnsupported).catch(explainDenial)) ?? []
-  const quotas = await admin.describeClientQuotas().catch(explainDenial)
+  const quotas = (await admin.describeClientQuotas().catch(ignoreUnsupported).catch(explainDenial)) ?? []
   const users = await admin.describeUserScramCredentials().catch(ignoreUnsupported)
   const secrets = Array.from(users?.keys() ?? [], (user) => `the SCRAM password of ${user}`)
 

@@ -1,6 +1,13 @@
 // Describes the topics that a backup copies, and lists those that it omits.
 
-import { holdsBrokerState, LAST_APPLIED_TOPIC, OdradekError, SHARE_STATE_TOPIC, ZERO_UUID } from '@odradek/base'
+import {
+  holdsBrokerState,
+  LAST_APPLIED_TOPIC,
+  OdradekError,
+  readTopicDurationMs,
+  SHARE_STATE_TOPIC,
+  ZERO_UUID
+} from '@odradek/base'
 import { KafkaError, type TopicDescription } from '@odradek/client'
 import { configResourceKey } from '@odradek/client/internal'
 import { findTopicGap } from '@odradek/operations/whole-lists'
@@ -106,7 +113,9 @@ function toSourceTopic(topic: TopicDescription, entries: ConfigEntries, moves: M
   const delays = entries.get('odradek.deliver.at.enable')
   const hasOwnGaps = name === SHARE_STATE_TOPIC || delays?.value === 'true'
   const traits = {
-    tombstoneMs: value('cleanup.policy').includes('compact') ? Number(value('delete.retention.ms')) : undefined,
+    tombstoneMs: value('cleanup.policy').includes('compact')
+      ? readTopicDurationMs(value('delete.retention.ms'), 0)
+      : undefined,
     // A topic on which delayed delivery was turned off still moves its pending records.
     movesRecords: hasOwnGaps || delays?.source === 'DYNAMIC_TOPIC_CONFIG',
     hasOwnGaps

@@ -10,7 +10,7 @@
 //
 // The watch sees each record before the sink does. What it knows of a position is a checkpoint, which the sink stores.
 
-import { topicPartitionKey } from '@odradek/base'
+import { readTopicDurationMs, topicPartitionKey } from '@odradek/base'
 import { type Admin, type ConsumerRecord, KafkaError, type TopicPartition } from '@odradek/client'
 import {
   type Coverage,
@@ -408,7 +408,7 @@ export async function readTombstoneMs(
     const names = ['cleanup.policy', 'delete.retention.ms']
     const [{ entries }] = (await admin.describeConfigs([{ type: 'TOPIC', name: topic }], { names, signal })).values()
     const [policy, keptMs] = names.map((name) => entries.get(name)?.value)
-    return policy?.includes('compact') ? Number(keptMs) : Number.POSITIVE_INFINITY
+    return policy?.includes('compact') ? readTopicDurationMs(keptMs, DELETE_RETENTION_MS) : Number.POSITIVE_INFINITY
   } catch (error) {
     const isRefused = error instanceof KafkaError && (!error.retriable || error.code === 'UNKNOWN_TOPIC_OR_PARTITION')
     if (!isRefused || signal?.aborted) throw error

@@ -1,7 +1,7 @@
 // Reads the evidence about records. It inspects both ends of each partition, and does not compare every record.
 
 import { createHash } from 'node:crypto'
-import { topicPartitionKey } from '@odradek/base'
+import { readTopicDurationMs, topicPartitionKey } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import type { Incident } from '../incidents.ts'
 import { isSameRecord, type LogRange, type LogReader, listPartitions } from '../log-reader.ts'
@@ -69,9 +69,10 @@ async function isCopyIncomplete({ pair, source, target, history, nowMs }: Contex
   if (copy === undefined || pair.settings.transforms?.trim()) return false
 
   // The two clusters delete expired records at different times, so only unexpired ones count.
-  const { 'cleanup.policy': policy, 'retention.ms': retentionMs } = source.topics.get(passed.topic)!.configs
-  const isExpiring = policy.includes('delete') && Number(retentionMs) >= 0
-  const from = isExpiring ? await findOffset(source, passed, nowMs - Number(retentionMs)) : passed.start
+  const { 'cleanup.policy': policy, 'retention.ms': retention } = source.topics.get(passed.topic)!.configs
+  const retentionMs = readTopicDurationMs(retention, Infinity)
+  const isExpiring = policy.includes('delete') && retentionMs < Infinity
+  const from = isExpiring ? await findOffset(source, passed, nowMs - retentionMs) : passed.start
   const oldest = await source.committed.first(passed, from)
   if (oldest === undefined) return false
 

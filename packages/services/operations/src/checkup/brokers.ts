@@ -79,6 +79,8 @@ export async function brokerFindings(
   for (const [, error] of errors) {
     if (error.code === 'CLUSTER_AUTHORIZATION_FAILED') throw error
   }
+  // Some services do not describe their disks.
+  const silent = [...errors].flatMap(([id, { code }]) => (code === 'UNSUPPORTED_VERSION' ? [] : id))
   const directories = [...values].flatMap(([id, found]) =>
     found.map((one) => ({ ...one, place: `broker ${id}: ${one.path}` }))
   )
@@ -99,7 +101,7 @@ export async function brokerFindings(
       advice: downBrokerAdvice(nodes, down)
     })),
     ...runningBrokerFindings(running),
-    ...unreachableBrokerFindings([...errors.keys()], nodes),
+    ...unreachableBrokerFindings(silent, nodes),
     ...createFinding('log-directories-offline', 'error', offline, () => ({
       what: `${counted(offline.length, 'log directory is', 'log directories are')} offline: its replicas are not served`,
       advice:

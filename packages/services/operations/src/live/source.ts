@@ -1,5 +1,5 @@
 // The cluster requests for one topic at one isolation level.
-import { formatAddress, type Lru, OdradekError, topicPartitionKey } from '@odradek/base'
+import { formatAddress, type Lru, OdradekError, readTopicDurationMs, topicPartitionKey } from '@odradek/base'
 import { type Consumer, type ConsumerOptions, KafkaError, type OffsetSpec } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
 import type { Clients } from '../cluster/clients.ts'
@@ -91,7 +91,7 @@ export class Source {
     if (config === undefined) throw error
 
     const [policy, retentionMs] = names.map((name) => config.entries.get(name)?.value)
-    return policy?.includes('compact') && retentionMs ? Number(retentionMs) : undefined
+    return policy?.includes('compact') && retentionMs ? readTopicDurationMs(retentionMs, 0) : undefined
   }
 
   /** The positions of the partitions whose leaders respond, and the first error of the others. */

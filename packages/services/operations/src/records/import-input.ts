@@ -1,7 +1,7 @@
 // Turns the text of an import into records, with the readers of `odradek produce`. It sends nothing.
 //
 // Invariant: a record that the topic's retention would delete at once is returned only if the caller has asked for it.
-import { errorText } from '@odradek/base'
+import { errorText, readTopicDurationMs } from '@odradek/base'
 import { BRIEFLY } from '../briefly.ts'
 import type { Clients, Encoder } from '../cluster/clients.ts'
 import { Refusal } from '../refusal.ts'
@@ -141,10 +141,11 @@ async function handleExpired(
     note("The topic's retention could not be read. Records that are older than it would be deleted at once")
     return lines
   }
-  const [policy, retentionMs, timestampType] = names.map((name) => config.entries.get(name)?.value)
-  if (!policy?.includes('delete') || !(Number(retentionMs) >= 0) || timestampType === 'LogAppendTime') return lines
+  const [policy, retention, timestampType] = names.map((name) => config.entries.get(name)?.value)
+  const retentionMs = readTopicDurationMs(retention, Infinity)
+  if (!policy?.includes('delete') || retentionMs === Infinity || timestampType === 'LogAppendTime') return lines
 
-  const oldestMs = world.clock.now() - Number(retentionMs)
+  const oldestMs = world.clock.now() - retentionMs
   return lines.map((line) => {
     const { timestamp = Infinity } = line.record
     if (timestamp >= oldestMs) return line

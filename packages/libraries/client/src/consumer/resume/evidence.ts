@@ -1,4 +1,5 @@
 // Requests the facts for `decideResume` that a fetch does not return.
+import { readTopicDurationMs } from '@odradek/base'
 import { ErrorCode, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } from '@odradek/protocol'
 import type { Admin } from '../../admin/admin.ts'
 import { drive, leaderRetries, toLeaders, UNKNOWN_TOPIC_MS } from '../../admin/driver.ts'
@@ -24,7 +25,7 @@ export async function readTopicCleanup(admin: Admin, name: string, options: Call
     const [{ entries }] = (await admin.describeConfigs([{ type: 'TOPIC', name }], { ...options, names })).values()
     const configs = Object.fromEntries(names.map((key) => [key, entries.get(key)?.value ?? undefined]))
     const isCompacted = configs['cleanup.policy']?.includes('compact') !== false
-    const retentionMs = Number(configs['delete.retention.ms'] ?? DELETE_RETENTION_MS)
+    const retentionMs = readTopicDurationMs(configs['delete.retention.ms'], DELETE_RETENTION_MS)
     return { tombstoneRetentionMs: isCompacted ? retentionMs : Number.POSITIVE_INFINITY, configs }
   } catch (error) {
     const isRefused = error instanceof KafkaError && !error.retriable && options.signal?.aborted !== true

@@ -7,7 +7,9 @@
 //
 // A name alone never makes a run skip a record. A topic that the options do not name as a retry or replay topic is read
 // only if its records show that it is one, and a topic that the application subscribes to delivers its own records.
+
 import type { Uuid } from '@odradek/base'
+import { readTopicDurationMs } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { rejectUnknownNames, type TimerHandle } from '@odradek/world'
 import { type ConfigEntry, describeConfigs } from '../../admin/configs.ts'
@@ -411,8 +413,8 @@ export class RetryTopicsRun {
     if (this.#checked.has(topic)) return
 
     const settings = await this.#readSettings(topic)
-    const retentionMs = Number(settings?.get('retention.ms')?.value)
-    const isDeleting = settings?.get('cleanup.policy')?.value?.includes('delete') && retentionMs >= 0
+    const retentionMs = readTopicDurationMs(settings?.get('retention.ms')?.value, Infinity)
+    const isDeleting = settings?.get('cleanup.policy')?.value?.includes('delete')
     if (isDeleting && retentionMs <= delayMs) {
       throw invalidConfig(
         `A retry would be deleted before its delay of ${delayMs} ms is over: raise retention.ms of ${topic}`
@@ -485,10 +487,9 @@ export class RetryTopicsRun {
     const bytesMax = Number(settings?.get('max.message.bytes')?.value) + REPLAY_HEADER_BYTES
     if (replayTopic !== undefined && bytesMax < 2 ** 31) inherited['max.message.bytes'] = String(bytesMax)
 
-    const keptMs = Number(settings?.get('retention.ms')?.value ?? 0)
+    const keptMs = readTopicDurationMs(settings?.get('retention.ms')?.value, 0)
     const wanted = names.map((name, at) => {
-      const isEndless = keptMs < 0 || keptMs > Number.MAX_SAFE_INTEGER
-      const retentionMs = isEndless ? -1 : Math.max(keptMs, RETENTION_MS_MIN) + delaysMs[at]
+      const retentionMs = keptMs === Infinity ? -1 : Math.max(keptMs, RETENTION_MS_MIN) + delaysMs[at]
       return { name, ...shape, configs: { ...inherited, 'retention.ms': String(retentionMs) } }
     })
 

@@ -1,5 +1,6 @@
 // Finds the data that a topic change would lose. An empty topic loses nothing. A shorter retention counts even if no
 // record expires yet, so that the need for consent does not depend on timing.
+import { readTopicDurationMs } from '@odradek/base'
 import type { ConfigEntry } from '@odradek/client'
 import {
   compareRetentions,
@@ -83,7 +84,9 @@ function removesSooner(before: Retention, after: Retention): boolean {
 function compactsSooner(entries: ReadonlyMap<string, ConfigEntry>, settings: RiskyChange['settings']): boolean {
   const isCompacted = (changes: RiskyChange['settings']) =>
     valueAfter('cleanup.policy', entries, changes).includes('compact')
-  const isLowered = (name: string) => Number(valueAfter(name, entries, settings)) < Number(entries.get(name)?.value)
+  const isLowered = (name: string) =>
+    readTopicDurationMs(valueAfter(name, entries, settings), Infinity) <
+    readTopicDurationMs(entries.get(name)?.value, 0)
   return isCompacted(settings) && (!isCompacted({}) || COMPACTION_DELAYS.some(isLowered))
 }
 

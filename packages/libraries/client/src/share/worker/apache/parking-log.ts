@@ -5,7 +5,7 @@
 //
 // A parked job becomes obsolete when its jobs topic is deleted. A restore rewrites the job with the new ids of both
 // topics, whereas in a plain copy of the topics neither id matches.
-import { SET_ASIDE_STATE_HEADER, setAsideTopic } from '@odradek/base'
+import { readTopicDurationMs, SET_ASIDE_STATE_HEADER, setAsideTopic } from '@odradek/base'
 import { ErrorCode, type RecordHeader, type TimestampType } from '@odradek/protocol'
 import { describeShareGroups } from '../../../admin/share-groups.ts'
 import { describeTopics } from '../../../admin/topics.ts'
@@ -247,7 +247,7 @@ export class ParkingLog {
 
     const readTombstoneRetentionMs = async (): Promise<number> => {
       const setting = readSetting(this.#options.cluster, this.topic, 'delete.retention.ms', { signal })
-      return Number((await setting.catch(() => undefined))?.value ?? DELETE_RETENTION_MS)
+      return readTopicDurationMs((await setting.catch(() => undefined))?.value, DELETE_RETENTION_MS)
     }
     const reader = new GuardedReader(consumer, { readTombstoneRetentionMs, history: this.#history })
     consumer.assign([partition])

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { type ApiInfo, ApiKey, apiKeys, decodeRequestHeader, encodeResponseFrame } from '@odradek/protocol'
-import { freePort, startBroker } from '../support/brokers.ts'
+import { freePort, startBroker } from '../../support/brokers.ts'
 
 export interface FrontOptions {
   /** The highest version of requests; -1 for one that is not offered. */
@@ -60,7 +60,7 @@ export async function startBehindFront({ versionsMax = {}, authenticate }: Front
   }
 }
 
-function onFrames(socket: Socket, handle: (frame: Buffer) => void): void {
+export function onFrames(socket: Socket, handle: (frame: Buffer) => void): void {
   let bytes = Buffer.alloc(0)
   socket.on('data', (chunk: Buffer) => {
     for (bytes = Buffer.concat([bytes, chunk]); bytes.length >= 4 && bytes.length >= 4 + bytes.readInt32BE();) {
