@@ -70,7 +70,8 @@ async function sampleNames(
     )
     return [...new Set([ANY_NAME, ...names])].filter((name) => name !== '*')
   } catch (error) {
-    if (hasCode(error, 'SECURITY_DISABLED')) return [ANY_NAME]
+    // A service without DescribeAcls has no ACLs of Kafka's kind either.
+    if (hasCode(error, 'SECURITY_DISABLED', 'UNSUPPORTED_VERSION')) return [ANY_NAME]
     if (hasCode(error, 'CLUSTER_AUTHORIZATION_FAILED')) return undefined
     throw error
   }
