@@ -13,7 +13,7 @@ const EXACTLY_ONCE = { processingGuarantee: 'exactly_once_v2' } as const
 async function start(cluster: SimulatedCluster, given: StreamsOptions = {}) {
   const { kafka, world, options } = createHost(cluster, given)
   const collector = new RecordCollector(
-    { kafka, world, options, cachedBytes: () => 0 },
+    { kafka, world, options, outputs: new Map(), cachedBytes: () => 0 },
     given.processingGuarantee && 't'
   )
   await collector.start()
