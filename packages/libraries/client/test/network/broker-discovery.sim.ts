@@ -37,7 +37,7 @@ const CLIENTS: Record<string, (kafka: Kafka, application: Application) => () => 
 }
 
 for (const [name, start] of Object.entries(CLIENTS)) {
-  scenario(`a ${name} that has known only one broker continues on the brokers that joined`, async (application) => {
+  scenario(`the ${name} that has known only one broker continues on the brokers that joined`, async (application) => {
     const { cluster, wire } = application
     await startAtEarliest(application)
     const alone = wire.rewrite(MetadataResponse, (response) => ({
