@@ -162,9 +162,7 @@ function unknownSetting(what: string, name: string, known: readonly string[]): K
     return invalidConfig(
       `${unknown}: set share.auto.offset.reset of its group with admin.incrementalAlterConfigs() or kafka-configs`
     )
-  const found = owners.filter(([definitions]) =>
-    [...definitions.values()].some((each) => optionNames(each).includes(name))
-  )
+  const found = owners.filter(([definitions]) => definitions.values().some((each) => optionNames(each).includes(name)))
   if (found.length > 0) {
     const list = (words: string[]): string => words.join(' or ')
     const whose = list(found.map(([, plural]) => plural)).replace(' or ', ' and ')

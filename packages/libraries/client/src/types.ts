@@ -41,10 +41,3 @@ export interface CallOptions {
    */
   readonly timeoutMs?: number
 }
-
-/** Appends to the list of a key in place, because lists of partitions can be long. */
-export function addTo<K, V>(lists: Map<K, V[]>, key: K, value: V): void {
-  const list = lists.get(key)
-  if (list === undefined) lists.set(key, [value])
-  else list.push(value)
-}

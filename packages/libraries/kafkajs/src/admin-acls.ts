@@ -67,9 +67,13 @@ export async function describeAcls(admin: NativeAdmin, filter: AclFilter): Promi
   const resources = new Map<string, DescribeAclResource>()
   for (const { resourceType, resourceName, resourcePatternType, ...acl } of found) {
     const key = `${resourceType} ${resourcePatternType} ${resourceName}`
-    const resource = resources.get(key) ?? { resourceType, resourceName, resourcePatternType, acls: [] }
+    const resource = resources.getOrInsertComputed(key, () => ({
+      resourceType,
+      resourceName,
+      resourcePatternType,
+      acls: []
+    }))
     resource.acls.push(acl)
-    resources.set(key, resource)
   }
   return { throttleTime: 0, errorCode: ErrorCode.NONE, resources: [...resources.values()] }
 }

@@ -177,7 +177,7 @@ async function awaitLeaders(admin: NativeAdmin, names: readonly string[], timeou
   for (const deadlineMs = Date.now() + timeoutMs; ; await delay(50)) {
     const { values } = await admin.describeTopics(names).outcomes()
     const isLed = (topic: TopicDescription): boolean => topic.partitions.every(({ leader }) => leader !== undefined)
-    if (values.size === names.length && [...values.values()].every(isLed)) return
+    if (values.size === names.length && values.values().every(isLed)) return
     if (Date.now() > deadlineMs)
       throw new KafkaJSNonRetriableError(`The topics ${names} have no leaders after ${timeoutMs} ms`)
   }

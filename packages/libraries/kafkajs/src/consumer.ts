@@ -184,7 +184,7 @@ class ShimConsumer {
     for (let missing = names, failures = 0; ; failures++) {
       const errors = await this.#describe(connected, missing)
       if (errors.size === 0) return
-      const final = [...errors.values()].find(({ retriable }) => !retriable)
+      const final = errors.values().find(({ retriable }) => !retriable)
       if (final !== undefined) throw final
       missing = [...errors.keys()]
       if (this.#config.allowAutoTopicCreation === false || performance.now() > deadlineMs) {

@@ -110,9 +110,9 @@ export class SizeLimits {
   }
 
   #load(topic: string, admin: Admin): Promise<number> {
-    const loading = this.#loading.get(topic) ?? this.#read(topic, admin).finally(() => this.#loading.delete(topic))
-    this.#loading.set(topic, loading)
-    return loading
+    return this.#loading.getOrInsertComputed(topic, () =>
+      this.#read(topic, admin).finally(() => this.#loading.delete(topic))
+    )
   }
 
   async #read(topic: string, admin: Admin): Promise<number> {

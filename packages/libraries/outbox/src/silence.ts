@@ -37,8 +37,7 @@ export async function acquire<Client extends { release(destroy: boolean): void }
   world: World,
   cutOff: Promise<never>
 ): Promise<Client> {
-  const requests = abandoned.get(pool) ?? new Set()
-  abandoned.set(pool, requests)
+  const requests = abandoned.getOrInsert(pool, new Set())
   const request =
     (requests.values().next().value as Promise<Client> | undefined) ?? watchLogins(pool, world, pool.connect())
   requests.delete(request)

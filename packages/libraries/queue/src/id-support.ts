@@ -31,8 +31,7 @@ export const requireJobOrder = (cluster: Cluster): Promise<void> => requireFeatu
 
 async function requireFeature(cluster: Cluster, { tag, refuse, checksByClient }: Feature): Promise<void> {
   const { clock } = cluster.world
-  const checked = checksByClient.get(cluster) ?? new Map<number, number>()
-  checksByClient.set(cluster, checked)
+  const checked = checksByClient.getOrInsert(cluster, new Map())
 
   const { nodes } = cluster.current.nodes.size > 0 ? cluster.current : await cluster.metadata([])
   const unchecked = [...nodes.keys()].filter((node) => (checked.get(node) ?? -Infinity) <= clock.monotonicMs())

@@ -86,9 +86,11 @@ function toOwners(resources: ReadonlyMap<string, ConfigResource>): Router {
         continue
       }
       const owner = isOwn ? name : 'any'
-      const batch = batches.get(owner) ?? { target: isOwn ? { node: Number(name) } : { anyNode: true }, keys: [] }
+      const batch = batches.getOrInsertComputed(owner, () => ({
+        target: isOwn ? { node: Number(name) } : { anyNode: true },
+        keys: []
+      }))
       batch.keys.push(key)
-      batches.set(owner, batch)
     }
     return { batches: [...batches.values()], errors }
   }

@@ -8,7 +8,7 @@ import { nameAdminPermission } from '../denials.ts'
 import { KafkaError, timedOut, toKafkaError } from '../errors.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
 import type { CoordinatorKind } from '../network/coordinators.ts'
-import { addTo, type CallOptions, type TopicPartition } from '../types.ts'
+import type { CallOptions, TopicPartition } from '../types.ts'
 import { KeyedResult, type Outcomes } from './keyed-result.ts'
 import { failWrite, isRefusal, notifyOnSend, toWriteError } from './writes.ts'
 
@@ -198,7 +198,7 @@ export function toCoordinators(cluster: Cluster, type: CoordinatorKind): Router 
     const byNode = new Map<number, string[]>()
     for (const [key, found] of await cluster.findCoordinators(type, keys, signal)) {
       if (found instanceof KafkaError) errors.set(key, found)
-      else addTo(byNode, found.id, key)
+      else byNode.getOrInsert(found.id, []).push(key)
     }
     return {
       batches: [...byNode.values()].map((own) => ({ target: { coordinator: own[0], type }, keys: own })),
@@ -217,7 +217,7 @@ export function toLeaders(cluster: Cluster, partitions: ReadonlyMap<string, Topi
     for (const key of keys) {
       const { topic, partition } = partitions.get(key) as TopicPartition
       const found = cluster.findLeader(topic, partition)
-      if (found !== undefined) addTo(byNode, found.nodeId, key)
+      if (found !== undefined) byNode.getOrInsert(found.nodeId, []).push(key)
       else errors.set(key, noLeader(cluster, topic, partition))
     }
     return { batches: [...byNode].map(([node, own]) => ({ target: { node }, keys: own })), errors }

@@ -152,8 +152,7 @@ export class WaitList {
       level = 'WARN',
       loggerName = 'odradek.client.Health'
     } = entry.options
-    const group = this.#groups.get(kind) ?? { entries: new Set(), warnedAtMs: -Infinity }
-    this.#groups.set(kind, group)
+    const group = this.#groups.getOrInsertComputed(kind, () => ({ entries: new Set(), warnedAtMs: -Infinity }))
     group.entries.add(entry)
 
     const now = this.#world.clock.monotonicMs()
@@ -179,8 +178,7 @@ export class KeyedWaiter<K> {
   }
 
   report(key: K, error: unknown): void {
-    const waiter = this.#waiters.get(key) ?? this.#create(key)
-    this.#waiters.set(key, waiter)
+    const waiter = this.#waiters.getOrInsertComputed(key, () => this.#create(key))
     waiter.report(error)
   }
 

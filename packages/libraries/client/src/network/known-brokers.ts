@@ -45,9 +45,7 @@ export class KnownBrokers {
 const byOwner = new WeakMap<object, KnownBrokers>()
 
 export function findKnownBrokers(owner: object): KnownBrokers {
-  const known = byOwner.get(owner) ?? new KnownBrokers()
-  byOwner.set(owner, known)
-  return known
+  return byOwner.getOrInsertComputed(owner, () => new KnownBrokers())
 }
 
 /** Lets all `Kafka` objects of one owner share their brokers. Call it before `kafka` creates a client. */

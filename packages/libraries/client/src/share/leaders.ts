@@ -2,7 +2,6 @@
 import { ErrorCode } from '@odradek/protocol'
 import type { TopicIdPartitions } from '../consumer/group/consumer-member.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { addTo } from '../types.ts'
 
 export interface Wanted {
   readonly topic: string
@@ -31,7 +30,7 @@ export function groupByLeader(
     for (const partition of partitions) {
       const leader = cluster.findLeader(topic, partition)
       if (leader === undefined) refresh(topic)
-      else addTo(byLeader, leader.nodeId, { topic, topicId, partition })
+      else byLeader.getOrInsert(leader.nodeId, []).push({ topic, topicId, partition })
     }
   }
   return byLeader

@@ -22,7 +22,7 @@ export async function listUnfinished(query: Query, signal: AbortSignal): Promise
     const first = { topic: key.slice(0, dash), partition: Number(key.slice(dash + 1)), offset: 0 }
     if (query.isSkipped(first.topic)) continue
 
-    if (known?.lag === 0) finishedTopics.set(first.topic, [...(finishedTopics.get(first.topic) ?? []), first])
+    if (known?.lag === 0) finishedTopics.getOrInsert(first.topic, []).push(first)
     else unfinished.push({ ...first, offset: known?.startOffset ?? 0 })
   }
 

@@ -25,8 +25,9 @@ const readers = new WeakMap<QueueContext, (command: WrittenCommand) => Promise<E
 
 /** Never rejects, because the command has taken effect. What the leader does not report is undefined. */
 export function readEffect(context: QueueContext, command: WrittenCommand): Promise<Effect> {
-  const read = readers.get(context) ?? batchCalls((commands: WrittenCommand[]) => readEffects(context, commands))
-  readers.set(context, read)
+  const read = readers.getOrInsertComputed(context, () =>
+    batchCalls((commands: WrittenCommand[]) => readEffects(context, commands))
+  )
   return read(command)
 }
 

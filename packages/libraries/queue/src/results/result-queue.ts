@@ -111,9 +111,7 @@ export class ResultQueue<V = unknown, R = unknown, In = V, Out = R> extends Queu
     const { readers, cluster } = connections()
     // The reader outlives this object, so it must not use this object's lease.
     const own = { layout: context.layout, clients: context.clients, cluster, trimCluster: cluster }
-    const reader = readers.get(this.name) ?? new ResultReader(own, this.#pool.options.openCluster)
-    readers.set(this.name, reader)
-    return reader
+    return readers.getOrInsertComputed(this.name, () => new ResultReader(own, this.#pool.options.openCluster))
   }
 
   async #read(bytes: Buffer | null | undefined): Promise<R> {

@@ -503,9 +503,7 @@ export class Fetcher {
   }
 
   #error(errorCode: number): KafkaError {
-    const error = this.#errors.get(errorCode) ?? new KafkaError(errorCode)
-    this.#errors.set(errorCode, error)
-    return error
+    return this.#errors.getOrInsertComputed(errorCode, () => new KafkaError(errorCode))
   }
 
   #reportFailure(state: PartitionState, error: unknown): void {

@@ -10,7 +10,7 @@ import type { KeyedWaiter } from '../../health/waits.ts'
 import { warnAsConsumer } from '../../logging.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { backoffMs, endsWithin } from '../../network/retry.ts'
-import { addTo, partitionKey } from '../../types.ts'
+import { partitionKey } from '../../types.ts'
 import type { OffsetStore } from '../group/offsets.ts'
 import type { TopicPartitionOffset } from '../types.ts'
 import { BackoffTimers } from './backoff-timers.ts'
@@ -331,7 +331,7 @@ export class Positions {
         continue
       }
       const leaderId = known?.leaderId ?? -1
-      addTo(byLeader, leaderId, state)
+      byLeader.getOrInsert(leaderId, []).push(state)
     }
 
     for (const group of byLeader.values()) {
@@ -356,7 +356,7 @@ export class Positions {
     const queries = states.map(({ topic, partition, reset }) => ({ topic, partition, spec: resetOffsetSpec(reset) }))
     const isolationLevel = this.#isolation
     const { values, errors } = await listOffsets(cluster, queries, { ...this.#callOptions, isolationLevel }).outcomes()
-    const failure = [...errors.values()].find(({ fatal }) => fatal) ?? [...errors.values()][0]
+    const failure = errors.values().find(({ fatal }) => fatal) ?? [...errors.values()][0]
 
     const started: PartitionState[] = []
     for (const state of states) {
@@ -408,7 +408,7 @@ export class Positions {
         hasReady = true
         continue
       }
-      addTo(byNode, leader.nodeId, state)
+      byNode.getOrInsert(leader.nodeId, []).push(state)
     }
 
     for (const [nodeId, group] of byNode) this.#run(group, () => this.#validate(nodeId, group))

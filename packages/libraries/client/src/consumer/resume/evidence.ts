@@ -92,7 +92,7 @@ export async function listEpochEnds(
   )
 
   const { values, errors } = await result.outcomes()
-  const failure = [...errors.values()].find(({ errorCode }) => errorCode !== ErrorCode.UNSUPPORTED_VERSION)
+  const failure = errors.values().find(({ errorCode }) => errorCode !== ErrorCode.UNSUPPORTED_VERSION)
   if (failure !== undefined) throw failure
   return values
 }

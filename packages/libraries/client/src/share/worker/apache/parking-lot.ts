@@ -366,12 +366,9 @@ export class ParkingLot {
    * Jobs that are parked concurrently share one check. Later ones check again, because the topic may have been deleted.
    */
   #prepare(log: ParkingLog): Promise<string | undefined> {
-    let preparing = this.#preparing.get(log)
-    if (preparing === undefined) {
-      preparing = log.prepare({ signal: this.#closing.signal }).finally(() => this.#preparing.delete(log))
-      this.#preparing.set(log, preparing)
-    }
-    return preparing
+    return this.#preparing.getOrInsertComputed(log, () =>
+      log.prepare({ signal: this.#closing.signal }).finally(() => this.#preparing.delete(log))
+    )
   }
 
   /**
@@ -379,24 +376,16 @@ export class ParkingLot {
    * lost.
    */
   #create(log: ParkingLog): Promise<void> {
-    let creating = this.#creating.get(log)
-    if (creating === undefined) {
-      creating = log
+    return this.#creating.getOrInsertComputed(log, () =>
+      log
         .create({ signal: this.#closing.signal })
         .catch(() => {})
         .finally(() => this.#creating.delete(log))
-      this.#creating.set(log, creating)
-    }
-    return creating
+    )
   }
 
   #log(jobsTopic: string): ParkingLog {
-    let log = this.#logs.get(jobsTopic)
-    if (log === undefined) {
-      log = new ParkingLog({ ...this.#options, jobsTopic })
-      this.#logs.set(jobsTopic, log)
-    }
-    return log
+    return this.#logs.getOrInsertComputed(jobsTopic, () => new ParkingLog({ ...this.#options, jobsTopic }))
   }
 
   #warn(message: string, error: unknown): void {
