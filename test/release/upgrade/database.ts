@@ -20,8 +20,6 @@ const TABLES = `
   CREATE INDEX ON results (output, order_id);
   CREATE SCHEMA copy;`
 
-export type Database = Awaited<ReturnType<typeof startDatabase>>
-
 /** `outboxSchema` is that of the latest release. The server stops when the process exits. */
 export async function startDatabase(outboxSchema: string) {
   const server = await startPostgres()
