@@ -74,7 +74,7 @@ export const clientConsumerMutants: readonly Mutant[] = [
     name: 'start offsets: a later topic starts at its end',
     breaks: 'a reader gets every record that is sent after it first started',
     file: 'packages/libraries/client/src/consumer/fetch/start-offsets.ts',
-    edits: [['partition >= (this.#firstCount(topic) ?? Infinity)', 'false']],
+    edits: [['partition >= (this.firstCount(topic) ?? Infinity)', 'false']],
     killedBy: {
       file: 'packages/libraries/client/test/consumer/fetch/start-offsets.sim.ts',
       title: 'a topic keeps its first start'
@@ -94,7 +94,7 @@ export const clientConsumerMutants: readonly Mutant[] = [
     name: 'start offsets: a later member does not learn the first partition count',
     breaks: 'a reader gets every record that is sent after it first started',
     file: 'packages/libraries/client/src/consumer/fetch/start-offsets.ts',
-    edits: [['this.isStored(topic) ? this.#firstCount(topic) : undefined', 'undefined']],
+    edits: [['this.maySkip(topic) ? this.firstCount(topic) : undefined', 'undefined']],
     killedBy: {
       file: 'packages/libraries/client/test/consumer/fetch/start-offsets.sim.ts',
       title: 'member that joins after a partition was added'

@@ -147,14 +147,17 @@ export const FORMS: Readonly<Record<string, Form>> = {
     }
   },
   'reads a partition that is added during a deployment': {
-    relies: ['stored count'],
+    relies: ['added partition'],
     async play(scene) {
       await scene.startAfterHistory()
+      // The commits of these records replace those of the start offsets.
+      await scene.send('before')
+      await scene.expect('before0', 'before1')
       await scene.stop()
       await scene.site.admin.createPartitions({ [scene.name]: 3 })
       await scene.send('first', [2])
       scene.start()
-      await scene.expect('first2')
+      await scene.expect('before0', 'before1', 'first2')
     }
   },
   'reads what retention has left': {

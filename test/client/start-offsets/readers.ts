@@ -30,8 +30,8 @@ export interface Reader {
   readonly needs?: 'real time' | 'our broker'
 }
 
-/** `stored start` needs auto-commit, and `stored count` also needs offsets without metadata of their own. */
-export type Exception = 'stored start' | 'stored count' | 'added partition'
+/** `stored start` needs auto-commit, and `added partition` a subscription. */
+export type Exception = 'stored start' | 'added partition'
 
 const METADATA_MS = 1000
 const aborted = (signal: AbortSignal) => new Promise((resolve) => signal.addEventListener('abort', resolve))
@@ -68,8 +68,6 @@ async function poll(own: Consumer | ShareConsumer, { name, signal, onValue }: Ru
 
 function streams(options: Partial<StreamsOptions>, offsetReset?: 'latest'): Reader {
   return {
-    // An application writes its own metadata with each offset.
-    except: ['stored count'],
     async read({ world, brokers, name, groupId, signal, onValue }) {
       const builder = new StreamsBuilder()
       // An application refuses to run without a topic that it names.
@@ -81,12 +79,13 @@ function streams(options: Partial<StreamsOptions>, offsetReset?: 'latest'): Read
   }
 }
 
-async function sink({ world, brokers, name, signal, onValue }: Run): Promise<void> {
+async function sink({ world, brokers, name, signal, onValue }: Run, traits?: Partial<SinkConnector>): Promise<void> {
   const connector: SinkConnector = {
     type: 'sink',
     name: 'sink',
     version: '1',
-    open: () => ({ write: (records) => records.forEach(({ value }) => void onValue(value)) })
+    open: () => ({ write: (records) => records.forEach(({ value }) => void onValue(value)) }),
+    ...traits
   }
   const plugins = new Plugins()
   plugins.add(connector)
@@ -150,14 +149,26 @@ export const READERS: Readonly<Record<string, Reader>> = {
   },
   poll: { read: consumer({}, poll) },
   'poll with assign': {
-    except: ['added partition', 'stored count'],
+    except: ['added partition'],
     read: consumer({}, async (own, { name, signal, onValue }) => {
       own.assign([0, 1].map((partition) => ({ topic: name, partition })))
       while (!signal.aborted) for (const { value } of await own.poll(200)) onValue(value)
     })
   },
+  'poll with manual commits': {
+    except: ['stored start'],
+    read: consumer({ enableAutoCommit: false }, async (own, { name, signal, onValue }) => {
+      own.subscribe(name)
+      while (!signal.aborted) {
+        for (const { topic, partition, offset, value } of await own.poll(200)) {
+          onValue(value)
+          await own.commitSync([{ topic, partition, offset: offset + 1 }])
+        }
+      }
+    })
+  },
   transaction: {
-    except: ['stored start', 'stored count'],
+    except: ['stored start'],
     read: consumer({ enableAutoCommit: false }, async (own, { name, signal, onValue }, kafka) => {
       own.subscribe(name)
       while (!signal.aborted) {
@@ -175,6 +186,11 @@ export const READERS: Readonly<Record<string, Reader>> = {
   Streams: streams({ autoOffsetReset: 'latest' }),
   'a Streams source with its own policy': streams({}, 'latest'),
   'a sink': { read: sink },
+  'a built-in sink': { read: (run) => sink(run, { isBuiltIn: true }) },
+  'an upsert sink': {
+    except: ['stored start'],
+    read: (run) => sink(run, { keyedCopy: () => ({ appliesTombstones: false }) })
+  },
   'odradek consume': command(
     odradek,
     ({ name, groupId, brokers }) => `consume ${name} --group ${groupId} --offset end -o value --brokers ${brokers}`

@@ -38,6 +38,7 @@ import { retryFields } from './queue/retry-fields.ts'
 import { removals } from './removals.ts'
 import { retries } from './retries.ts'
 import { schemas } from './schemas.ts'
+import { startNotes } from './start-notes.ts'
 import { joinedNodes } from './storage/joined-nodes.ts'
 import { journal } from './storage/journal.ts'
 import { producerGaps } from './storage/producer-gaps.ts'
@@ -89,6 +90,7 @@ export const dataFormats = [
   journal,
   savedRetention,
   recordedDeclarations,
+  startNotes,
   startupFiles,
   producerGaps,
   schemas,

@@ -15,6 +15,7 @@ interface MetadataSource {
     settle(offsets: readonly Offset[]): void
   }
   readonly renew: Renewal
+  readonly starts: { writeNote(topic: string): string }
 }
 
 /** Keyed by the object that a consumer's `groupMetadata()` returns. */

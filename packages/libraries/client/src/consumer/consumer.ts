@@ -31,7 +31,7 @@ import { type Isolation, listLogOffsets, offsetsForTimes } from './fetch/log-off
 import type { PartitionState } from './fetch/partition-state.ts'
 import { Positions } from './fetch/positions.ts'
 import { ResetWarnings, WATCH_RESET } from './fetch/reset-warnings.ts'
-import { START_OFFSETS, StartOffsets } from './fetch/start-offsets.ts'
+import { START_OFFSETS, StartOffsets, withoutNotes } from './fetch/start-offsets.ts'
 import { TopicDeserializers } from './fetch/topic-deserializers.ts'
 import { type ConsumerAssignor, resolveAssignors } from './group/assignors/index.ts'
 import { Commits, RENEW_OFFSETS } from './group/commits.ts'
@@ -147,18 +147,18 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       wake()
     }
 
+    const isRetryTopic = (topic: string): boolean => this.#deserializers.retries?.findOrigin(topic) !== undefined
+    this.#starts = new StartOffsets({ cluster, settings, isRetryTopic })
     this.#handover = this.#createHandover()
     if (groupId !== undefined) {
       this.#membership = createMembership({ ...init, groupId, assignors: this.#assignors, host: this.#createHost() })
       this.#offsets = this.#createOffsetStore(groupId, this.#membership)
-      this.#resetWarnings = new ResetWarnings(cluster, groupId, this.#assignment)
+      this.#resetWarnings = new ResetWarnings(cluster, groupId, this.#assignment, this.#starts)
     }
 
     this.#commits = this.#createCommits()
     this.commitsAutomatically = this.#commits.isAutomatic
 
-    const isRetryTopic = (topic: string): boolean => this.#deserializers.retries?.findOrigin(topic) !== undefined
-    this.#starts = new StartOffsets({ cluster, settings, isRetryTopic })
     this.#positions = new Positions({
       cluster,
       offsets: this.#offsets,
@@ -543,7 +543,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     partitions: readonly Named<TopicPartition>[],
     options: CallOptions = {}
   ): Promise<Map<string, OffsetAndMetadata | undefined>> {
-    return this.#wakeable(options, (own) => this.#commits.store.fetch(withNames(partitions), own))
+    return this.#wakeable(options, (own) => this.#commits.store.fetch(withNames(partitions), own).then(withoutNotes))
   }
 
   /** Returns this member's group id, member id and generation, to pass to `sendOffsetsToTransaction`. */
@@ -552,7 +552,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
     const metadata = this.#membership.identity()
     const renew = createRenewal(metadata, this.#membership, this.#assignment)
-    metadataSources.set(metadata, { assignment: this.#assignment, renew })
+    metadataSources.set(metadata, { assignment: this.#assignment, renew, starts: this.#starts })
     return metadata
   }
 

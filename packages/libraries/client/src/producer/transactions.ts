@@ -428,7 +428,7 @@ export class TransactionManager implements SenderTransactions {
       const topics = [...byTopic].map(([name, of]) => ({
         name,
         topicId: ids?.get(name),
-        partitions: of.map(toPartition)
+        partitions: of.map((each) => toPartition(each, metadataSources.get(group)?.starts.writeNote(name)))
       }))
       const body = (version: number) => {
         if (version >= MEMBERS_FROM) return { ...producer, topics, generationId, memberId, groupInstanceId }
@@ -694,11 +694,11 @@ function listResultKeys(
   )
 }
 
-function toPartition({ partition, offset, leaderEpoch = -1, metadata = '' }: OffsetToCommit) {
+function toPartition({ partition, offset, leaderEpoch = -1, metadata }: OffsetToCommit, defaultMetadata = '') {
   return {
     partitionIndex: partition,
     committedOffset: offset,
     committedLeaderEpoch: leaderEpoch,
-    committedMetadata: metadata
+    committedMetadata: metadata || defaultMetadata
   }
 }

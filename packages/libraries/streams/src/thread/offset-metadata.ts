@@ -9,6 +9,7 @@ import { intBytes, sized } from '../state/record-context.ts'
 
 const FORMAT = 2
 const ONLY_TIME = 1
+const FIRST_PARTITIONS = '#first-partitions'
 /** The default of offset.metadata.max.bytes. */
 const METADATA_LENGTH_MAX = 4096
 
@@ -16,10 +17,13 @@ export interface OffsetMetadata {
   /** -1: not known. */
   readonly partitionTime: number
   readonly processors: ReadonlyMap<string, number>
+  /** The topic's partitions at the application's first start. It is stored like a processor's value. */
+  readonly firstPartitions?: number | undefined
 }
 
 /** Omits the optional entries if the brokers could reject the result as too long. */
-export function encodeOffsetMetadata({ partitionTime, processors }: OffsetMetadata): string {
+export function encodeOffsetMetadata({ partitionTime, processors: own, firstPartitions }: OffsetMetadata): string {
+  const processors = firstPartitions === undefined ? own : new Map(own).set(FIRST_PARTITIONS, firstPartitions)
   const text = encode({ partitionTime, processors })
   if (text.length <= METADATA_LENGTH_MAX) return text
   return encode({ partitionTime, processors: new Map([...processors].filter(([name]) => !isOptional(name))) })
@@ -42,7 +46,10 @@ export function decodeOffsetMetadata(text: string | undefined): OffsetMetadata {
     processors.set(bytes.toString('utf8', at + 4, end), readLong(bytes, end))
     at = end + 8
   }
-  return { partitionTime: readLong(bytes, 1), processors }
+
+  const firstPartitions = processors.get(FIRST_PARTITIONS)
+  const decoded = { partitionTime: readLong(bytes, 1), processors }
+  return processors.delete(FIRST_PARTITIONS) ? { ...decoded, firstPartitions } : decoded
 }
 
 /** Keyed by `partitionKey`. */

@@ -28,8 +28,11 @@ export async function seekToStart(
     throw new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, { message, retriable: false })
   }
 
-  if (policy === 'earliest' || committed !== undefined || consumer[START_OFFSETS].hasAppeared(topicPartition))
-    return consumer.seekToBeginning([topicPartition])
+  if (policy === 'earliest' || committed !== undefined) return consumer.seekToBeginning([topicPartition])
+
+  const starts = consumer[START_OFFSETS]
+  await starts.fetchNotes([topicPartition])
+  if (starts.hasAppeared(topicPartition)) return consumer.seekToBeginning([topicPartition])
 
   const report = consumer[WATCH_RESET](topicPartition, policy === 'latest' ? policy : 'by_duration')
   const end = (await consumer.endOffsets([topicPartition])).get(key) ?? 0

@@ -10,6 +10,7 @@ import {
   INSPECT,
   partitionKey,
   RenewalTimer,
+  START_OFFSETS,
   type WorkTracker,
   workTracker
 } from '@odradek/client/internal'
@@ -329,6 +330,7 @@ export class StreamThread {
   async #run(): Promise<void> {
     try {
       await this.#collector.start()
+      this.#consumer[START_OFFSETS].framework = { parseCount: (text) => decodeOffsetMetadata(text).firstPartitions }
       this.#consumer.subscribe(this.#subscription(), {
         onAssigned: (partitions) => this.#assigned(partitions),
         onRevoked: (partitions) => this.#revoked(partitions),
@@ -610,7 +612,11 @@ export class StreamThread {
       for (const { partitionTime, ...position } of task.progress()) {
         const isCommitted = this.#committed.get(partitionKey(position.topic, position.partition)) === position.offset
         if (isCommitted && !hasRecords && !task.fills.hasUncommittedWork) continue
-        offsets.push({ ...position, metadata: encodeOffsetMetadata({ partitionTime, processors: task.metadata }) })
+        const firstPartitions = this.#maySkipRecords
+          ? this.#consumer[START_OFFSETS].firstCount(position.topic)
+          : undefined
+        const metadata = encodeOffsetMetadata({ partitionTime, processors: task.metadata, firstPartitions })
+        offsets.push({ ...position, metadata })
       }
     }
     return offsets

@@ -12,6 +12,7 @@ import {
   type TopicPartition,
   type TopicPartitionOffset
 } from '@odradek/client'
+import { START_OFFSETS } from '@odradek/client/internal'
 import { type KeyedCopy, RetriableError, type SinkRecord, type TopicProgress } from '../connector.ts'
 import { toCommittedFormats } from '../offsets/committed-formats.ts'
 import { list, type Settings } from '../settings.ts'
@@ -170,7 +171,8 @@ export class KeyedReading {
       if (checkpoint?.offset !== offset || this.#order.waitingFrom(source) !== undefined) return []
 
       const committed = this.#committed.get(topicPartitionKey(source))
-      const isStored = committed?.offset === offset && committed.metadata === formatMetadata(checkpoint, this.#options)
+      const isStored =
+        committed?.offset === offset && committed.metadata === formatMetadata(topic, checkpoint, this.#options)
       return isStored ? [] : [{ ...source, offset }]
     })
   }
@@ -186,7 +188,7 @@ export class KeyedReading {
     this.#checkpoints.set(key, all.slice(Math.max(0, at)))
 
     const checkpoint = all[at] ?? this.losses.earlierCheckpoint(position, position.offset)
-    return { ...position, metadata: formatMetadata(checkpoint, this.#options) }
+    return { ...position, metadata: formatMetadata(position.topic, checkpoint, this.#options) }
   }
 
   async isInOrder(record: TopicPartition & { readonly timestamp: number | null }): Promise<boolean> {
@@ -427,8 +429,12 @@ function rethrowForSink(error: unknown): never {
   throw isTemporary(error) ? new RetriableError(error.message, { cause: error }) : error
 }
 
-const formatMetadata = ({ safeMs, isTransactional, hasMovedKeys, skips }: Checkpoint, { settings }: Options): string =>
-  METADATA + JSON.stringify({ safeMs, isTransactional, hasMovedKeys, skips, ...toCommittedFormats(settings) })
+function formatMetadata(topic: string, checkpoint: Checkpoint, { settings, consumer }: Options): string {
+  const { safeMs, isTransactional, hasMovedKeys, skips } = checkpoint
+  const firstPartitions = consumer[START_OFFSETS].countToStore(topic)
+  const fields = { safeMs, isTransactional, hasMovedKeys, skips, ...toCommittedFormats(settings), firstPartitions }
+  return METADATA + JSON.stringify(fields)
+}
 
 /** The offsets of other releases, of Java's connectors and of an operator have no such metadata. */
 function parseCheckpoint({ offset, metadata = '' }: OffsetAndMetadata): Checkpoint {

@@ -17,9 +17,15 @@ export function toCommittedFormats(settings: Settings, sink?: Sink): CommittedFo
   return isNewConnector(settings) ? { formats: NEW_CONNECTOR[FORMATS_SETTING], notes: sink?.formatNotes } : undefined
 }
 
-export const toFormatsMetadata = (formats: CommittedFormats): string => `odradek-formats:${JSON.stringify(formats)}`
+/** `firstPartitions` is the consumer's first partition count, whose own note this metadata replaces. */
+export const toFormatsMetadata = (formats: CommittedFormats, firstPartitions: number | undefined): string =>
+  `odradek-formats:${JSON.stringify({ ...formats, firstPartitions })}`
+
+const parseFields = (metadata: string) => JSON.parse(METADATA.exec(metadata)?.[1] ?? '{}')
+
+export const parseFirstPartitions = (metadata: string): number | undefined => parseFields(metadata).firstPartitions
 
 export function parseCommittedFormats(metadata = ''): CommittedFormats | undefined {
-  const { formats, notes } = JSON.parse(METADATA.exec(metadata)?.[1] ?? '{}')
+  const { formats, notes } = parseFields(metadata)
   return formats === undefined ? undefined : { formats, notes }
 }

@@ -8,7 +8,7 @@ import type { Sink, SinkConnector, SinkRecord } from '../connector.ts'
 import { RetriableError } from '../connector.ts'
 import { KeyedReading, withWholeTopics } from '../keyed/keyed-reading.ts'
 import { lagMetrics, type Metric, toMetrics } from '../metrics/task-metrics.ts'
-import { toCommittedFormats, toFormatsMetadata } from '../offsets/committed-formats.ts'
+import { parseFirstPartitions, toCommittedFormats, toFormatsMetadata } from '../offsets/committed-formats.ts'
 import type { Settings } from '../settings.ts'
 import { ConfigError, list, wholePattern } from '../settings.ts'
 import { workerNumber } from '../worker-settings.ts'
@@ -107,8 +107,15 @@ export class SinkTask implements RunningTask {
       'enable.auto.commit': false,
       onOffsetReset: copy && ((position) => this.#keyed?.losses.onReset(position))
     })
-    // The committed offsets of an upsert sink state what its target has, so only a flush may write them.
-    this.#consumer[START_OFFSETS].framework = { commitsAutomatically: copy === undefined }
+    this.#consumer[START_OFFSETS].framework = {
+      // The committed offsets of an upsert sink state what its target has, so only a flush may write them.
+      commitsAutomatically: copy === undefined,
+      parseCount: parseFirstPartitions,
+      formatMetadata: (count) => {
+        const formats = toCommittedFormats(settings, this.#sink)
+        return formats && toFormatsMetadata(formats, count)
+      }
+    }
     this.#keyed =
       copy &&
       new KeyedReading({
@@ -480,14 +487,10 @@ export class SinkTask implements RunningTask {
     const positions = new Map(this.#consumer.consumedOffsets().map((each) => [topicPartitionKey(each), each.offset]))
     const isConsumed = (next: PartitionOffset) => next.offset <= (positions.get(topicPartitionKey(next)) ?? -1)
 
-    const formats = toCommittedFormats(this.#settings, this.#sink)
     const offsets = flushed
       .filter((next) => isConsumed(next) && this.#delivered.has(topicPartitionKey(next)))
       .map((next) => ({ ...next, offset: this.#sink?.heldFrom?.(next) ?? next.offset }))
-      .map(
-        (next) =>
-          this.#keyed?.withMetadata(next) ?? (formats ? { ...next, metadata: toFormatsMetadata(formats) } : next)
-      )
+      .map((next) => this.#keyed?.withMetadata(next) ?? next)
     for (const { offset } of offsets) assert(Number.isSafeInteger(offset) && offset >= 0, 'heldFrom returns an offset')
     return offsets
   }

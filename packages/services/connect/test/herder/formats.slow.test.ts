@@ -122,3 +122,33 @@ for (const isUpsert of [false, true])
       ])
     }
   )
+
+for (const hasRecord of [false, true])
+  scenario(`a new sink with latest stays new after its start offsets, with a record: ${hasRecord}`, async (workers) => {
+    const { cluster } = workers
+    await cluster.admin.createTopics([{ name: 'in', numPartitions: 2 }])
+    const starts: unknown[] = []
+    const connector: Connector = {
+      ...COMMON,
+      type: 'sink',
+      name: 'noting-sink',
+      async open({ settings, notes }) {
+        starts.push([isNewConnector(settings), await notes?.get('folder')])
+        // The start offsets are committed meanwhile.
+        await cluster.sleep(8000)
+        return { write() {}, formatNotes: NOTES }
+      }
+    }
+
+    for (let run = 0; run < 2; run++) {
+      const settings = { 'consumer.auto.offset.reset': 'latest' }
+      const worker = await workers.standalone(settings, { load: async () => new Map(), write: async () => {} })
+      worker.herder.options.plugins.add(connector)
+      await worker.ask('PUT /connectors/c/config', { 'connector.class': 'noting-sink', topics: 'in' })
+      await cluster.sleep(20_000)
+      if (hasRecord) await cluster.kafka.producer().send('in', { partition: 1, value: 'v' })
+      await cluster.sleep(2000)
+      await worker.herder.stop()
+    }
+    assert.deepEqual(starts[1], [true, NOTES.folder])
+  })

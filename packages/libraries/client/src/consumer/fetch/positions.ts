@@ -277,10 +277,10 @@ export class Positions {
     }
     this.#run(states, async () => {
       const versions = new Map(states.map((state) => [state, state.version]))
-      const partitions = [...states, ...starts.listNoted(states)]
-      const committed = await offsets.fetch(partitions, this.#callOptions)
-      for (const { topic, partition } of partitions)
-        starts.readNote(topic, committed.get(partitionKey(topic, partition))?.metadata)
+      const committed = await offsets.fetch(states, this.#callOptions)
+      for (const { topic, key } of states) starts.readNote(topic, committed.get(key)?.metadata)
+      const skipping = states.filter(({ topic, key }) => committed.get(key) === undefined && starts.maySkip(topic))
+      if (skipping.length > 0) await starts.fetchNotes(skipping, this.#callOptions)
 
       for (const state of states) {
         if (state.isGone || state.phase !== 'initializing' || state.version !== versions.get(state)) continue

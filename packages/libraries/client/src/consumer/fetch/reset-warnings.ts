@@ -9,7 +9,7 @@ import { partitionKey, type TopicPartition } from '../../types.ts'
 import type { Assignment } from '../assignment.ts'
 import { listLogOffsets } from './log-offsets.ts'
 import type { PartitionState, ResetStrategy } from './partition-state.ts'
-import { parseStartNote } from './start-offsets.ts'
+import { parseStartNote, type StartOffsets } from './start-offsets.ts'
 
 /** The method of a consumer with which Streams, whose sources have their own reset policies, gets `watch`. */
 export const WATCH_RESET = Symbol('watchReset')
@@ -35,15 +35,17 @@ export class ResetWarnings {
   readonly #cluster: Cluster
   readonly #groupId: string
   readonly #assignment: Assignment
+  readonly #starts: StartOffsets
   readonly #reports = new Set<Promise<void>>()
   #history: { readonly atMs: number; readonly lookup: Promise<History> } | undefined
   /** The positions in the partitions that were lost last. A group can expire while its member's machine sleeps. */
   #lost = new Map<string, { readonly offset: number | undefined; readonly topicId: Uuid | undefined }>()
 
-  constructor(cluster: Cluster, groupId: string, assignment: Assignment) {
+  constructor(cluster: Cluster, groupId: string, assignment: Assignment, starts: StartOffsets) {
     this.#cluster = cluster
     this.#groupId = groupId
     this.#assignment = assignment
+    this.#starts = starts
   }
 
   /** A member that has joined without partitions learns now whether its group is new. */
@@ -91,12 +93,8 @@ export class ResetWarnings {
   async #lookUp(): Promise<History> {
     const groups = await listConsumerGroupOffsets(this.#cluster, [this.#groupId]).catch(() => undefined)
     const offsets = groups?.get(this.#groupId)?.offsets.values()
-    return (
-      offsets &&
-      new Set(
-        offsets.flatMap((each) => (each === null || parseStartNote(each.metadata) !== undefined ? [] : [each.topic]))
-      )
-    )
+    const isStart = (metadata: string | undefined) => this.#starts.isAutomatic && parseStartNote(metadata) !== undefined
+    return offsets && new Set(offsets.flatMap((each) => (each === null || isStart(each.metadata) ? [] : [each.topic])))
   }
 
   async #report(reset: Reset, offset: number, history: Promise<History> | undefined): Promise<void> {

@@ -2,15 +2,17 @@
 // first started. `latest` and `by_duration` skip only history. A partition that appears after the first start has none,
 // and is read from its beginning.
 //
-// A reader knows which partitions existed from the first metadata after it subscribed. A group with auto-commit also
-// stores that count as the metadata of its offsets, for members that start later, and commits each start offset at once.
+// A reader knows which partitions existed from the first metadata after it subscribed. A group also stores that count
+// in the metadata of its offsets, for members that start later. With auto-commit, it commits each start offset at once.
 // While the count is unknown, a partition is taken to have existed.
 import type { Uuid } from '@odradek/base'
 import type { ConsumerSettings } from '@odradek/config'
 import { ErrorCode } from '@odradek/protocol'
-import type { Cluster } from '../../network/cluster.ts'
+import { listConsumerGroupOffsets } from '../../admin/group-offsets.ts'
+import type { Cluster, ClusterCallOptions } from '../../network/cluster.ts'
 import type { ClusterMetadata, TopicMetadata } from '../../network/metadata.ts'
 import type { TopicPartition } from '../../types.ts'
+import type { OffsetAndMetadata } from '../types.ts'
 import type { ResetStrategy } from './partition-state.ts'
 import { parseResetStrategy } from './reset-strategy.ts'
 
@@ -30,6 +32,10 @@ interface FrameworkStart {
   /** The topics that the user subscribed to before this consumer existed. */
   readonly firstSeen?: ReadonlyMap<string, FirstSeen>
   readonly isFromBeginning?: (topic: string) => boolean
+  /** Reads the first partition count from the framework's own offset metadata. */
+  readonly parseCount?: (metadata: string) => number | undefined
+  /** The framework's own metadata for an offset that has none. It replaces the note, unless it is undefined. */
+  readonly formatMetadata?: (count: number | undefined) => string | undefined
 }
 
 interface StartOffsetsOptions {
@@ -52,6 +58,17 @@ const missingCodes: ReadonlySet<number> = new Set([
 export function parseStartNote(metadata: string | null | undefined): number | undefined {
   const count = metadata?.startsWith(NOTE_PREFIX) ? metadata.slice(NOTE_PREFIX.length) : ''
   return /^\d+$/.test(count) ? Number(count) : undefined
+}
+
+/** An application gets back only the metadata that it has committed, which it may parse. */
+export function withoutNotes(
+  offsets: Map<string, OffsetAndMetadata | undefined>
+): Map<string, OffsetAndMetadata | undefined> {
+  for (const [key, found] of offsets) {
+    if (found !== undefined && parseStartNote(found.metadata) !== undefined)
+      offsets.set(key, { ...found, metadata: '' })
+  }
+  return offsets
 }
 
 export class StartOffsets {
@@ -82,14 +99,32 @@ export class StartOffsets {
     return this.#options.isRetryTopic(topic) || this.framework.isFromBeginning?.(topic) ? EARLIEST : this.#strategy
   }
 
+  /** True if a partition without a committed offset can start after some of its records. */
+  maySkip(topic: string): boolean {
+    return maySkip(this.strategyFor(topic))
+  }
+
   /** True if the topic's start offsets are committed, because the next reader would otherwise find later ones. */
   isStored(topic: string): boolean {
-    return this.isAutomatic && maySkip(this.strategyFor(topic))
+    return this.isAutomatic && this.maySkip(topic)
   }
 
   /** True if the partition was created after the reader first started. */
   hasAppeared({ topic, partition }: TopicPartition): boolean {
-    return partition >= (this.#firstCount(topic) ?? Infinity)
+    return partition >= (this.firstCount(topic) ?? Infinity)
+  }
+
+  /** The topic's partitions at the first start, if that is known. All partitions of a recreated topic are new. */
+  firstCount(topic: string): number | undefined {
+    const first = this.#find(topic)
+    const topicId = this.#options.cluster.topicId(topic)
+    const isRecreated = first?.topicId !== undefined && topicId !== undefined && topicId !== first.topicId
+    return isRecreated ? 0 : first?.partitionCount
+  }
+
+  /** Undefined if no start of the topic depends on its first count. */
+  countToStore(topic: string): number | undefined {
+    return this.maySkip(topic) ? this.firstCount(topic) : undefined
   }
 
   /** Begins a subscription. The topics that the consumer `held` until now keep their first start. */
@@ -122,36 +157,37 @@ export class StartOffsets {
     }
   }
 
-  /** The further partitions whose committed offsets to pass to `readNote`. Every topic has had partition 0. */
-  listNoted(partitions: readonly TopicPartition[]): TopicPartition[] {
-    return [...Map.groupBy(partitions, ({ topic }) => topic)]
-      .filter(([topic, own]) => this.isStored(topic) && own.every(({ partition }) => partition !== 0))
-      .map(([topic]) => ({ topic, partition: 0 }))
+  /**
+   * Reads the notes of all the group's offsets, before these partitions without an offset skip their records. It does
+   * not wait for open transactions, of which a busy group always has some.
+   */
+  async fetchNotes(partitions: readonly TopicPartition[], options: ClusterCallOptions = {}): Promise<void> {
+    const { cluster, settings } = this.#options
+    const groupId = settings['group.id']
+    const topics = new Set(partitions.filter((each) => !this.hasAppeared(each)).map(({ topic }) => topic))
+    if (!groupId || topics.size === 0) return
+
+    const groups = await listConsumerGroupOffsets(cluster, [groupId], options)
+    for (const each of groups.get(groupId)?.offsets.values() ?? []) {
+      if (each !== null && topics.has(each.topic)) this.readNote(each.topic, each.metadata)
+    }
   }
 
   /** Learns from the metadata of a committed offset that the group started before this consumer. */
-  readNote(topic: string, metadata: string | undefined): void {
-    const partitionCount = parseStartNote(metadata)
-    if (partitionCount !== undefined && partitionCount < (this.#firstCount(topic) ?? Infinity))
+  readNote(topic: string, metadata = ''): void {
+    const partitionCount = parseStartNote(metadata) ?? this.framework.parseCount?.(metadata)
+    if (partitionCount !== undefined && partitionCount < (this.firstCount(topic) ?? Infinity))
       this.#firstSeen.set(topic, { topicId: this.#options.cluster.topicId(topic), partitionCount })
   }
 
   /** The metadata of a committed offset for which the application gives none. */
   writeNote(topic: string): string {
-    const count = this.isStored(topic) ? this.#firstCount(topic) : undefined
-    return count === undefined ? '' : `${NOTE_PREFIX}${count}`
+    const count = this.countToStore(topic)
+    return this.framework.formatMetadata?.(count) ?? (count === undefined ? '' : `${NOTE_PREFIX}${count}`)
   }
 
   #find(topic: string): FirstSeen | undefined {
     return this.#firstSeen.get(topic) ?? (this.#hasAllTopics ? MISSING : undefined)
-  }
-
-  /** All partitions of a recreated topic are new. */
-  #firstCount(topic: string): number | undefined {
-    const first = this.#find(topic)
-    const topicId = this.#options.cluster.topicId(topic)
-    const isRecreated = first?.topicId !== undefined && topicId !== undefined && topicId !== first.topicId
-    return isRecreated ? 0 : first?.partitionCount
   }
 
   #onMetadata({ topics, allTopicsFetchedAtMs }: ClusterMetadata): void {

@@ -22,7 +22,8 @@ async function asking(t: TestContext, api: string, options: ConsumerOptions = {}
       'OffsetFetch',
       committed({ committedOffset: api === EPOCHS ? 9 : -1, committedLeaderEpoch: 0 })
     )
-  // A reset to the end asks whether the group has read the topic.
+  // A reset to the end first looks for the group's start notes, and then asks whether the group has read the topic.
+  if (api === 'ListOffsets' && brokers.waiting === 'OffsetFetch') await brokers.respond('OffsetFetch', committed())
   if (brokers.waiting.includes('ListOffsets') && brokers.waiting.includes('OffsetFetch'))
     await brokers.respond('OffsetFetch', committed())
   await brokers.advance(0)

@@ -48,7 +48,10 @@ scenario('a consumer that may not commit still reads', async (app) => {
   assert.deepEqual(await read(app, consumer), ['v0'])
 })
 
-for (const options of [{ enableAutoCommit: false }, { autoOffsetReset: 'earliest' }] as const)
+for (const [options, metadata] of [
+  [{ enableAutoCommit: false }, 'odradek.first.partitions=2'],
+  [{ autoOffsetReset: 'earliest' }, '']
+] as const)
   scenario(`no start offset is stored with ${JSON.stringify(options)}`, async (app) => {
     const consumer = create(app, options)
     consumer.subscribe('a')
@@ -57,9 +60,54 @@ for (const options of [{ enableAutoCommit: false }, { autoOffsetReset: 'earliest
     const commits = app.wire.sent(OffsetCommitRequest).flatMap(({ topics }) => topics[0].partitions)
     assert.deepEqual(
       commits.map((each) => [each.partitionIndex, each.committedMetadata]),
-      [[0, '']]
+      [[0, metadata]]
     )
   })
+
+scenario('committed() returns only the metadata of the application', async (app) => {
+  const consumer = create(app)
+  consumer.subscribe('a')
+  await consumer.ready()
+  await consumer.commitSync([{ ...at(1), offset: 0, metadata: '{"own":1}' }])
+  const committed = await consumer.committed([at(0), at(1)])
+  assert.deepEqual(
+    Array.from(committed.values(), (each) => each?.metadata),
+    ['', '{"own":1}']
+  )
+})
+
+/** Without auto-commit, partition 0 stays without an offset. */
+async function commitOnlySecond(app: Application): Promise<void> {
+  const consumer = create(app, { enableAutoCommit: false })
+  consumer.subscribe('a')
+  await consumer.ready()
+  await consumer.commitSync([{ ...at(1), offset: 0 }])
+  await consumer.close()
+}
+
+scenario('a group without auto-commit still warns of a partition that it may skip', async (app) => {
+  await commitOnlySecond(app)
+  await app.fill(at(0), 1)
+  const consumer = create(app, { enableAutoCommit: false })
+  consumer.subscribe('a')
+  assert.deepEqual(await read(app, consumer), [])
+  assert.match(app.machine.warnings.join(), /may skip records of a-0/)
+})
+
+scenario('the owner of an added partition finds the count in any other, even during a transaction', async (app) => {
+  await commitOnlySecond(app)
+  await app.cluster.admin.createPartitions({ a: 3 })
+  await app.fill(at(2), 1)
+  const producer = app.kafka.producer({ transactionalId: 'other-member' })
+  await producer.initTransactions()
+  producer.beginTransaction()
+  await producer.sendOffsetsToTransaction([{ ...at(1), offset: 0 }], 'g')
+
+  const consumer = create(app, { enableAutoCommit: false })
+  consumer.assign([at(2)])
+  assert.deepEqual(await read(app, consumer), ['v0'])
+  await producer.abortTransaction()
+})
 
 for (const groupProtocol of ['consumer', 'classic'] as const) {
   scenario(`the members of a new ${groupProtocol} group skip history, and do not warn`, async (app) => {
