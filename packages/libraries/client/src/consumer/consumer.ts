@@ -44,7 +44,7 @@ import { PollTimer } from './group/poll-timer.ts'
 import { createRenewal } from './group/renewal.ts'
 import { Subscriber, type SubscribeTo } from './group/subscriber.ts'
 import { ConsumerInterceptors } from './interceptors.ts'
-import { type ConsumerInit, withSafeDefaults } from './options.ts'
+import { type ConsumerInit, readGroupId, withSafeDefaults } from './options.ts'
 import { PollWait } from './poll-wait.ts'
 import { PollWork } from './poll-work.ts'
 import { busyError, ReaderSlot } from './reader-slot.ts'
@@ -133,10 +133,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#interceptors = new ConsumerInterceptors(settings['interceptor.classes'], cluster.world.logger)
     this.#assignors = resolveAssignors(settings['partition.assignment.strategy'])
 
-    const groupId = settings['group.id'] || undefined
-    if (groupId === undefined && init.given.has('enable.auto.commit') && settings['enable.auto.commit'])
-      throw invalidConfig('enable.auto.commit needs a group.id')
-
+    const groupId = readGroupId(init)
     const isReadCommitted = this.#isolation === 'read_committed'
     const onError: PollWait['fail'] = (error, current) => this.#wait.fail(nameReadPermission(error, groupId), current)
     const refresh = (topic: string): void => this.#subscriber.refresh(topic)

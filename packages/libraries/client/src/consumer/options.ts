@@ -4,7 +4,7 @@
 import type { ConsumerSettings } from '@odradek/config'
 import type { DeadLetterSender } from '../failures/copies.ts'
 import type { Cluster } from '../network/cluster.ts'
-import type { ClientOptions } from '../options.ts'
+import { type ClientOptions, invalidConfig } from '../options.ts'
 import type { Deserializer } from '../serdes/serde.ts'
 import type { ConsumerAssignor } from './group/assignors/types.ts'
 import type { StreamsApplication } from './group/streams-group.ts'
@@ -86,4 +86,12 @@ export function withSafeDefaults({ settings, given }: Pick<ConsumerInit, 'settin
   // Without a group, every start would read the whole history.
   const defaults = settings['group.id'] ? SAFE_DEFAULTS : { ...SAFE_DEFAULTS, 'auto.offset.reset': 'latest' }
   return { ...settings, ...Object.fromEntries(Object.entries(defaults).filter(([name]) => !given.has(name))) }
+}
+
+/** Undefined without a group, which an explicit auto-commit needs. */
+export function readGroupId({ settings, given }: Pick<ConsumerInit, 'settings' | 'given'>): string | undefined {
+  const groupId = settings['group.id'] || undefined
+  if (groupId === undefined && given.has('enable.auto.commit') && settings['enable.auto.commit'])
+    throw invalidConfig('enable.auto.commit needs a group.id')
+  return groupId
 }
