@@ -6,7 +6,7 @@ import './style.css'
 
 /** Keeps the diagrams short, and readable at a phone's width. */
 const LAYOUT = {
-  flowchart: { wrappingWidth: 280, rankSpacing: 30, nodeSpacing: 30 },
+  flowchart: { wrappingWidth: 280, nodeSpacing: 30 },
   sequence: { width: 90, actorMargin: 12, diagramMarginX: 0, mirrorActors: false }
 }
 
