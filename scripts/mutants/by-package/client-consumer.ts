@@ -101,6 +101,16 @@ export const clientConsumerMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'start offsets: a member reads only the notes of its own partitions',
+    breaks: 'a reader gets every record that is sent after it first started',
+    file: 'packages/libraries/client/src/consumer/fetch/positions.ts',
+    edits: [['await starts.fetchNotes(skipping, this.#callOptions)', 'void skipping']],
+    killedBy: {
+      file: 'packages/libraries/client/test/consumer/fetch/start-offsets.sim.ts',
+      title: 'the owner of an added partition finds the count'
+    }
+  },
+  {
     name: 'start offsets: a run skips the records of a topic that was empty',
     breaks: 'a reader gets every record that is sent after it first started',
     file: 'packages/libraries/client/src/consumer/run/retry-topics.ts',

@@ -510,3 +510,14 @@ table('a transaction that has taken all its records commits', TAKING_ALL, async 
   await shop.sleep(500)
   assert.equal(await shop.committed(), count)
 })
+
+table('a transaction that lacks only its last record aborts', { 'of two': 2, 'of three': 3 }, async (shop, count) => {
+  await using consumer = shop.consumer({ enableAutoCommit: false, maxPollRecords: count })
+  consumer.assign([ORDERS])
+  const take = (records: Iterable<{ offset: number }>) =>
+    Iterator.from(records).find(({ offset }) => offset === count - 2)
+  const transaction = shop.kafka.transaction(consumer, async ({ records }) => take(records), { timeoutMs: 10_000 })
+  await assert.rejects(transaction, { code: 'ILLEGAL_STATE' })
+  await shop.sleep(500)
+  assert.ok(!(await shop.committed()))
+})

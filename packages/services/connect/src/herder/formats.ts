@@ -80,9 +80,7 @@ export class ConnectorFormats {
       const problem = `Cannot tell whether ${name} has run before, because its committed offsets cannot be read`
       throw new RestError(500, `${problem}: ${errorText(error)}`)
     })
-    const found = commits.flatMap(({ metadata }) => parseCommittedFormats(metadata) ?? [])
-    // A start offset may have been committed before the sink had its notes.
-    const committed = found.find(({ notes }) => notes !== undefined) ?? found.at(0)
+    const [committed] = commits.flatMap(({ metadata }) => parseCommittedFormats(metadata) ?? [])
     return committed ?? (hasNotes || commits.length > 0 ? EARLIER : NEW)
   }
 }

@@ -134,7 +134,7 @@ for (const hasRecord of [false, true])
       name: 'noting-sink',
       async open({ settings, notes }) {
         starts.push([isNewConnector(settings), await notes?.get('folder')])
-        // The start offsets are committed meanwhile.
+        // A start offset that was committed meanwhile would lack the notes.
         await cluster.sleep(8000)
         return { write() {}, formatNotes: NOTES }
       }

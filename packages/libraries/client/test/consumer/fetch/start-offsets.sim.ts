@@ -1,6 +1,6 @@
 // What a group stores about its start, and when. test/client/start-offsets has the rule itself for every reader.
 import assert from 'node:assert/strict'
-import { OffsetCommitRequest } from '@odradek/protocol'
+import { ErrorCode, MetadataResponse, OffsetCommitRequest } from '@odradek/protocol'
 import type { Consumer, ConsumerOptions } from '../../../src/index.ts'
 import { type Application, scenariosOn } from '../../support/application.ts'
 
@@ -156,6 +156,42 @@ for (const to of ['b', /^b/, { regex: 'b' }])
     await app.fill(at(0, 'b'), 1, 'new')
     assert.deepEqual(await read(app, consumer), ['new0'])
   })
+
+scenario('a topic that the user may not describe at first does not count as missing', async (app) => {
+  await app.fill(at(0), 3, 'history')
+  const denial = app.wire.rewrite(MetadataResponse, (response) => ({
+    ...response,
+    topics: response.topics.map((each) => ({
+      ...each,
+      errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+      partitions: []
+    }))
+  }))
+  const consumer = create(app)
+  consumer.assign([at(0)])
+  await assert.rejects(read(app, consumer), { code: 'TOPIC_AUTHORIZATION_FAILED' })
+
+  denial.remove()
+  await app.cluster.sleep(3000)
+  assert.deepEqual(await read(app, consumer).catch(() => read(app, consumer)), [])
+  await app.fill(at(0), 1, 'new')
+  assert.deepEqual(await read(app, consumer), ['new0'])
+})
+
+scenario('metadata from before the subscription does not make a partition count as added', async (app) => {
+  await app.cluster.createTopics({ b: 1 })
+  const consumer = create(app)
+  await consumer.partitionsFor('a')
+  await app.cluster.admin.createPartitions({ a: 3 })
+  await app.fill(at(2), 3, 'history')
+
+  // This response arrives first, while the cache still has two partitions.
+  const other = consumer.partitionsFor('b')
+  consumer.subscribe('a')
+  await other
+  assert.deepEqual(await read(app, consumer), [])
+  assert.equal(consumer.assignment().length, 3)
+})
 
 scenario('a topic keeps its first start when the subscription gains another', async (app) => {
   const consumer = create(app, { enableAutoCommit: false })
