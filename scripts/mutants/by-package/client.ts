@@ -81,6 +81,13 @@ export const clientMutants: readonly Mutant[] = [
     simulation: 'test/client/declarations/model.sim.ts'
   },
   {
+    name: 'declarations: a production cluster caps the replicas',
+    breaks: 'only a development cluster gives a topic fewer replicas than declared',
+    file: 'packages/node/metadata/src/controller/topics.ts',
+    edits: [['if (!allowsFewer || ', 'if (']],
+    killedBy: { file: 'test/client/declarations/scenarios.sim.ts', title: 'a production cluster does not give' }
+  },
+  {
     name: 'declarations: a writer changes a setting',
     breaks: 'only a user with AlterConfigs changes a setting',
     file: 'packages/node/broker/src/handlers/44-incremental-alter-configs.ts',

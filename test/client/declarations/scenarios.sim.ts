@@ -3,6 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Cluster, TRAITS } from '@odradek/client/internal'
 import {
+  AlterConfigsRequest,
+  AlterConfigsResponse,
   ConfigResourceType,
   declarationField,
   ErrorCode,
@@ -142,6 +144,32 @@ scenario('a writer can neither change a setting nor see the records through a de
   assert.equal(await read(cluster, 'events', SIZE), '1000')
 })
 
+scenario("a writer without AlterConfigs cannot make an operator's value a program's", async (cluster) => {
+  await cluster.admin.createTopics([{ name: 'events', configs: { [SIZE]: '1000' } }])
+  await allowOnlyWriting(cluster, 'events')
+  await start(cluster, 'writer').producer().send(sized(1000), RECORD)
+
+  await cluster.admin.deleteAcls([{ resourceType: 'TOPIC' }])
+  await start(cluster, 'service').producer().send(sized(2000), RECORD)
+  assert.equal(await read(cluster, 'events', SIZE), '1000')
+})
+
+scenario('a setting that an operator removes with the old AlterConfigs stays removed', async (cluster) => {
+  await cluster.admin.createTopics([sized(1000)])
+  const client = new Cluster({ world: cluster.machine('operator').world, brokers: cluster.brokers })
+  const resources = [{ resourceType: ConfigResourceType.TOPIC, resourceName: 'events', configs: [] }]
+  await client.call({ anyNode: true }, AlterConfigsRequest, AlterConfigsResponse, { resources })
+
+  await start(cluster, 'service').producer().send(sized(1000), RECORD)
+  assert.equal(await read(cluster, 'events', SIZE), '1048588')
+})
+
+scenario('a production cluster does not give a topic fewer replicas than declared', async (cluster) => {
+  const events = declared('events', { replicationFactor: 3 })
+  const sending = start(cluster, 'service').producer().send(events, RECORD)
+  await assert.rejects(sending, { code: 'INVALID_REPLICATION_FACTOR' })
+})
+
 test('the audit log has the changes of a declaration, and not its repetitions', () =>
   withCluster({ settings: { ...settings, 'odradek.audit.log': '/data/audit.log' } }, async (cluster) => {
     await start(cluster, 'old').producer().send(sized(1000), RECORD)
@@ -154,6 +182,18 @@ test('the audit log has the changes of a declaration, and not its repetitions', 
       .map((line) => JSON.parse(line).detail)
     assert.deepEqual(altered, [SIZE])
   }))
+
+scenario('a writer learns that a setting is misspelled, and not that it lacks a permission', async (cluster) => {
+  await cluster.createTopics({ events: 1 })
+  await allowOnlyWriting(cluster, 'events')
+  const kafka = start(cluster, 'service')
+  const configs: Record<string, number> = { 'retention.mss': -1, [SIZE]: 2000 }
+  await kafka.producer().send(declared('events', { configs }), RECORD)
+
+  assert.equal(kafka.warnings.length, 1)
+  assert.match(kafka.warnings[0], /retention.mss=-1: the brokers refuse it/)
+  assert.match(kafka.warnings[0], /lacks the permission AlterConfigs.* set topic events max.message.bytes=2000"/)
+})
 
 scenario('a refused setting does not keep the others from applying', async (cluster) => {
   await cluster.createTopics({ events: 1 })

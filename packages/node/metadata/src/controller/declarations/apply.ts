@@ -54,14 +54,17 @@ export function applyDeclaration(
   for (const step of due) {
     const { name, value } = step
     if (step.kind === 'blocked') obstacles.push({ name, reason: step.reason })
-    else if (step.kind === 'change' && request.isReadOnly) obstacles.push({ name, reason: 'denied' })
-    if (!('entry' in step) || request.isReadOnly) continue
+    if (!('entry' in step)) continue
 
     const outcome = areAllValid ? [] : alter(new Map([...changes, [name, value]]))
     if ('errorCode' in outcome) {
       obstacles.push({ name, reason: 'refused', message: outcome.errorMessage })
       continue
     }
+    // A refusal comes first, because neither the permission nor an operator could apply such a setting.
+    if (step.kind === 'change' && request.isReadOnly) obstacles.push({ name, reason: 'denied' })
+    if (request.isReadOnly) continue
+
     if (step.kind === 'change') changes.set(name, value)
     settings.set(name, step.entry)
     if (step.entry.former.length > 0) isContested = deployments.begin(`${topic.id} ${name}`, now).hold(holder, now)
