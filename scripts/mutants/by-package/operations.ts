@@ -78,7 +78,7 @@ export const operationsMutants: readonly Mutant[] = [
     name: 'apply: a retention is judged without its policy',
     breaks: 'AP2',
     file: 'packages/services/operations/src/apply/plan/topic-losses.ts',
-    edits: [["retention['cleanup.policy'].includes('delete') &&", "before['cleanup.policy'].includes('delete') &&"]],
+    edits: [["retention['cleanup.policy'].includes('delete') ?", "before['cleanup.policy'].includes('delete') ?"]],
     killedBy: { file: 'test/apply/rules.sim.ts', title: 'a loss is counted, and needs consent' },
     simulation: 'test/apply/model/model.sim.ts'
   },

@@ -3,6 +3,7 @@
 //
 // Invariant: a setting changes only if it has no override and no recorded declaration, or if its override equals the
 // recorded declaration. No change makes the topic keep fewer records.
+import { readTopicDurationMs } from '@odradek/base'
 import { QUEUE_SETTINGS, REMOVED_LIMIT } from '../queues/queue-limits.ts'
 
 /** Null declares that the topic has no override. */
@@ -91,8 +92,9 @@ function keepsFewer(name: string, value: string | null, other: string | null): b
   return RETENTIONS.includes(name) && (value === null || toLimit(value) < toLimit(other))
 }
 
+/** A size has the same forms of "no limit" as a duration. A malformed value is left for the brokers to refuse. */
 function toLimit(value: string | null): number {
-  return Number(value ?? -1) < 0 ? Infinity : Number(value)
+  return readTopicDurationMs(value, Infinity)
 }
 
 export function isSameSetting(a: string | null, b: string | null): boolean {

@@ -24,6 +24,8 @@ const ROWS: [name: string, declared: string | null, state: State, step: string |
   [RETENTION, '5000', { override: '-1', recorded: '-1' }, 'keepsFewer'],
   [RETENTION, null, { override: '-1', recorded: '-1' }, 'keepsFewer'],
   [RETENTION, '9223372036854775807', { override: '1000', recorded: '1000' }, 'change'],
+  [RETENTION, '9223372036854775807', { inherited: '-1' }, 'change'],
+  [RETENTION, '-1', { override: '9223372036854775807' }, undefined],
   [RETENTION, '2000', { override: '5', recorded: '1000' }, 'operator'],
   [RETENTION, '2000', { inherited: '5', recorded: '1000' }, 'operator'],
   [RETENTION, '1000', { override: '5', recorded: '1000' }, 'recorded'],

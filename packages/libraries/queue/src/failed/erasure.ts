@@ -1,6 +1,7 @@
 // Erases removed jobs. Only the start of a log can be deleted, so the dead letters of older jobs that stay failed are
 // first copied to its end. A copy has the job's id, time and position in the list, so an interrupted call changes nothing.
 
+import { readTopicDurationMs } from '@odradek/base'
 import type { ConsumerRecord, Producer } from '@odradek/client'
 import { describeConfigs, unlessAborted } from '@odradek/client/internal'
 import { ErrorCode, type FailedJobIndex, toMovedHeaders } from '@odradek/protocol'
@@ -53,7 +54,7 @@ async function hasRetention({ cluster, layout }: QueueContext, signal: AbortSign
   try {
     const resource = { type: 'TOPIC', name: layout.failedTopic } as const
     const [{ entries }] = (await describeConfigs(cluster, [resource], { names: ['retention.ms'], signal })).values()
-    return Number(entries.get('retention.ms')?.value) >= 0
+    return readTopicDurationMs(entries.get('retention.ms')?.value, Infinity) < Infinity
   } catch (error) {
     if (hasErrorCode(error, ErrorCode.TOPIC_AUTHORIZATION_FAILED)) return false
     throw error

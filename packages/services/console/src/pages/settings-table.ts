@@ -1,5 +1,6 @@
 // The settings of a topic or a broker with their value, source and meaning.
 
+import { readTopicDurationMs } from '@odradek/base'
 import type { ConfigEntry } from '@odradek/client'
 import type { Setting } from '@odradek/operations'
 import { type Html, html, type Part } from './html.ts'
@@ -54,7 +55,8 @@ export function retentionText(settings: readonly Setting[] = []): string {
     (name) => settings.find((one) => one.name === name)?.value
   )
   if (policy === undefined) return '?'
-  const time = Number(ms) >= 0 && Number(ms) < 2 ** 62 && (Number(ms) < 1000 ? `${ms} ms` : duration(Number(ms)))
+  const keptMs = readTopicDurationMs(ms, Infinity)
+  const time = keptMs < Infinity && (keptMs < 1000 ? `${keptMs} ms` : duration(keptMs))
   const limits = policy?.includes('delete') ? [time, Number(bytes) >= 0 && byteSize(Number(bytes))] : []
   return [policy?.includes('compact') && 'compacted', ...limits].filter(Boolean).join(', ') || 'forever'
 }

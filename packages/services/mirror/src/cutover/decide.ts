@@ -1,6 +1,7 @@
 // The pure decision of the cut-over check. A flow is ready if no finding is a blocker. A blocker means that moving now
 // could lose records, skip them, or corrupt state. Repeated delivery to a stateless group is only a warning.
 
+import { readTopicDurationMs } from '@odradek/base'
 import { list } from '@odradek/connect'
 import { findRequiredSettings, isLeftToTarget } from '../copy-safety.ts'
 import { isScheduled } from '../schedule.ts'
@@ -140,7 +141,9 @@ function wasPurged(
   last: { partition: number; offset: number },
   groups: readonly GroupEvidence[]
 ): boolean {
-  const isUnlimited = ['retention.ms', 'retention.bytes'].every((name) => Number(source.configs[name]) < 0)
+  const isUnlimited = ['retention.ms', 'retention.bytes'].every(
+    (name) => readTopicDurationMs(source.configs[name], 0) === Infinity
+  )
   const readers = groups
     .flatMap(({ offsets }) => offsets)
     .filter((at) => at.topic === topic && at.partition === last.partition)

@@ -1,6 +1,6 @@
 // Topic changes that can lose records. Each can report in advance how many records it would lose, and none is allowed
 // on the topics that hold the cluster's state.
-import { isInternalTopic, REMOTE_LOG_METADATA_TOPIC, topicPartitionKey } from '@odradek/base'
+import { isInternalTopic, REMOTE_LOG_METADATA_TOPIC, readTopicDurationMs, topicPartitionKey } from '@odradek/base'
 import type { ConfigEntry } from '@odradek/client'
 import { findDifferences, ownSettings } from '@odradek/client/internal'
 import { topicConfigDefinitions } from '@odradek/config'
@@ -264,11 +264,10 @@ async function expired(
   { topic, partitions, retention }: { topic: string; partitions: readonly Extent[]; retention: Retention }
 ): Promise<number> {
   if (!retention['cleanup.policy'].includes('delete')) return 0
-  const ms = Number(retention['retention.ms'])
+  const ms = readTopicDurationMs(retention['retention.ms'], Infinity)
   const bytesMax = Number(retention['retention.bytes'])
   const timestamp = world.clock.now() - ms
-  const wanted =
-    ms >= 0 && timestamp > 0 ? partitions.map(({ partition }) => ({ topic, partition, spec: { timestamp } })) : []
+  const wanted = timestamp > 0 ? partitions.map(({ partition }) => ({ topic, partition, spec: { timestamp } })) : []
   const { values } = await admin.listOffsets(wanted, { includeUnreplicated: true }).outcomes()
   return partitions.reduce((sum, { partition, start = Number.NaN, end = Number.NaN, bytes }) => {
     const young =

@@ -3,7 +3,7 @@
 // The earlier copy has everything that existed at its own time. The later copy adds what was appended since, except for
 // records that retention or compaction removed first. After an unclean election or a rollback of the data directory,
 // it may also hold a different history.
-import { assert } from '@odradek/base'
+import { assert, readTopicDurationMs } from '@odradek/base'
 import { COORDINATOR_TOPICS, type Configs, type SavedLog } from '../../archive/manifest.ts'
 import type { Finding } from '../../findings/findings.ts'
 
@@ -66,7 +66,7 @@ export interface Evidence {
 
 /** Infinity if the topic does not delete records by this setting. */
 export function retentionLimit(configs: Configs, name: 'retention.ms' | 'retention.bytes'): number {
-  return configs['cleanup.policy'].includes('delete') && Number(configs[name]) >= 0 ? Number(configs[name]) : Infinity
+  return configs['cleanup.policy'].includes('delete') ? readTopicDurationMs(configs[name], Infinity) : Infinity
 }
 
 /** Everything that one backup has of a partition. */

@@ -1,7 +1,7 @@
 // A Streams application turns off the retention of its windowed changelogs with a sentinel, so that the brokers delete
 // no open windows. A file that was exported earlier still has the previous retention, and restores it only with
 // --allow-loss.
-import { hasChangelogSentinel } from '@odradek/base'
+import { hasChangelogSentinel, readTopicDurationMs } from '@odradek/base'
 import type { DeclaredTopic } from '../declarations.ts'
 import type { TopicState } from './topic-state.ts'
 
@@ -20,7 +20,8 @@ export function keepSentinel(
 
   const after = { ...current, ...topic.configs }
   // The policy must be declared, because `compact` may be part of the sentinel.
-  const keepsEveryWindow = topic.configs['cleanup.policy'] === 'compact' || Number(after['retention.ms']) < 0
+  const keepsEveryWindow =
+    topic.configs['cleanup.policy'] === 'compact' || readTopicDurationMs(after['retention.ms'], 0) === Infinity
   if (keepsEveryWindow && !hasChangelogSentinel(after)) return undefined
 
   // The brokers' default size limit could delete open windows too.

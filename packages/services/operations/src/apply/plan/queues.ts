@@ -1,7 +1,7 @@
 // Plans the queues. The queue client's setup makes the changes, so that a declared queue is identical to a queue that a
 // program creates.
 
-import { setAsideTopic } from '@odradek/base'
+import { readTopicDurationMs, setAsideTopic } from '@odradek/base'
 import { findDifferences, ownSettings } from '@odradek/client/internal'
 import { QUEUE_SETTINGS, resultsTopic } from '@odradek/protocol'
 import {
@@ -63,7 +63,7 @@ export async function planQueues(
 function withDefaultRetention(queue: DeclaredQueue, states: States, topics: readonly DeclaredTopic[]): DeclaredQueue {
   const { failedTopic } = queueLayout(queue.name)
   const state = states.get(failedTopic)
-  const expires = state !== MISSING && Number(state?.own.get('retention.ms')?.value) >= 0
+  const expires = state !== MISSING && readTopicDurationMs(state?.own.get('retention.ms')?.value, Infinity) < Infinity
   const isDeclared = queue.failedRetentionMs !== undefined || topics.some(({ name }) => name === failedTopic)
   return expires && !isDeclared ? { ...queue, failedRetentionMs: Infinity } : queue
 }
@@ -127,7 +127,7 @@ async function planQueue(draft: Draft, queue: DeclaredQueue, states: States): Pr
     ),
     ...(isAllMissing ? [] : groupSettings).map(([name, value]) => `${name} of the group: ${value}`)
   ]
-  const expiring = wrong.filter(({ settings }) => Number(settings['retention.ms']) > 0)
+  const expiring = wrong.filter(({ settings }) => readTopicDurationMs(settings['retention.ms'], Infinity) < Infinity)
   const finding = expiring.map((each) =>
     findLosses(draft.clients, { ...each, movesKeys: false, removesReplicas: false })
   )

@@ -77,7 +77,7 @@ export async function describeDeletion(clients: TaskClients, state: TopicState):
 
 function removesSooner(before: Retention, after: Retention): boolean {
   const limit = (retention: Retention, name: keyof Retention): number =>
-    retention['cleanup.policy'].includes('delete') && Number(retention[name]) >= 0 ? Number(retention[name]) : Infinity
+    retention['cleanup.policy'].includes('delete') ? readTopicDurationMs(retention[name], Infinity) : Infinity
   return (['retention.ms', 'retention.bytes'] as const).some((name) => limit(after, name) < limit(before, name))
 }
 
