@@ -185,7 +185,9 @@ function advanceGroup(
   const members = [...group.members.values()].filter((other) => other.memberId !== memberId)
   members.push(subscribed)
   const hasNewTopics = !isSameList(subscribed.topics, before.topics)
-  if (hasNewTopics || !state.shareFirstTopics.has(group.groupId)) noteSubscribedTopics(state, group.groupId, members)
+  const noted = state.shareFirstTopics.get(group.groupId)
+  if (noted === undefined || (hasNewTopics && subscribed.topics.some((name) => !noted.has(name))))
+    noteSubscribedTopics(state, group.groupId, members)
   const epoch = beginEpoch(state, group, topics, { members, hasNewTopics, records })
   const { targetEpoch, target } = assign(state, group, topics, { members, member: subscribed, epoch, records })
   // Only one initialization runs at a time, so a later heartbeat finds the partitions that are still missing.
@@ -298,7 +300,6 @@ function removeMember(state: GroupState, group: ShareGroup, memberId: string): G
   const metadataHash = new SubscribedTopics(state, group).hash(others)
   const records = [...memberTombstones(groupId, memberId), groupRecord(groupId, group.epoch + 1, metadataHash)]
   if (others.length === 0) state.shareFirstTopics.delete(groupId)
-  else noteSubscribedTopics(state, groupId, others)
   // An empty group has nothing to assign, and its next member does not wait for the assignment interval.
   if (others.length === 0 && state.image().hasKafka44Rules) {
     const assigned = ShareGroupTargetAssignmentMetadataValue.create({ assignmentEpoch: group.epoch + 1 })
