@@ -1,7 +1,7 @@
 // The package.json of the repository is that of the package `odradek`: it names what the packages of the sources offer.
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -53,9 +53,9 @@ test('npm creates Windows commands that run Node', async () => {
       await cmdShim(join(root, packageFolders[room], file), shim)
       assert.match(readFileSync(`${shim}.cmd`, 'utf8'), /SET "_prog=node"\r\n/, file)
     }
-  // The shell script for Git Bash and Cygwin runs everywhere.
-  const env = { ...process.env, PATH: `${join(process.execPath, '..')}:${process.env.PATH}` }
-  const printed = execFileSync('sh', [join(folder, 'odradek'), '--version'], { encoding: 'utf8', env })
+  // The shell script for Git Bash and Cygwin runs everywhere. Without a Node in its own folder, it needs node.exe.
+  writeFileSync(join(folder, 'node'), `#!/bin/sh\nexec "${process.execPath}" "$@"\n`, { mode: 0o755 })
+  const printed = execFileSync('sh', [join(folder, 'odradek'), '--version'], { encoding: 'utf8' })
   assert.equal(printed, `odradek ${readManifest('.').version} (Kafka 4.3)\n`)
 })
 

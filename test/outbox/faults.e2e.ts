@@ -170,7 +170,10 @@ function listFaults(service: Service, cluster: ProcessCluster, { server }: TestD
 }
 
 async function setUp(kafka: Kafka, brokers: string): Promise<void> {
-  await kafka.admin().createTopics(['changes', 'changes.failed'].map((name) => ({ name, numPartitions: 3 })))
+  await kafka.admin().createTopics([
+    { name: 'changes', numPartitions: 3 },
+    { name: 'changes.failed', numPartitions: 3, configs: { 'retention.ms': '-1' } }
+  ])
   await kafka.queue('mail', { partitions: 2 }).setUp()
   using folder = createScratchFolder()
   const file = join(folder.path, 'user.yaml')
