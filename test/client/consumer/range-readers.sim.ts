@@ -1,9 +1,9 @@
 // The parts that read a partition up to an offset follow one rule: a slow read finishes, and a stalled one fails.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Kafka } from '@odradek/client'
 import { INSPECT, ParkingLog } from '@odradek/client/internal'
 import { surveyTopic } from '@odradek/connect'
+import type { Kafka } from '@odradek/queue'
 import { clientsOf } from '@odradek/server/console'
 import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import { partial } from '@odradek/testkit/partial'
