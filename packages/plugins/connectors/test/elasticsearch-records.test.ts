@@ -116,3 +116,15 @@ test('a tombstone also reaches the older indices of an alias', async () => {
     })
   }
 })
+
+test('records that a transform routes from two topics to one index get different ids', async () => {
+  const run = await open(replyToEach, { 'key.ignore': 'true' })
+  await run.write(['east', 'west'].map((originalTopic) => ({ topic: 'all', originalTopic, offset: 0, value: {} })))
+  assert.deepEqual(
+    run
+      .bodies()
+      .join('')
+      .match(/"_index":"\w+","_id":"[^"]+"/g),
+    ['"_index":"all","_id":"east+0+0"', '"_index":"all","_id":"west+0+0"']
+  )
+})
