@@ -185,9 +185,7 @@ function advanceGroup(
   const members = [...group.members.values()].filter((other) => other.memberId !== memberId)
   members.push(subscribed)
   const hasNewTopics = !isSameList(subscribed.topics, before.topics)
-  const noted = state.shareFirstTopics.get(group.groupId)
-  if (noted === undefined || (hasNewTopics && subscribed.topics.some((name) => !noted.has(name))))
-    noteSubscribedTopics(state, group.groupId, members)
+  if (hasNewTopics || !state.shareFirstTopics.has(group.groupId)) noteSubscribedTopics(state, group, topics, subscribed)
   const epoch = beginEpoch(state, group, topics, { members, hasNewTopics, records })
   const { targetEpoch, target } = assign(state, group, topics, { members, member: subscribed, epoch, records })
   // Only one initialization runs at a time, so a later heartbeat finds the partitions that are still missing.

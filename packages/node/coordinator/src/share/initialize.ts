@@ -17,12 +17,22 @@ export const UNSET_START_OFFSET = -1
 
 /**
  * Notes each subscribed topic's id when a member first subscribes to it, or undefined if it is missing then. After a
- * change of the coordinator, the next heartbeat notes the topics that are still missing.
+ * change of the coordinator, the next heartbeat notes the topics that are still missing. A note is valid only while
+ * its topic has a subscriber. The others are dropped here, so that a removal does not visit every member's topics.
  */
-export function noteSubscribedTopics(state: GroupState, groupId: string, members: readonly ShareMember[]): void {
+export function noteSubscribedTopics(
+  state: GroupState,
+  { groupId, members }: ShareGroup,
+  topics: SubscribedTopics,
+  subscriber: ShareMember
+): void {
   const before = state.shareFirstTopics.get(groupId)
-  const names = new Set(members.flatMap(({ topics }) => topics))
-  const findId = (name: string) => (before?.has(name) ? before.get(name) : state.image().topicIds.get(name))
+  const subscribed = topics.union(members.values())
+  const isNoted = (name: string) => before?.has(name) === true && subscribed.has(name)
+  if (before !== undefined && subscriber.topics.every(isNoted)) return
+
+  const names = new Set([...members.values(), subscriber].flatMap((member) => member.topics))
+  const findId = (name: string) => (isNoted(name) ? before?.get(name) : topics.image.topicIds.get(name))
   state.shareFirstTopics.set(groupId, new Map(Array.from(names, (name) => [name, findId(name)])))
 }
 
