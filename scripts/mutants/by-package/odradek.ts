@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.ts'
 
 export const odradekMutants: readonly Mutant[] = [
   {
+    name: 'consume commits the records that its closed output did not take',
+    breaks: 'a record is finished only when the program says so',
+    file: 'packages/programs/odradek/src/commands/consume.ts',
+    edits: [['rewindTo(consumer, await printAll(', 'void (await printAll(']],
+    killedBy: { file: 'test/client/consumer/finishing.sim.ts', title: 'gets the unfinished record' }
+  },
+  {
     name: 'routes: JSON passes control characters to a terminal',
     breaks: "users' text stays text",
     file: 'packages/programs/odradek/src/commands/consume.ts',

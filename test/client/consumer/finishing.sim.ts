@@ -6,8 +6,11 @@ import { pipeline } from 'node:stream/promises'
 import { ReadableStream, WritableStream } from 'node:stream/web'
 import { test } from 'node:test'
 import { setTimeout as sleepReally } from 'node:timers/promises'
+import { withCluster } from '@odradek/testkit/cluster'
+import { sleep } from '@odradek/world'
 import { backoff, type ConsumerOptions, type ConsumerRecord, Kafka, simulateKafka, startKafka } from 'odradek'
 import { Kafka as KafkaJS, logLevel } from 'odradek/kafkajs'
+import { PROGRAMS } from './finishing-programs.ts'
 
 type Source = AsyncIterable<ConsumerRecord>
 type Save = (record: { readonly value: Buffer | null }) => Promise<void>
@@ -521,3 +524,64 @@ table('a transaction that lacks only its last record aborts', { 'of two': 2, 'of
   await shop.sleep(500)
   assert.ok(!(await shop.committed()))
 })
+
+// ---- queue workers, Streams, sinks and commands
+
+/** How a program ends while its write of one record hangs. That write never succeeds. */
+const ENDINGS: Record<string, (program: { kill(): void; stop(): void; failWrite(): void }) => unknown> = {
+  crashes: ({ kill }) => kill(),
+  'fails to write': ({ failWrite }) => failWrite(),
+  'is stopped': ({ stop }) => stop()
+}
+
+const settings = {
+  'share.coordinator.state.topic.num.partitions': '1',
+  'share.coordinator.state.topic.replication.factor': '1',
+  'share.coordinator.state.topic.min.isr': '1'
+}
+
+for (const [name, program] of Object.entries(PROGRAMS)) {
+  for (const [ending, end] of Object.entries(ENDINGS)) {
+    test(`the successor of ${name} that ${ending} gets the unfinished record`, () =>
+      withCluster({ topics: { orders: 1 }, settings }, async (cluster) => {
+        const records = VALUES.map((value) => ({ value }))
+        await cluster.kafka.producer().sendBatch('orders', records)
+        await cluster.kafka.queue('jobs').addMany(records)
+        const saved = new Set<string>()
+        const write = Promise.withResolvers<void>()
+        let isStuck = false
+        const start = (machine: string, failing?: string) => {
+          const node = cluster.sim.node(machine)
+          const stop = new AbortController()
+          const save = async (value: string) => {
+            await sleep(node.world, 10)
+            isStuck ||= value === failing
+            if (isStuck && failing !== undefined) await write.promise
+            saved.add(value)
+          }
+          const ended = program({ world: node.world, brokers: cluster.brokers, signal: stop.signal, save })
+          return { ended, kill: () => node.kill(), stop: () => stop.abort() }
+        }
+
+        const first = start('first', String(FAILING))
+        const failWrite = () => write.reject(new Error('The database is down'))
+        first.ended.catch(() => {})
+        await cluster.until(() => isStuck)
+        // Longer than the interval of auto-commit.
+        await cluster.sleep(6000)
+        end({ ...first, failWrite })
+        await cluster.sleep(1000)
+        if (ending !== 'crashes') {
+          first.stop()
+          failWrite()
+          await first.ended.catch(() => {})
+        }
+
+        const second = start('second')
+        await cluster.until(() => saved.size === VALUES.length, 120_000).catch(() => {})
+        second.stop()
+        await second.ended
+        assert.deepEqual(saved, new Set(VALUES))
+      }))
+  }
+}

@@ -4,6 +4,7 @@
 import type { Consumer, ConsumerRecord } from '@odradek/client'
 import { Pattern } from '@odradek/java'
 import { isHopeless } from '../tool/clients.ts'
+import { rewindTo } from '../tool/rewind.ts'
 import { javaError, logError, ToolError, type ToolIo } from '../tool/tool.ts'
 import { OutputBuffer } from './output-buffer.ts'
 import type { Formatter } from './printable-record.ts'
@@ -24,8 +25,10 @@ export interface PrintTask {
   /** -1 means no limit. */
   readonly maxMessages: number
   readonly skipsErrors: boolean
-  /** For share groups: acknowledges the record. */
+  /** For share groups: acknowledges a record that was written to the output, or skipped. */
   readonly settle?: (record: ConsumerRecord, isPrinted: boolean) => void
+  /** Receives the records that could not be written to the output, before the consumer closes. */
+  readonly rewind?: (records: readonly ConsumerRecord[]) => void
   readonly logger: string
 }
 
@@ -42,7 +45,7 @@ export async function consumeAndPrint(consumer: Consumer, task: ConsumeTask, io:
     await consumer.close()
     throw error
   }
-  await printAndClose(consumer, task, io)
+  await printAndClose(consumer, { ...task, rewind: (records) => rewindTo(consumer, records) }, io)
 }
 
 /** Prints the records of a consumer that already has its partitions, and closes it. */
@@ -52,6 +55,7 @@ export async function printAndClose(consumer: Reader, task: PrintTask, io: ToolI
     await pollAndPrint(consumer, printer, task, io)
   } finally {
     await printer.flush()
+    task.rewind?.(printer.unwritten)
     await consumer.close()
     io.err(`Processed a total of ${printer.count} messages\n`)
   }
@@ -111,6 +115,8 @@ class Printer {
   readonly #output: OutputBuffer
   #isUnread = false
   count = 0
+  /** The formatted records that the output has not yet accepted. */
+  readonly unwritten: ConsumerRecord[] = []
 
   constructor(task: PrintTask, io: ToolIo) {
     this.#task = task
@@ -138,7 +144,7 @@ class Printer {
         this.#skip(record, error)
         continue
       }
-      this.#task.settle?.(record, true)
+      this.unwritten.push(record)
       if (this.#output.isFull && !(await this.flush())) return false
     }
     return await this.flush()
@@ -160,6 +166,9 @@ class Printer {
     const isRead = await this.#output.flush()
     if (!isRead && !this.#isUnread) this.#io.err('Unable to write to standard out, closing consumer.\n')
     this.#isUnread = !isRead
+    if (isRead) {
+      for (const record of this.unwritten.splice(0)) this.#task.settle?.(record, true)
+    }
     return isRead
   }
 }

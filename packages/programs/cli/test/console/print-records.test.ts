@@ -57,7 +57,7 @@ scenario('no further record is accepted after an interrupt or a closed output', 
 
   const fillOutput: ConsumeTask['formatter'] = (_, output) => output.text('x'.repeat(65_536))
   const closed = memoryIo({ drained: async () => false })
-  assert.deepEqual(await consume(cluster, { formatter: fillOutput }, closed), onlyFirst)
+  assert.deepEqual(await consume(cluster, { formatter: fillOutput }, closed), { ...onlyFirst, accepted: [] })
 })
 
 scenario('a partition is read from its end, or from a given offset', async (cluster) => {

@@ -1,5 +1,6 @@
 // odradek consume: prints records in a given format, as JSON, or as lines of values.
 import { topicPartitionKey } from '@odradek/base'
+import { rewindTo } from '@odradek/cli/rewind'
 import { escapeControls } from '@odradek/cli/tool'
 import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
 import { toJson } from '@odradek/operations/record-json'
@@ -81,7 +82,7 @@ export async function consume(argv: readonly string[], io: CommandIo): Promise<n
       await warnOfMissingTopics(args, io, consumer)
       consumer.subscribe(args.rest)
     }
-    await printAll(args, io, consumer, { format, decoder }, ends)
+    rewindTo(consumer, await printAll(args, io, consumer, { format, decoder }, ends))
     await consumer.close()
     return decoder?.hasFailed ? 1 : 0
   })
@@ -167,36 +168,41 @@ async function seek(
   }
 }
 
+/** Returns the records that could not be written, because the output was closed. */
 async function printAll(
   args: Arguments,
   io: CommandIo,
   consumer: Consumer,
   { format, decoder }: { readonly format: Format; readonly decoder: RecordDecoder | undefined },
   ends: Ends | undefined
-): Promise<void> {
+): Promise<ConsumerRecord[]> {
   const limit = args.number('num', 1) ?? Number.POSITIVE_INFINITY
   let count = 0
   while (count < limit && !io.signal.aborted && (ends === undefined || ends.size > 0)) {
     const pieces: Buffer[] = []
+    const unwritten: ConsumerRecord[] = []
     let bytes = 0
     for (const record of await consumer.poll({ timeoutMs: POLL_MS, signal: io.signal }).catch(whenInterrupted(io))) {
       if (count >= limit) break
       if (!isBeforeEnd(record, ends)) continue
       pieces.push(format(decoder === undefined ? record : await decoder.decode(record)))
+      unwritten.push(record)
       count++
       bytes += pieces[pieces.length - 1].length
       if (bytes < CHUNK_BYTES) continue
       io.out(Buffer.concat(pieces.splice(0)), { isStyled: true })
       bytes = 0
-      if (!(await io.drained())) return
+      if (!(await io.drained())) return unwritten
+      unwritten.length = 0
     }
     if (pieces.length > 0) io.out(Buffer.concat(pieces), { isStyled: true })
-    if (!(await io.drained())) return
+    if (!(await io.drained())) return unwritten
     // Compare positions, because transaction markers and aborted records also advance the position.
     for (const [key, { one, end }] of ends ?? []) {
       if ((await consumer.position(one)) >= end) ends?.delete(key)
     }
   }
+  return []
 }
 
 const isBeforeEnd = (record: ConsumerRecord<unknown, unknown>, ends: Ends | undefined): boolean =>
