@@ -224,6 +224,28 @@ postgresTest(
   }
 )
 
+postgresTest('a refused declaration is explained, and a corrected one releases its rows', async (database, context) => {
+  const { kafka, pool, store, startRelay, read, warnings } = await startService(database, context)
+  const send = (name: string, configs: Record<string, number>, value: string) =>
+    inTransaction(pool, (tx) => store.send(tx, topic(name, { config: { configs } }), { key: 'k', value }))
+  await send('misspelled', { 'retention.mss': -1 }, 'first')
+  // JSON has no Infinity, and a null would mean the brokers' retention.
+  await send('infinite', { 'retention.ms': Infinity }, 'first')
+  startRelay()
+  await database.shows('SELECT count(*) FROM odradek_outbox WHERE NOT is_parked', ['0'])
+  assert.match(warnings.join('\n'), /messages for infinite .*Invalid value Infinity/)
+  assert.match(warnings.join('\n'), /messages for misspelled .*retention\.mss/)
+
+  for (const name of ['misspelled', 'infinite']) await send(name, { 'retention.ms': -1 }, 'second')
+  await database.shows('SELECT count(*) FROM odradek_outbox', ['0'])
+  for (const name of ['misspelled', 'infinite']) {
+    const [{ entries }] = (await kafka.admin().describeConfigs([{ type: 'TOPIC', name }])).values()
+    assert.equal(entries.get('retention.ms')?.value, '-1')
+    const values = (await read(name)).map(({ value }) => String(value))
+    assert.deepEqual(values, ['first', 'second'])
+  }
+})
+
 postgresTest('missing tables and another version are reported', async (database, context) => {
   const { pool, store } = await startService(database, context)
   const code = 'OUTBOX_SCHEMA_MISMATCH'

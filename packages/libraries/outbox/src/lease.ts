@@ -61,6 +61,7 @@ interface Claim {
 const EXPIRY = "clock_timestamp() + interval '5 seconds'"
 /** A restore or a failover can bring back the epoch together with positions below the floor, so it ends the lease. */
 const SERVER_START = 'extract(epoch FROM pg_postmaster_start_time())::text'
+const IS_DECLARING = `starts_with(headers, '[["${TOPIC_CONFIG_HEADER}",')`
 const BATCH_ROWS_MAX = 500
 /** Rows with the same value keep their order. It is null for jobs, and for records without a key. */
 const ORDER_KEY = "CASE WHEN queue IS NULL THEN sha256(convert_to(topic || ' ', 'UTF8') || key) END"
@@ -136,12 +137,21 @@ export class Lease {
         `DELETE FROM odradek_outbox WHERE NOT is_parked AND batch::text = ${literal(batchId ?? '')} AND ${this.#isMine}`,
         `SELECT ${this.#isMine} AS result, EXISTS (SELECT FROM odradek_outbox WHERE is_parked) AS "hasParked"`,
         `SELECT 1 AS result, topic, min(queue) AS queue, error_code AS code, min(error) AS message,
-           min(headers) FILTER (WHERE starts_with(headers, '[["${TOPIC_CONFIG_HEADER}",')) AS headers FROM odradek_outbox
+           min(headers) FILTER (WHERE ${IS_DECLARING}) AS headers FROM odradek_outbox
          WHERE is_parked AND error_code = '${TOPIC_UNAVAILABLE}' GROUP BY topic, error_code`
       )
     )
     this.#mayHaveParked = mine.hasParked
     return mine.result ? blocked : undefined
+  }
+
+  /** For each topic that rows are waiting for, the stored headers of the latest row with the config of its `topic()`. */
+  async findDeclarations(): Promise<Map<string, string>> {
+    const select = `SELECT 1 AS result, topic, headers FROM odradek_outbox WHERE is_parked AND position IN (
+      SELECT max(position) FROM odradek_outbox WHERE is_parked AND error_code = '${TOPIC_UNAVAILABLE}' AND ${IS_DECLARING}
+      GROUP BY topic)`
+    const [rows] = await runScript<[{ topic: string; headers: string }[]]>(this.#database, transaction(select))
+    return new Map(rows.map(({ topic, headers }) => [topic, headers]))
   }
 
   get mayHaveParked(): boolean {

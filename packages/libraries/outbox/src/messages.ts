@@ -209,8 +209,11 @@ function toBuffer(bytes: Bytes): Buffer | null {
 }
 
 function encodeTopicConfig(config: TopicCreation): { key: string; value: string } {
-  const toPlain = (_: string, value: unknown) =>
-    typeof value === 'bigint' ? String(value) : value instanceof Map ? Object.fromEntries(value) : value
+  const toPlain = (_: string, value: unknown) => {
+    // JSON would turn Infinity and NaN into null, which stands for the brokers' default.
+    if (typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value))) return String(value)
+    return value instanceof Map ? Object.fromEntries(value) : value
+  }
   return { key: TOPIC_CONFIG_HEADER, value: JSON.stringify(config, toPlain) }
 }
 

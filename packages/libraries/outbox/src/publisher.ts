@@ -120,10 +120,18 @@ export class Publisher {
     return [...byTopic].flatMap(([name, ofTopic]) => {
       const isDenied = denied.includes(name)
       if (!isDenied && !hasErrorCode(errors.get(name), ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) return []
-      const message = isDenied ? `The relay needs Write on the topic ${name}` : `The topic ${name} does not exist`
+      const message = isDenied ? `The relay needs Write on the topic ${name}` : describeMissing(name)
       const { queue, headers } = findDeclaring(ofTopic)
       return [{ topic: name, queue, headers, code: TOPIC_UNAVAILABLE, message }]
     })
+  }
+
+  /** Adds the reason if the cluster refuses to create a missing topic as it is declared. */
+  async explain(blocked: BlockedTopic): Promise<BlockedTopic> {
+    const isMissing = blocked.message === describeMissing(blocked.topic)
+    if (!isMissing || decodeTopicConfig(blocked.headers) === undefined) return blocked
+    const error = await this.#producer.partitionsFor(toTopic(blocked), { timeoutMs: CALL_TIMEOUT_MS }).catch((e) => e)
+    return isRefusal(error) ? { ...blocked, message: error.message } : blocked
   }
 
   /** Finds the rows whose explicit partition does not exist. */
@@ -259,6 +267,10 @@ export class Publisher {
 /** Returns the last of a topic's rows that has a declaration, or else the last one. */
 function findDeclaring(targets: readonly Target[]): Target {
   return targets.findLast(({ headers }) => decodeTopicConfig(headers) !== undefined) ?? targets[targets.length - 1]
+}
+
+function describeMissing(name: string): string {
+  return `The topic ${name} does not exist`
 }
 
 function toTopic({ topic: name, headers }: Target) {

@@ -253,7 +253,7 @@ class Term {
     const blocked = await this.#publisher.findBlocked(rows).catch(() => undefined)
     if (blocked === undefined) return false
 
-    for (const each of blocked) {
+    for (const each of await Promise.all(blocked.map((found) => this.#publisher.explain(found)))) {
       this.#blocked.set(each.topic, each)
       this.#warn(`The outbox keeps the messages for ${each.topic} until it can send them`, each)
     }
@@ -281,7 +281,10 @@ class Term {
     const targets = [...this.#blocked.values()]
     if (targets.length === 0) return
 
-    await Promise.all(targets.map((target) => this.#publisher.tryToCreate(target)))
+    // A later deployment may have added or corrected the declaration.
+    const declared = await this.#lease.findDeclarations()
+    const latest = targets.map((target) => ({ ...target, headers: declared.get(target.topic) ?? target.headers }))
+    await Promise.all(latest.map((target) => this.#publisher.tryToCreate(target)))
     const stillBlocked = new Set((await this.#publisher.findBlocked(targets)).map(({ topic }) => topic))
     for (const { topic } of targets.filter((target) => !stillBlocked.has(target.topic))) {
       await retryTopic(this.#host.database, topic)
