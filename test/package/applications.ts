@@ -162,14 +162,14 @@ const applications: Record<string, (project: Project) => Promise<unknown>> = {
   },
 
   async 'a Node that is too old is refused with the needed version'(project) {
-    // A Node before 24 fails earlier, at the syntax of `using`.
-    const [, node] = unsupportedNodes()
-    for (const load of ['require', 'import'])
-      for (const entry of ['odradek', 'odradek/streams', 'kafkajs'])
-        await assert.rejects(
-          run(project, node, '-e', `${load}('${entry}')`),
-          /^Error: Odradek needs Node 26\.0 or later; this is v\d/m
-        )
+    // Node 18 fails earlier, at an import that its built-in modules lack.
+    for (const node of unsupportedNodes().slice(1))
+      for (const load of ['require', 'import'])
+        for (const entry of ['odradek', 'odradek/streams', 'kafkajs'])
+          await assert.rejects(
+            run(project, node, '-e', `${load}('${entry}')`),
+            /^Error: Odradek needs Node 26\.0 or later; this is v\d/m
+          )
   },
 
   async 'publint and arethetypeswrong find nothing'(project) {
