@@ -3,6 +3,36 @@ import type { Mutant } from '../mutant.ts'
 
 export const streamsMutants: readonly Mutant[] = [
   {
+    name: 'state drops a private field',
+    breaks: 'a value comes back from state as it was written',
+    file: 'packages/libraries/streams/src/serdes/hidden-data.ts',
+    edits: [['if (field !== undefined)', 'if (false)']],
+    killedBy: {
+      file: 'packages/libraries/streams/test/serdes/exact-form.test.ts',
+      title: 'any other value is refused with its path'
+    }
+  },
+  {
+    name: 'state stores the result of any toJSON',
+    breaks: 'a value comes back from state as it was written',
+    file: 'packages/libraries/streams/src/serdes/exact-form.ts',
+    edits: [['json !== value && !isFields(json)', 'false']],
+    killedBy: {
+      file: 'packages/libraries/streams/test/serdes/exact-form.test.ts',
+      title: 'any other value is refused with its path'
+    }
+  },
+  {
+    name: 'state reads a long number as a bigint',
+    breaks: 'a value comes back from state as it was written',
+    file: 'packages/libraries/streams/src/serdes/stored-json.ts',
+    edits: [['digits !== String(value) && ', '']],
+    killedBy: {
+      file: 'packages/libraries/streams/test/serdes/exact-form.test.ts',
+      title: 'a stored number stays a number'
+    }
+  },
+  {
     name: 'handovers: a member accepts a task without one of its sources',
     breaks: 'a task runs only with all its source partitions',
     file: 'packages/libraries/streams/src/assignment/task-sources.ts',

@@ -47,6 +47,7 @@ import { savedRetention } from './storage/saved-retention.ts'
 import { startupFiles } from './storage/startup-files.ts'
 import { coverage } from './streams/coverage.ts'
 import { joinLogs } from './streams/join-logs.ts'
+import { storedValues } from './streams/stored-values.ts'
 import { tableTombstones } from './streams/table-tombstones.ts'
 import { watermarks } from './streams/watermarks.ts'
 import { successors } from './successors.ts'
@@ -99,6 +100,7 @@ export const dataFormats = [
   watermarks,
   joinLogs,
   tableTombstones,
+  storedValues,
   successors,
   producerEpochs,
   outbox,

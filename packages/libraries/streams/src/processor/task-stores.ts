@@ -60,11 +60,12 @@ export class TaskStores {
       if (cache !== undefined) this.#caches.set(builder.name, cache)
 
       this.#stores.set(builder.name, store)
+      const serdes = host.written.defaultsFor({
+        topic: changelogTopic,
+        internalTopic: `${applicationId}-${changelogName(topology, builder.name)}`
+      })
       const started = store.init({
-        serdes: host.written.defaultsFor({
-          topic: changelogTopic,
-          internalTopic: `${applicationId}-${changelogName(topology, builder.name)}`
-        }),
+        serdes: { ...serdes, holdsRecords: topology.sourceChangelogs.has(builder.name) },
         changelogTopic,
         cache,
         record: () => host.origin(builder.name).record,

@@ -39,6 +39,6 @@ export function withoutDrift(serde: Serde<unknown>, write: (value: unknown, topi
         `The serde for ${topic} changes a value each time that it is written and read: give this store or repartition a serde that does not transform`
       )
     },
-    deserialize: (bytes, topic) => (isExactForm(bytes) ? readExact(bytes, topic) : serde.deserialize(bytes, topic))
+    deserialize: (bytes, topic) => (isExactForm(bytes) ? readExact(bytes) : serde.deserialize(bytes, topic))
   }
 }

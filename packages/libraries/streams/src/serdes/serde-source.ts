@@ -24,19 +24,14 @@ export function isDefaultJson(serde: Serde<unknown>): boolean {
   return serde === asJson
 }
 
-const exactJson = storedValues(asJson)
-const asStoredJson: Serde<unknown> = {
-  serialize: (value, topic) => (Buffer.isBuffer(value) ? asJson : exactJson).serialize(value, topic),
-  deserialize: exactJson.deserialize
-}
-
 /** Without a serde in the program or the application's settings, stores and internal topics use JSON. */
 export function resolveSerde<T>(source: SerdeSource<T>, defaults: DefaultSerdes, kind: 'key' | 'value'): Serde<T> {
   const serde = typeof source === 'function' ? source(defaults) : (source ?? ((defaults[kind] ?? asJson) as Serde<T>))
   defaults.onResolved?.(serde as Serde<unknown>, kind)
 
   // A derived serde has already resolved its inner serdes.
-  const usage = { kind, isUserTopic: defaults.isUserTopic === true, isDerived: typeof source === 'function' }
+  const { isUserTopic = false, holdsRecords = false } = defaults
+  const usage = { kind, isUserTopic, holdsRecords, isDerived: typeof source === 'function' }
   return adapt(serde as Serde<unknown>, usage) as Serde<T>
 }
 
@@ -59,13 +54,16 @@ export function wrapping<T, S extends Serde<unknown>>(inner: Serde<T>, wrap: (in
 interface SerdeUsage {
   readonly kind: 'key' | 'value'
   readonly isUserTopic: boolean
+  readonly holdsRecords: boolean
   readonly isDerived: boolean
 }
 
 /** Adapts a serde to where it is used. Internal data must survive a round trip unchanged (stored-json.ts). */
 function adapt(serde: Serde<unknown>, usage: SerdeUsage): Serde<unknown> {
-  const { kind, isUserTopic, isDerived } = usage
-  if (serde === asJson) return kind === 'key' || isUserTopic ? asJson : asStoredJson
+  const { kind, isUserTopic, holdsRecords, isDerived } = usage
+  if (serde === asJson) {
+    return kind === 'key' || isUserTopic ? asJson : storedValues(asJson, { holdsRecords, revivesBuffer: true })
+  }
 
   const rewrap = wrappers.get(serde)
   if (rewrap !== undefined) return rewrap(<T>(inner: Serde<T>) => adapt(inner, usage) as Serde<T>)
@@ -80,7 +78,7 @@ function adapt(serde: Serde<unknown>, usage: SerdeUsage): Serde<unknown> {
   }
 
   const { schema } = details
-  if (kind === 'value') return storedValues(serde, schema)
+  if (kind === 'value') return storedValues(serde, { schema, holdsRecords })
   return schema === undefined ? serde : storedKeys(serde, schema)
 }
 
@@ -141,6 +139,8 @@ export interface DefaultSerdes {
   readonly value?: Serde<unknown>
   /** Internal: the serdes are for a user's topic, not for a store or an internal topic. */
   readonly isUserTopic?: boolean
+  /** Internal: the serdes are for a store that is restored from a user's topic. */
+  readonly holdsRecords?: boolean
   /**
    * Internal: called with each serde that a sink or a store uses, including inside the serde of a window or a change.
    */

@@ -189,8 +189,7 @@ test('a string that looks like the exact form comes back as that string', () => 
 test('a key or stored value that would lose data is rejected', () => {
   const write = (kind: 'key' | 'value', value: unknown) => toBytes(resolveSerde(undefined, {}, kind), value, 't')
   assert.throws(() => write('key', { tags: new Set(['a']) }), /value\.tags is a Set/)
-  assert.throws(() => write('value', { seen: new Set([1]), last: new Error('no') }), /value\.last is an Error/)
-  assert.throws(() => write('value', { pattern: /a/ }), /value\.pattern is an instance of RegExp/)
+  assert.throws(() => write('value', { seen: new Set([1]), next: Promise.resolve() }), /value\.next is an instance of/)
 
   const foreign = runInNewContext('({ seen: new Set([1]), at: new Date(5) })')
   const read = resolveSerde(undefined, {}, 'value').deserialize(write('value', foreign), 't')
