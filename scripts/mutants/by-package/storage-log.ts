@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.ts'
 
 export const storageLogMutants: readonly Mutant[] = [
   {
+    name: 'a clean stop does not sync the name of a new transaction index',
+    breaks: 'R1',
+    file: 'packages/node/storage/src/log/log-flush.ts',
+    edits: [['  if (unnamed.length > 0) await syncFolder(log)\n', '']],
+    killedBy: { file: 'packages/node/storage/test/recovery/markers.sim.ts', title: 'a clean stop' }
+  },
+  {
     name: 'a follower ignores the removals that its leader reports',
     breaks: 'O4',
     file: 'packages/node/storage/src/log/continuation.ts',

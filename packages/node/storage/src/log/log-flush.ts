@@ -121,6 +121,12 @@ export async function closeLog(log: OpenLog): Promise<void> {
   }
   await flushLog(log, log.logEndOffset)
   if (epochs.version !== log.files.epochsVersion) await saveEpochs(log, false)
+
+  // The flush does nothing if the records were durable already, but their index files may be new. After a clean stop,
+  // a missing transaction index means that no transaction was aborted.
+  const unnamed = log.state.segments.filter(({ size, isNameSynced }) => size > 0 && !isNameSynced)
+  if (unnamed.length > 0) await syncFolder(log)
+  for (const each of unnamed) each.isNameSynced = true
 }
 
 /**
