@@ -191,6 +191,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/services/registry-server/test/instances.sim.ts',
   'packages/services/registry-server/test/spellings.slow.test.ts',
   'packages/services/registry-server/test/with-serdes.slow.test.ts',
+  'test/registry/rules.slow.test.ts',
   'packages/services/rest-server/test/lost-end.sim.ts',
   'packages/services/rest-server/test/returning-users.sim.ts',
   'packages/services/rest-server/test/topic-model.sim.ts',

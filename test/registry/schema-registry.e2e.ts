@@ -136,9 +136,14 @@ describe('a schema registry and serdes of other projects', { timeout: 500_000 },
     for (const subjectNameStrategy of ['TopicName', 'RecordName', 'TopicRecordName'] as const) {
       const common = { registry, topic: 'named', subjectNameStrategy }
       const message = 'syntax = "proto3"; package shop; message Paid { message By { int32 who = 1; } }'
-      named.push((await avro({ ...common, schema: order('total') })).subject)
-      named.push((await protobuf({ ...common, topic: 'named-p', schema: message, message: 'Paid.By' })).subject)
-      named.push((await jsonSchema({ ...common, topic: 'named-j', schema: { title: 'Bill', properties: {} } })).subject)
+      for (const serde of [
+        await avro({ ...common, schema: order('total') }),
+        await protobuf({ ...common, topic: 'named-p', schema: message, message: 'Paid.By' }),
+        await jsonSchema({ ...common, topic: 'named-j', schema: { title: 'Bill', properties: {} } })
+      ]) {
+        await serde.prepareWriting()
+        named.push(serde.subject)
+      }
     }
     assert.deepEqual(named, [
       ...['named-value', 'named-p-value', 'named-j-value', 'shop.Order', 'shop.Paid.By', 'Bill'],
@@ -152,6 +157,7 @@ describe('a schema registry and serdes of other projects', { timeout: 500_000 },
     'a record of a newer schema is read with the schema of the reader, which is requested once',
     async () => {
       const old = await avro<object>({ registry, topic: 'evolved', schema: order('total') })
+      await old.prepareWriting()
       await wantBackward('evolved-value')
       const young = await avro<object>({ registry, topic: 'evolved', schema: withDefault('tax') })
       await young.prepareWriting()

@@ -493,6 +493,7 @@ describe('applications that recover', { timeout: 300_000, concurrency: 4, skip: 
     const writing = await serdeOf({ schema: schemaOf('a', 'b') })
     let program: Program = (builder) => builder.stream('subjects', { value: writing }).to('subjects-out')
     const { start } = await application('subjects', 1, (builder) => program(builder))
+    await writing.prepareWriting()
     const value = writing.serialize({ a: 7, b: 0 } as never, 'subjects')
     await kafka.producer().send('subjects', { key: 'k', value })
     {

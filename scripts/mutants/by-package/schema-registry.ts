@@ -16,10 +16,20 @@ export const schemaRegistryMutants: readonly Mutant[] = [
     name: "lossless: a reader's schema is registered",
     breaks: 'a consumer never changes what producers write',
     file: 'packages/libraries/schema-registry/src/schema-serde.ts',
-    edits: [['error.errorCode === SUBJECT_NOT_FOUND', 'isAbsence(error.errorCode)']],
+    edits: [['const found = await lookUp()', 'const found = await registerSchema(schemaType, subject, options)']],
     killedBy: {
       file: 'packages/services/registry-server/test/first-send.slow.test.ts',
       title: "a reader's schema does not become the latest version"
+    }
+  },
+  {
+    name: 'registry: a writer ignores encoding rules',
+    breaks: 'a field that a rule encrypts is never stored in clear text',
+    file: 'packages/libraries/schema-registry/src/rules.ts',
+    edits: [[', ...(ruleSet?.encodingRules ?? [])', '']],
+    killedBy: {
+      file: 'packages/libraries/schema-registry/test/schema-serde.test.ts',
+      title: 'a schema with a rule for writing'
     }
   },
   {

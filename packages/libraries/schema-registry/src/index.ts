@@ -13,4 +13,13 @@ export {
 } from './schema-registry.ts'
 export type { SchemaSerde, SerdeOptions } from './schema-serde.ts'
 export type { SubjectContext, SubjectNameStrategy } from './subjects.ts'
-export type { RegisteredSchema, RequestOptions, ResolvedSchema, Schema, SchemaReference, SchemaType } from './types.ts'
+export type {
+  RegisteredSchema,
+  RequestOptions,
+  ResolvedSchema,
+  Rule,
+  RuleSet,
+  Schema,
+  SchemaReference,
+  SchemaType
+} from './types.ts'

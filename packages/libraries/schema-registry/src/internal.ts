@@ -2,5 +2,6 @@
 // It is not published.
 export { type CompiledSchema, compileSchema } from './compiled-schema.ts'
 export { type ProtobufFile, parseProtobufFile } from './protobuf/serde.ts'
+export { refuseWriteRules } from './rules.ts'
 export { SchemaRegistry } from './schema-registry.ts'
 export { type SchemaId, unframe, withSchemaIdHeader } from './wire-format.ts'

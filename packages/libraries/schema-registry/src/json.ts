@@ -2,5 +2,6 @@
 
 export { exampleRecord } from './example-record.ts'
 export { jsonDecoder, jsonEncoder, jsonMapping } from './json-records.ts'
+export { refuseWriteRules } from './rules.ts'
 export { TypeScriptFile } from './typescript.ts'
 export { withSchemaIdHeader } from './wire-format.ts'

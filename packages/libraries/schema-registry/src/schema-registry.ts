@@ -5,7 +5,15 @@ import { Lru } from '@odradek/base'
 import { rejectUnknownNames, unlessAborted } from '@odradek/world'
 import { configInvalid, isAbsence, RegistryError, schemaInvalid } from './errors.ts'
 import { type ConnectionOptions, RegistryConnection } from './registry-connection.ts'
-import type { RegisteredSchema, RequestOptions, ResolvedSchema, Schema, SchemaReference, SchemaType } from './types.ts'
+import type {
+  RegisteredSchema,
+  RequestOptions,
+  ResolvedSchema,
+  RuleSet,
+  Schema,
+  SchemaReference,
+  SchemaType
+} from './types.ts'
 
 const optionNames: readonly (keyof SchemaRegistryOptions)[] = [
   'url',
@@ -67,8 +75,25 @@ export class SchemaRegistry {
 
   /** The id of the schema, or of the existing one when it is registered already. */
   async register(subject: string, schema: SchemaToRegister, options: RegisterOptions = {}): Promise<number> {
+    return (await this.registerWithRules(subject, schema, options)).id
+  }
+
+  /** Like `register`, and also returns the rules that the version inherits from the subject or its configuration. */
+  async registerWithRules(
+    subject: string,
+    schema: SchemaToRegister,
+    options: RegisterOptions = {}
+  ): Promise<Pick<RegisteredSchema, 'id' | 'ruleSet'>> {
     const path = `/subjects/${encodeURIComponent(subject)}/versions${query({ normalize: options.normalize })}`
-    return parseId(await this.#connection.request('POST', path, requestBody(schema), options))
+    const response = await this.#connection.request('POST', path, requestBody(schema), options)
+    return { id: parseId(response), ruleSet: (response as Schema).ruleSet }
+  }
+
+  /** The default and override rule sets, which the registry adds to each schema that is registered under the subject. */
+  async configuredRuleSets(subject: string, options?: RequestOptions): Promise<RuleSet[]> {
+    const config = await this.#getUnlessAbsent(`/config/${encodeURIComponent(subject)}?defaultToGlobal=true`, options)
+    const { defaultRuleSet, overrideRuleSet } = (config ?? {}) as Record<string, RuleSet | undefined>
+    return [defaultRuleSet, overrideRuleSet].filter((each) => each != null)
   }
 
   /** A string id is a GUID. Each context has separate ids, so the registry first looks in the subject's context. */
@@ -321,7 +346,7 @@ function requestBody({ schemaType = 'AVRO', schema, references = [] }: SchemaToR
 const schemaTypes: readonly unknown[] = ['AVRO', 'PROTOBUF', 'JSON'] satisfies SchemaType[]
 
 function parseSchema(response: unknown): Schema {
-  const { schema, schemaType = 'AVRO', references, subject } = (response ?? {}) as Record<string, unknown>
+  const { schema, schemaType = 'AVRO', references, subject, ruleSet } = (response ?? {}) as Record<string, unknown>
   if (typeof schema !== 'string') throw schemaInvalid('The response of the schema registry has no schema')
   if (!schemaTypes.includes(schemaType))
     throw schemaInvalid(
@@ -335,7 +360,8 @@ function parseSchema(response: unknown): Schema {
     schema,
     schemaType: schemaType as SchemaType,
     references: parseList(references ?? [], isReference),
-    ...(typeof subject === 'string' && contextPrefix(subject) !== '' && { subject })
+    ...(typeof subject === 'string' && contextPrefix(subject) !== '' && { subject }),
+    ...(ruleSet != null && { ruleSet })
   }
 }
 

@@ -1,8 +1,7 @@
 // A client's serde is synchronous, while a registry is not.
 //
-// A serde cannot know whether its program writes, and a reader's schema must not become the latest version, which
-// producers may use. So its creation registers only the first version of a subject. Any other new schema is registered
-// by the first send (`serializeDraft`) or by `prepareWriting`.
+// A serde cannot know whether its program writes. Its creation therefore registers nothing, and accepts a schema whose
+// rules forbid writing. The first send (`serializeDraft`) or `prepareWriting` registers a new schema, or refuses.
 //
 // Data to read may have any schema id: the newest versions of the subject are preloaded, and others by `load`, which
 // consumers await before they return a record. Without that, reading the record throws SCHEMA_NOT_LOADED, which is
@@ -13,6 +12,7 @@ import type { Serde } from '@odradek/client'
 import { rejectUnknownNames } from '@odradek/world'
 import { configInvalid, isAbsence, messageOf, RegistryError, serializationFailed } from './errors.ts'
 import { type Reader, Readers } from './readers.ts'
+import { findWriteRules, refuseWriteRules } from './rules.ts'
 import type { SchemaRegistry } from './schema-registry.ts'
 import { type SubjectNameStrategy, subjectName } from './subjects.ts'
 import type { RegisteredSchema, RequestOptions, ResolvedSchema, SchemaReference, SchemaType } from './types.ts'
@@ -36,15 +36,15 @@ export interface SerdeOptions extends RequestOptions {
    */
   readonly context?: string
   /**
-   * Registers `schema` under the subject: at once if it is the first version, and otherwise at the first send. If false,
-   * it must already be registered. Default true, and false with `useLatestVersion`.
+   * The first send registers `schema` under the subject. If false, it must already be registered. Default true, and
+   * false with `useLatestVersion`.
    */
   readonly autoRegisterSchemas?: boolean
   /** Writes with the latest schema of the subject. Default false. */
   readonly useLatestVersion?: boolean
   /** Lets the registry ignore the formatting when it compares schemas. Default false. */
   readonly normalizeSchemas?: boolean
-  /** Never registers a schema, not even a subject's first version, and cannot write. Default false. */
+  /** Never registers a schema, and cannot write. Default false. */
   readonly readOnly?: boolean
   /** The number of newest versions of the subject that are preloaded, 0 to 100. Default 16. */
   readonly preloadVersions?: number
@@ -65,7 +65,7 @@ export interface SchemaFormat<T, In> {
 }
 
 export interface SchemaSerde<T, In = T> extends Serde<T, In> {
-  /** The id of the schema for writing; undefined when the serde only reads, or until a new version is registered. */
+  /** The id of the schema for writing; undefined when the serde only reads, or until its schema is registered. */
   readonly id: number | undefined
   readonly subject: string | undefined
   /**
@@ -74,7 +74,7 @@ export interface SchemaSerde<T, In = T> extends Serde<T, In> {
    */
   load(bytes: Buffer, topic?: string, part?: 'key' | 'value'): Promise<void> | undefined
   /**
-   * Registers a new version of the serde's schema, which a direct call of `serialize` needs, or prepares the serde to
+   * Registers the serde's schema, which a direct call of `serialize` needs, or prepares the serde to
    * write to another topic. Returns undefined if it already can write. Kafka Streams calls this for its sinks and stores.
    */
   prepareWriting(target?: WriteTarget): Promise<void> | undefined
@@ -88,12 +88,16 @@ export interface WriteTarget {
   readonly internalTopic?: string
 }
 
-const SUBJECT_NOT_FOUND = 40401
 const FORBIDDEN = 403
 
 interface Writer<In> {
   readonly id: number
   readonly write: (value: In) => readonly Uint8Array[]
+}
+
+/** The registered schema for writing. `latest` is set if it is not the program's own. */
+interface Written extends Pick<RegisteredSchema, 'id' | 'ruleSet'> {
+  readonly latest?: RegisteredSchema
 }
 
 interface Unregistered<In> {
@@ -113,9 +117,10 @@ class RegistrySerde<T, In> implements SchemaSerde<T, In> {
   readonly withHeaders = withSchemaIdHeader
   readonly #topic: string | undefined
   #writer: Writer<In> | undefined
-  /** Set until the serde's own schema is registered. */
+  /** Set while the serde may not write with its own schema, which is unregistered or has rules. */
   #unregistered: Unregistered<In> | undefined
   #registering: Promise<number> | undefined
+  readonly #refuseRules: () => void
   readonly #findWriter: (target: WriteTarget) => Promise<Writer<In>>
   /** The writers of `prepareWriting`, by topic. */
   readonly #prepared = new Map<string, Writer<In>>()
@@ -124,7 +129,7 @@ class RegistrySerde<T, In> implements SchemaSerde<T, In> {
   readonly #readers: Readers<T>
 
   constructor(settings: {
-    readonly id: number | undefined
+    readonly written: Partial<Written> | undefined
     readonly subject: string | undefined
     readonly topic: string | undefined
     readonly write: ((value: In) => readonly Uint8Array[]) | undefined
@@ -133,7 +138,9 @@ class RegistrySerde<T, In> implements SchemaSerde<T, In> {
     readonly ownReader: Reader<T> | undefined
     readonly readers: Readers<T>
   }) {
-    const { id, write, register } = settings
+    const { written = {}, write, register } = settings
+    const id = findWriteRules(written.ruleSet).length === 0 ? written.id : undefined
+    this.#refuseRules = () => refuseWriteRules(written, String(settings.subject))
     this.subject = settings.subject
     this.#topic = settings.topic
     if (write !== undefined && id !== undefined) this.#writer = { id, write }
@@ -155,6 +162,7 @@ class RegistrySerde<T, In> implements SchemaSerde<T, In> {
       throw serializationFailed(
         'This serde only reads: give it a topic and a schema or useLatestVersion, and not readOnly'
       )
+    this.#refuseRules()
     throw serializationFailed(
       this.#isOwnTopic(topic) || topicOfStreams.test(topic)
         ? `The schema is not registered under ${this.subject} yet: await the serde's prepareWriting() before you call serialize()`
@@ -166,6 +174,7 @@ class RegistrySerde<T, In> implements SchemaSerde<T, In> {
     const unregistered = this.#unregistered
     if (unregistered === undefined || !this.#isOwnTopic(topic)) return undefined
 
+    this.#refuseRules()
     // An invalid value throws here, and registers nothing.
     const bytes = this.#frame({ id: 0, write: unregistered.write }, value)
     const whenFinal = this.#register(unregistered).then((id) => writeSchemaId(bytes, id))
@@ -183,7 +192,8 @@ class RegistrySerde<T, In> implements SchemaSerde<T, In> {
   }
 
   /** Concurrent sends share one request. After a failure, the next send tries again. */
-  #register({ write, register }: Unregistered<In>): Promise<number> {
+  async #register({ write, register }: Unregistered<In>): Promise<number> {
+    this.#refuseRules()
     this.#registering ??= register()
       .then(async (id) => {
         if (this.#ownReader === undefined) await this.#readers.load(id)
@@ -194,7 +204,7 @@ class RegistrySerde<T, In> implements SchemaSerde<T, In> {
       .finally(() => {
         this.#registering = undefined
       })
-    return this.#registering
+    return await this.#registering
   }
 
   #isOwnTopic(topic: string): boolean {
@@ -279,12 +289,16 @@ export async function createSerde<T, In>(
     }
   })
   const serde = new RegistrySerde<T, In>({
-    id: written?.id,
+    written,
     subject,
     topic: written === undefined ? undefined : topic,
     write: written === undefined || writes === undefined ? undefined : format.createWriter(writes),
     // The signal of the options belongs to the creation of the serde.
-    register: () => registerSchema(format.schemaType, String(subject), { ...options, signal: undefined }),
+    async register() {
+      const registered = await registerSchema(format.schemaType, String(subject), { ...options, signal: undefined })
+      refuseWriteRules(registered, String(subject))
+      return registered.id
+    },
     findWriter: (target) => findWriter(format, options, { ...target, own, subject }),
     ownReader: own === undefined ? undefined : format.createOwnReader?.(own),
     readers
@@ -352,6 +366,7 @@ async function findWriter<T, In>(
   if (written === undefined || writes === undefined)
     throw configInvalid(`A serde without a schema cannot write to ${topic}: give it a schema or useLatestVersion`)
   checkType(format, writes)
+  refuseWriteRules(written, String(known === undefined ? subject : target.subject))
   return { id: written.id, write: format.createWriter(writes) }
 }
 
@@ -386,12 +401,11 @@ async function ownSchema(schemaType: SchemaType, options: SerdeOptions): Promise
       )
 }
 
-/** `latest` is the schema to write when the program does not give one. */
 async function registeredSchema(
   schemaType: SchemaType,
   subject: string,
   options: SerdeOptions
-): Promise<{ id: number; latest?: RegisteredSchema } | undefined> {
+): Promise<Written | undefined> {
   const {
     registry,
     schema,
@@ -403,18 +417,22 @@ async function registeredSchema(
   } = options
   if (useLatestVersion) {
     const latest = await registry.getLatest(subject, { signal })
-    return { id: latest.id, latest }
+    return { ...latest, latest }
   }
   if (schema === undefined) return undefined
-  if (autoRegisterSchemas) return { id: await registerSchema(schemaType, subject, options) }
+  if (autoRegisterSchemas) return registerSchema(schemaType, subject, options)
 
   const given = { schemaType, schema: schemaText(schema), references }
-  return { id: (await registry.lookup(subject, given, { normalize, signal })).id }
+  return registry.lookup(subject, given, { normalize, signal })
 }
 
-function registerSchema(schemaType: SchemaType, subject: string, options: SerdeOptions): Promise<number> {
+function registerSchema(schemaType: SchemaType, subject: string, options: SerdeOptions): Promise<Written> {
   const { registry, schema = '', references, normalizeSchemas: normalize, signal } = options
-  return registry.register(subject, { schemaType, schema: schemaText(schema), references }, { normalize, signal })
+  return registry.registerWithRules(
+    subject,
+    { schemaType, schema: schemaText(schema), references },
+    { normalize, signal }
+  )
 }
 
 /** `registeredSchema` for a new serde. The result has no id if the registration is left to the first send. */
@@ -422,18 +440,28 @@ async function findOwnSchema(
   schemaType: SchemaType,
   subject: string,
   options: SerdeOptions
-): Promise<{ id?: number; latest?: RegisteredSchema } | undefined> {
+): Promise<Partial<Written> | undefined> {
   const lookUp = () => registeredSchema(schemaType, subject, { ...options, autoRegisterSchemas: false })
   if (options.autoRegisterSchemas === false || options.useLatestVersion) return lookUp()
 
   try {
-    return await lookUp().catch(async (error) => {
-      if (!(error instanceof RegistryError && error.errorCode === SUBJECT_NOT_FOUND)) throw error
-      return { id: await registerSchema(schemaType, subject, options) }
-    })
+    const found = await lookUp()
+    if (found === undefined || findWriteRules(found.ruleSet).length > 0) return found
+    // A registration adds the configured rules even to a known schema, and a lookup does not.
+    return (await hasConfiguredWriteRules(subject, options)) ? {} : found
   } catch (error) {
     // A consumer needs no permission to register, and a producer none to look up.
     if (error instanceof RegistryError && (isAbsence(error.errorCode) || error.status === FORBIDDEN)) return {}
+    throw error
+  }
+}
+
+/** A registry may not reveal a configuration. The rules of the registered version then decide alone. */
+async function hasConfiguredWriteRules(subject: string, { registry, signal }: SerdeOptions): Promise<boolean> {
+  try {
+    return (await registry.configuredRuleSets(subject, { signal })).some((each) => findWriteRules(each).length > 0)
+  } catch (error) {
+    if (error instanceof RegistryError && !error.retriable) return false
     throw error
   }
 }

@@ -9,12 +9,31 @@ export interface SchemaReference {
   readonly version: number
 }
 
+/** A rule of a data contract. Odradek executes none, and refuses to write with a schema that needs one. */
+export interface Rule {
+  readonly name?: string
+  readonly type?: string
+  /** Default: WRITEREAD. */
+  readonly mode?: string
+  readonly disabled?: boolean
+  readonly enableAt?: string
+}
+
+export interface RuleSet {
+  readonly domainRules?: readonly Rule[]
+  readonly encodingRules?: readonly Rule[]
+  readonly migrationRules?: readonly Rule[]
+  /** Who executes the rules, such as CLIENT or GATEWAY. Default: ALL. */
+  readonly enableAt?: string
+}
+
 export interface Schema {
   readonly schemaType: SchemaType
   readonly schema: string
   readonly references: readonly SchemaReference[]
   /** A subject that has the schema. Its references are in the context of this subject. */
   readonly subject?: string
+  readonly ruleSet?: RuleSet
 }
 
 export interface RegisteredSchema extends Schema {

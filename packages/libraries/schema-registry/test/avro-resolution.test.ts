@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { avro, SchemaRegistry } from '../src/index.ts'
 import { startFakeRegistry } from './fake-registry.ts'
+import { avro, SchemaRegistry } from './prepared.ts'
 
 const record = (type: unknown, name = 'shop.Order', rest: object = {}) => ({
   type: 'record',

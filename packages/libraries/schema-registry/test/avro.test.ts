@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { avro, SchemaRegistry } from '../src/index.ts'
 import { startFakeRegistry } from './fake-registry.ts'
+import { avro, SchemaRegistry } from './prepared.ts'
 
 const hex = (bytes: Uint8Array | string) => Buffer.from(bytes as Uint8Array).toString('hex')
 const record = (...fields: object[]) => ({ type: 'record', name: 'Order', namespace: 'shop', fields })
@@ -175,7 +175,6 @@ test('wrong counts and lengths are refused before anything is allocated', async 
   ]
   for (const [schema, payload] of hostile) {
     const serde = await avro<unknown>({ registry, schema, topic: 'orders' })
-    await serde.prepareWriting()
     const bytes = Buffer.concat([Buffer.of(0), Buffer.alloc(4), Buffer.from(payload, 'hex')])
     bytes.writeInt32BE(serde.id as number, 1)
     assert.throws(() => serde.deserialize(bytes, 'orders'), { code: 'SERIALIZATION_FAILED' }, JSON.stringify(schema))
@@ -245,7 +244,6 @@ test('large negative longs keep their sign, and a long with attributes may use a
       schema: record({ name: 'id', type }),
       longs
     })
-    await created.prepareWriting()
     return created
   }
   const nanos = ['null', { type: 'long', logicalType: 'timestamp-nanos' }]

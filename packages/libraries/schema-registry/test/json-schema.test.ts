@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { jsonSchema, SchemaRegistry } from '../src/index.ts'
 import { jsonReader } from '../src/json-schema/serde.ts'
 import { startFakeRegistry } from './fake-registry.ts'
+import { jsonSchema, SchemaRegistry } from './prepared.ts'
 
 const order = {
   $schema: 'http://json-schema.org/draft-07/schema#',
@@ -74,7 +74,6 @@ test('references are resolved by the name in $ref, relative to $id where there i
   for (const id of [{}, { $id: 'https://shop.example/schemas/order.json' }]) {
     const schema = { ...id, type: 'object', properties: { sum: { $ref: 'money.json' } } }
     const serde = await jsonSchema<object>({ registry, schema, references, topic: 'sales' })
-    await serde.prepareWriting()
     assert.ok(serde.serialize({ sum: { cents: 1 } }, 'sales'))
     assert.throws(() => serde.serialize({ sum: { cents: 1.5 } }, 'sales'), { message: /\/sum\/cents must be integer/ })
   }
@@ -90,7 +89,6 @@ test('each draft is checked by its own rules, and an unknown one is an error', a
   const registry = new SchemaRegistry({ url: fake.url })
   const tuple = async ($schema: string, words: object) => {
     const serde = await jsonSchema<unknown>({ registry, schema: { $schema, ...words }, topic: 't' })
-    await serde.prepareWriting()
     assert.ok(serde.serialize(['a', 1], 't'))
     assert.throws(() => serde.serialize(['a', 'b'], 't'), { message: /\/1 must be number/ }, $schema)
   }

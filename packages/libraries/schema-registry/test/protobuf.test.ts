@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { protobuf, SchemaRegistry } from '../src/index.ts'
 import { startFakeRegistry } from './fake-registry.ts'
+import { protobuf, SchemaRegistry } from './prepared.ts'
 
 const hex = (bytes: Uint8Array | string) => Buffer.from(bytes as Uint8Array).toString('hex')
 const file = `syntax = "proto3";

@@ -75,6 +75,20 @@ test('with useLatestVersion values are written with the latest schema of the sub
     await assert.rejects(avro({ registry, topic: 'orders', ...wrong }), { code: 'CONFIG_INVALID' })
 })
 
+test('a schema with a rule for writing is refused, whether it is found or registered', async () => {
+  for (const list of ['domainRules', 'encodingRules'])
+    for (const isKnown of [true, false]) {
+      const { registry } = scripted((request) =>
+        request === 'POST /subjects/t-value' && !isKnown
+          ? 40403
+          : stored(1, { ruleSet: { [list]: [{ name: 'hide' }] } })
+      )
+      const serde = await avro({ registry, topic: 't', schema: '"int"', preloadVersions: 0 })
+      await assert.rejects(async () => serde.prepareWriting(), { code: 'SCHEMA_INVALID', message: /rule "hide"/ })
+      assert.throws(() => serde.serialize(1, 't'))
+    }
+})
+
 test('a read-only serde registers nothing and refuses to write', async () => {
   await using fake = await startFakeRegistry()
   for (const options of [{ schema, topic: 'orders', readOnly: true }, { topic: 'orders' }, { schema }]) {
@@ -96,6 +110,7 @@ test('a serde of one topic does not write to another, which has another subject'
     message: /orders.*not to sales/
   })
   const byRecord = await avro<object>({ registry: registryOf(fake), schema, subjectNameStrategy: 'RecordName' })
+  await byRecord.prepareWriting()
   assert.deepEqual(byRecord.serialize({ total: 1 }, 'sales'), byRecord.serialize({ total: 1 }, 'orders'))
 })
 

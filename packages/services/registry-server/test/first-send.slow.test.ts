@@ -1,4 +1,4 @@
-// A serde registers a new version of a subject only when something is sent with it.
+// A serde registers its schema only when something is sent with it.
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { string, topic } from '@odradek/client'
@@ -24,7 +24,7 @@ const note = { name: 'note', type: 'string', default: '' }
 
 /** Registers a first version, and returns a serde with another schema. */
 async function evolve(name: string, schema: object, client = registry) {
-  await avro({ registry, topic: name, schema: order(cents) })
+  await registry.register(`${name}-value`, { schema: JSON.stringify(order(cents)) })
   return avro<Order>({ registry: client, topic: name, schema })
 }
 
@@ -50,6 +50,18 @@ test("a reader's schema does not become the latest version", async () => {
   await reader.prepareWriting()
   assert.equal(Buffer.from(reader.serialize({ id: 'a' }, 'read')).readInt32BE(1), reader.id)
   assert.deepEqual(await registry.versions('read-value'), [1, 2])
+})
+
+test('a reader that starts before the first producer registers nothing', async () => {
+  const reader = topic('early', { value: await avro<Order>({ registry, topic: 'early', schema: order() }) })
+  await assert.rejects(registry.versions('early-value'), { errorCode: 40401 })
+
+  const writer = topic('early', { value: await avro<Order>({ registry, topic: 'early', schema: order(cents) }) })
+  await kafka.producer().send(writer, { value: { id: 'a', cents: 250 } })
+  await using consumer = kafka.consumer({ groupId: 'early' })
+  const { value: record } = await consumer.stream(reader)[Symbol.asyncIterator]().next()
+  assert.deepEqual(record?.value, { id: 'a' })
+  assert.deepEqual(await registry.versions('early-value'), [1])
 })
 
 test('the sends that wait for the registration keep their values and their order', async () => {

@@ -135,6 +135,7 @@ test('a JSON Schema that is registered accepts what fits it, and nothing else', 
 
 test('the JSON Schema serde keeps the digits of an integer', async () => {
   const serde = await jsonSchema({ registry, topic: 'ids', schema: { items: { type: 'integer' } } })
+  await serde.prepareWriting()
   const value = [1234567890123456789n, 1e20, 7]
   assert.deepEqual(serde.deserialize(Buffer.from(serde.serialize(value, 'ids') ?? []), 'ids'), value)
 })
@@ -160,10 +161,12 @@ test('the normal form keeps the indexes of a serializer that counts the entries 
 
 test('the serdes write the null of `nullable`, and a map that is a list of entries', async () => {
   const optional = await jsonSchema({ registry, topic: 'nulls', schema: { items: { type: 'string', nullable: true } } })
+  await optional.prepareWriting()
   assert.deepEqual(optional.deserialize(Buffer.from(optional.serialize([null], 'nulls') ?? []), 'nulls'), [null])
   const { schema } = proto(`message M { repeated TagsEntry tags = 1;
     message TagsEntry { option map_entry = true; string key = 1; string value = 2; } }`)
   const serde = await protobuf({ registry, topic: 'entries', schema })
+  await serde.prepareWriting()
   const write = (tags: object) => serde.serialize({ tags }, 'entries')
   assert.deepEqual(write([{ key: 'a', value: 'b' }]), write({ a: 'b' }))
   assert.throws(() => write([{ name: 'a', value: 'b' }]), /entries of a map/)

@@ -18,14 +18,20 @@ interface Text {
 
 export type Registered = Parameters<SchemaRegistry['resolve']>[0] & { readonly id: number }
 
+type Identified = Pick<Registered, 'id' | 'ruleSet'>
+
 /** The registry operations that the converters use. */
 export interface Registry {
-  register(subject: string, schema: Omit<Registered, 'id'>, options: { normalize: boolean }): Promise<number>
+  registerWithRules(
+    subject: string,
+    schema: Omit<Registered, 'id'>,
+    options: { normalize: boolean }
+  ): Promise<Identified>
   lookup(
     subject: string,
     schema: Omit<Registered, 'id'>,
     options: { normalize?: boolean; deleted?: boolean }
-  ): Promise<{ readonly id: number; readonly version?: number }>
+  ): Promise<Identified & { readonly version?: number }>
   getLatest(subject: string): Promise<Registered>
   getById(id: number | string, options: { subject?: string | undefined }): Promise<Omit<Registered, 'id'>>
 }
@@ -42,9 +48,11 @@ export class ApicurioRegistry implements Registry {
     this.#access = access
   }
 
-  register(subject: string, { schema }: Text): Promise<number> {
+  /** Apicurio has no rules that clients execute. */
+  async registerWithRules(subject: string, { schema }: Text): Promise<Identified> {
     const headers = { 'x-registry-artifactid': subject, 'x-registry-artifacttype': 'AVRO' }
-    return this.#requestId(`${ARTIFACTS}?ifExists=RETURN_OR_UPDATE&canonical=false`, { body: schema, headers })
+    const path = `${ARTIFACTS}?ifExists=RETURN_OR_UPDATE&canonical=false`
+    return { id: await this.#requestId(path, { body: schema, headers }) }
   }
 
   async lookup(subject: string, { schema }: Text): Promise<{ id: number }> {

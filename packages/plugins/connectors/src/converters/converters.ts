@@ -71,6 +71,7 @@ export function registryConverters(version: string): ConverterPlugin[] {
         return {
           registry: own.apicurio === undefined ? registry : new ApicurioRegistry(createNodeWorld(), own.apicurio),
           resolve: (schema) => registry.resolve(schema),
+          refuseWriteRules: loaded.refuseWriteRules,
           format: await load(settings, {
             ...context,
             registryPackage: loaded,
@@ -91,6 +92,7 @@ export function registryConverters(version: string): ConverterPlugin[] {
 interface Loaded {
   readonly registry: Registry
   readonly resolve: SchemaRegistry['resolve']
+  readonly refuseWriteRules: RegistryPackage['refuseWriteRules']
   readonly format: Format
 }
 
@@ -162,7 +164,8 @@ class RegistryConverter implements RecordConverter {
     return strategy === 'RecordName' ? recordName : `${topic}-${recordName}`
   }
 
-  async #writer({ registry, resolve, format }: Loaded, schema: Schema | null, topic: string): Promise<Writer> {
+  async #writer(loaded: Loaded, schema: Schema | null, topic: string): Promise<Writer> {
+    const { registry, resolve, refuseWriteRules, format } = loaded
     const { schemaSource, normalize } = this.#settings
     const { text, name } = format.describe(schema)
     const subject = this.#subject(topic, name)
@@ -175,17 +178,18 @@ class RegistryConverter implements RecordConverter {
       if (latest !== undefined && latest.schemaType !== format.schemaType)
         throw new ConfigError(`The subject ${subject} has a schema of the type ${latest.schemaType}`)
       const mayNeedMatch = format.schemaType === 'PROTOBUF' && !this.#settings.usesConfluentNames
-      const id =
-        latest?.id ??
+      const written =
+        latest ??
         (schemaSource === 'register'
-          ? await registry.register(subject, own, { normalize }).catch((error) => {
+          ? await registry.registerWithRules(subject, own, { normalize }).catch((error) => {
               throw error.errorCode === INCOMPATIBLE_SCHEMA
                 ? incompatibleSchemaError(subject, error, { mayNeedMatch })
                 : error
             })
-          : (await registry.lookup(subject, own, { normalize })).id)
+          : await registry.lookup(subject, own, { normalize }))
+      refuseWriteRules(written, subject)
       const write = format.writer(schema, await resolve(latest ?? own))
-      const frame = framer(this.#settings.framing, id)
+      const frame = framer(this.#settings.framing, written.id)
       writer = (value, headers) => frame(write(value), headers)
       cachePut(this.#writersByKey, key, writer)
     }

@@ -3,7 +3,7 @@ import { errorText } from '@odradek/base'
 import type { ProducerRecord } from '@odradek/client'
 import type { Schema, SchemaRegistry, SchemaType } from '@odradek/schema-registry'
 import { compileSchema, unframe } from '@odradek/schema-registry/internal'
-import { jsonDecoder, jsonEncoder, withSchemaIdHeader } from '@odradek/schema-registry/json'
+import { jsonDecoder, jsonEncoder, refuseWriteRules, withSchemaIdHeader } from '@odradek/schema-registry/json'
 import { checkSameCluster, connectRegistry, DEFAULT_REGISTRY } from '../registry-access.ts'
 import type { Settings } from '../tool/clients.ts'
 import { readInput, ToolError, type ToolIo } from '../tool/tool.ts'
@@ -104,7 +104,10 @@ async function schemaEncoder(
   const message = config[`${part}.schema.full.name`]?.trim()
   const resolved = await registry.resolve(given)
   const subject = chooseSubject(part, task, () => message ?? compileSchema(resolved).recordName(Buffer.of(0)).name)
+  // A schema that was given by its id has its own rules, which the registration or lookup below does not send.
+  refuseWriteRules(given, subject)
   const written = await writtenSchema(registry, { ...given, subject }, config)
+  refuseWriteRules(written, subject)
   const encode = jsonEncoder(await registry.resolve(written, { subject }), { id: written.id, message, form: 'java' })
   return (text) => {
     const bytes = encode(text)
@@ -147,7 +150,7 @@ async function writtenSchema(
   const { subject } = given
   const options = { normalize: isTrue(config['normalize.schemas']) }
   if (isTrue(config['auto.register'] ?? config['auto.register.schemas'] ?? 'true'))
-    return { ...given, id: await registry.register(subject, given, options) }
+    return { ...given, ...(await registry.registerWithRules(subject, given, options)) }
   const { 'use.schema.id': id = '-1' } = config
   if (id !== '-1') return { ...(await registry.getById(parseId(id), { subject })), id: parseId(id) }
   return await (isTrue(config['use.latest.version'])

@@ -48,6 +48,7 @@ export function schemaClients(
       const found = await findLatest(subject)
       if (found === undefined) return undefined
       const { json, schema, latest } = found
+      json.refuseWriteRules(latest, subject)
       const encode = json.jsonEncoder(schema, { id: latest.id, message, isKey: subject.endsWith('-key'), ...input })
       if (!input?.isRow) return encode
       const row = json.jsonMapping(schema, { message })

@@ -65,7 +65,9 @@ async function encodeRecord(
       record[part] = encode(text)
     } catch (error) {
       const reason = `The ${part} cannot be encoded with the schema of ${topic}-${part}: ${errorText(error)}`
-      throw new Refusal('USAGE', `${reason}. Choose "Without a schema" to send it unencoded`)
+      // The schema may have a rule that encrypts the value.
+      const isSchemaRefused = (error as { code?: unknown }).code === 'SCHEMA_INVALID'
+      throw new Refusal('USAGE', isSchemaRefused ? reason : `${reason}. Choose "Without a schema" to send it unencoded`)
     }
     // The header of a copied record refers to its old schema, and would take precedence over the new id.
     record.headers = record.headers.filter(({ key }) => key !== `__${part}_schema_id`)

@@ -12,7 +12,7 @@ import {
   type SchemaRegistryOptions
 } from '@odradek/schema-registry'
 import { compileSchema } from '@odradek/schema-registry/internal'
-import { jsonDecoder, jsonEncoder, withSchemaIdHeader } from '@odradek/schema-registry/json'
+import { jsonDecoder, jsonEncoder, refuseWriteRules, withSchemaIdHeader } from '@odradek/schema-registry/json'
 import type { Clock } from '@odradek/world'
 import type { ClientOptions, EncodingJob, Principal } from '../principals.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
@@ -97,6 +97,7 @@ export class Schemas {
   async #createWriter(choice: SchemaChoice): Promise<SchemaWriter> {
     const registered = await this.#find(choice)
     const { subject, id, version, schemaType } = registered
+    refuseWriteRules(registered, subject)
     const schema = await this.#registry.resolve(registered)
     const matchConfluent = this.#matchConfluent
     const { encodesJsonNull, style } = proxyTraits(matchConfluent)
@@ -132,7 +133,7 @@ export class Schemas {
     if (id !== undefined) {
       const schema = await registry.getById(id, { subject: choice.subject })
       const subject = subjectName(choice, await registry.resolve(schema))
-      return { ...(await registry.lookup(subject, schema)), id }
+      return { ...(await registry.lookup(subject, schema)), id, ruleSet: schema.ruleSet }
     }
     if (given === undefined) return await registry.getVersion(subjectName(choice), version)
 

@@ -68,12 +68,13 @@ export async function recordEncoder(args: Arguments, io: CommandIo): Promise<Rec
   if (topic === undefined) throw usageError('--encode needs a TOPIC')
   const form = chosenForm(args, io)
   const registry = await openRegistry(args, io)
-  const { jsonMapping } = await import('@odradek/schema-registry/json')
+  const { jsonMapping, refuseWriteRules } = await import('@odradek/schema-registry/json')
   const encoders = await Promise.all(
     parts.map(async (part) => {
       const [named, message] = part === 'value' ? [args.text('subject'), args.text('message')] : []
       const subject = named ?? `${topic}-${part}`
       const latest = await registry.getLatest(subject)
+      refuseWriteRules(latest, subject)
       if (message !== undefined && latest.schemaType !== 'PROTOBUF') throw usageError(`${subject} has no messages`)
       const isKey = part === 'key'
       const isRow = !isKey && args.text('input') === 'csv'
