@@ -189,7 +189,7 @@ export const queueMutants: readonly Mutant[] = [
     ],
     killedBy: {
       file: 'packages/libraries/queue/test/results/results.sim.ts',
-      title: 'a result that is too large or cannot be serialized fails the job after one run'
+      title: 'a result that is too large or cannot be serialized makes result() reject, and completes the job'
     }
   },
   {
@@ -277,5 +277,15 @@ export const queueMutants: readonly Mutant[] = [
     file: 'packages/libraries/queue/src/setup.ts',
     edits: [['CONCURRENT_MS = 1000', 'CONCURRENT_MS = 0.001']],
     killedBy: { file: 'test/queue/adding.sim.ts', title: 'concurrent calls with ids share one write' }
+  },
+  {
+    name: 'job results: a result that was not stored is read as undefined',
+    breaks: 'result() rejects if the result was not stored',
+    file: 'packages/libraries/queue/src/results/records.ts',
+    edits: [[', problem: String(value)', '']],
+    killedBy: {
+      file: 'packages/libraries/queue/test/results/results.sim.ts',
+      title: 'a result that is too large or cannot be serialized'
+    }
   }
 ]

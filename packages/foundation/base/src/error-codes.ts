@@ -324,6 +324,8 @@ interface ClientCodes {
   REBALANCE_LISTENER_FAILED: true
   /** Queue: the job of a ticket has no result, and `reason` says why. */
   JOB_NOT_COMPLETED: true
+  /** Queue: the job of a ticket has completed, but its result could not be stored. Do not submit the job again. */
+  RESULT_NOT_STORED: true
   /** Streams: stores on disk cannot be read or written. */
   STATE_STORE_FAILED: true
   /** Streams: another instance has stopped the application. */

@@ -82,7 +82,8 @@ export {
   linkJob,
   MESSAGE_ID_HEADER,
   SerializedResult,
-  trackJobs
+  trackJobs,
+  UnstoredResult
 } from './failures/identity.ts'
 export { checkReplayGroup, replayDeadLetters } from './failures/replay.ts'
 export { withTimeLimit } from './failures/time-limit.ts'

@@ -10,7 +10,8 @@ import {
   illegalState,
   invalidConfig,
   SerializedResult,
-  trackJobs
+  trackJobs,
+  UnstoredResult
 } from '@odradek/client/internal'
 import { type Message, requireOptions } from '@odradek/queue/internal'
 import type { TimerHandle, World } from '@odradek/world'
@@ -316,13 +317,15 @@ function hashParts(parts: Identity<Message>['parts']): string {
   return hash.digest().toString('base64url', 0, 18)
 }
 
-/** The first byte is 0 for the result null, and 1 before the bytes of any other result. */
-function encodeResult(bytes: Uint8Array | string | null): string {
+/** The first byte is 0 for the result null, 1 before the bytes of any other result, and 2 before the reason why there are none. */
+function encodeResult(bytes: Uint8Array | string | null | UnstoredResult): string {
+  if (bytes instanceof UnstoredResult) return Buffer.from(`\x02${bytes.problem}`).toString('base64')
   return Buffer.concat([Buffer.of(bytes === null ? 0 : 1), Buffer.from(bytes ?? '')]).toString('base64')
 }
 
-function decodeResult(stored: unknown): SerializedResult | null | undefined {
+function decodeResult(stored: unknown): SerializedResult | UnstoredResult | null | undefined {
   if (typeof stored !== 'string') return undefined
   const bytes = Buffer.from(stored, 'base64')
+  if (bytes[0] === 2) return new UnstoredResult(bytes.toString('utf8', 1))
   return bytes[0] === 0 ? null : new SerializedResult(bytes.subarray(1))
 }

@@ -20,24 +20,27 @@ export const jobResults = archived({
         progress(50)
         // A stack would put this machine's paths into the fixture.
         if (value === 'bad') throw Object.assign(new PermanentError('no such report'), { stack: '' })
-        return `${value}.csv`
+        return value === 'huge' ? 'x'.repeat(2_000_000) : `${value}.csv`
       },
       { signal: stop.signal, onFailure() {} }
     )
     const tickets = [await queue.submit('good'), await queue.submit('bad')]
-    await Promise.allSettled(tickets.map((ticket) => queue.result(ticket)))
+    const unstored = await queue.submit('huge')
+    await Promise.allSettled([...tickets, unstored].map((ticket) => queue.result(ticket)))
     stop.abort()
     await working
 
     tickets.push(await queue.submit('cancelled', { id: 'a', delayMs: 3_600_000 }), await queue.submit('later'))
     await queue.cancel('a')
-    writeJson('tickets.json', tickets)
+    writeJson('tickets.json', [...tickets, unstored])
   },
 
   async verify() {
     await using node = await startNode({ dataDir: 'data' })
     await using queue = node.kafka.queue<string, string>('exports', options)
+    // Older fixtures have no result that could not be stored.
     const tickets = readJson<string[]>('tickets.json')
+    for (const ticket of tickets.splice(4)) await assert.rejects(queue.result(ticket), { code: 'RESULT_NOT_STORED' })
     assert.deepEqual(await Promise.all(tickets.map((ticket) => queue.status(ticket))), [
       { state: 'completed', result: 'good.csv' },
       { state: 'failed', error: { name: 'PermanentError', message: 'no such report' } },

@@ -28,11 +28,20 @@ export class SerializedResult {
   }
 }
 
+/** Stands for a result that cannot be stored. Its job is completed all the same. */
+export class UnstoredResult {
+  readonly problem: string
+
+  constructor(problem: string) {
+    this.problem = problem
+  }
+}
+
 interface JobSource {
   readonly record: AnyRecord
   readonly readId: (record: AnyRecord) => string
   /** Set if the queue stores the job's result. */
-  serializeResult?: (result: unknown) => Serialized | null
+  serializeResult?: (result: unknown) => Serialized | null | UnstoredResult
 }
 
 export interface Identity<M> extends Pick<JobSource, 'serializeResult'> {

@@ -32,7 +32,8 @@ export type TicketStatus<R> =
   /** The job is delayed, waits for a worker, or waits for a retry. */
   | { readonly state: 'waiting' }
   | { readonly state: 'active'; readonly progress?: unknown }
-  | { readonly state: 'completed'; readonly result: R }
+  /** If the result could not be stored, it is undefined, and `resultError` says why. */
+  | { readonly state: 'completed'; readonly result: R; readonly resultError?: string }
   | { readonly state: 'failed'; readonly error: { readonly name: string; readonly message: string } }
   /** The job has left the queue without an outcome, for example because it was cancelled or replaced. */
   | { readonly state: 'removed' }

@@ -19,7 +19,8 @@ export interface Ticket {
   readonly offset: number
 }
 
-export type RecordKind = 'submitted' | 'added' | 'active' | 'waiting' | 'completed' | 'completed-null' | 'failed'
+export type RecordKind =
+  'submitted' | 'added' | 'active' | 'waiting' | 'completed' | 'completed-null' | 'completed-unstored' | 'failed'
 
 /** Where `submit` has written a job. */
 export interface Placement {
@@ -35,7 +36,8 @@ export interface JobError {
 }
 
 export type Ending =
-  | { readonly state: 'completed'; readonly value: Buffer | null | undefined }
+  /** `problem` is set if the result could not be stored. */
+  | { readonly state: 'completed'; readonly value: Buffer | null | undefined; readonly problem?: string }
   | { readonly state: 'failed'; readonly error: JobError }
   | { readonly state: 'removed' | 'expired' | 'unknown' }
 
@@ -106,6 +108,8 @@ export function addRecord(
       return withOutcome({ state: 'completed', value: value ?? undefined })
     case 'completed-null':
       return withOutcome({ state: 'completed', value: null })
+    case 'completed-unstored':
+      return withOutcome({ state: 'completed', value: undefined, problem: String(value) })
     case 'failed': {
       if (offset <= (facts.failure?.offset ?? -1)) return known
 

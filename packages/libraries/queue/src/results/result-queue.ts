@@ -79,9 +79,10 @@ export class ResultQueue<V = unknown, R = unknown, In = V, Out = R> extends Queu
       const parsed = parseTicket(ticket)
       const found = parsed === undefined ? UNKNOWN : await this.#reader.readStatus(parsed, signal)
       if ('state' in found) {
-        return found.state === 'completed'
-          ? { state: 'completed', result: await this.#read(found.value) }
-          : { ...found }
+        if (found.state !== 'completed') return { ...found }
+
+        const resultError = found.problem && describeUnstored(this.name, found.problem)
+        return { state: 'completed', result: await this.#read(found.value), ...(resultError && { resultError }) }
       }
 
       const { isActive, progress } = found.report ?? {}
@@ -90,7 +91,10 @@ export class ResultQueue<V = unknown, R = unknown, In = V, Out = R> extends Queu
     })
   }
 
-  /** Waits for the result of a ticket's job. After any other ending, it rejects with the code `JOB_NOT_COMPLETED`. */
+  /**
+   * Waits for the result of a ticket's job. It rejects with the code `RESULT_NOT_STORED` if the job has completed with a
+   * result that could not be stored, and with `JOB_NOT_COMPLETED` after any other ending.
+   */
   async result(ticket: string, options: WaitOptions = {}): Promise<R> {
     const { timeoutMs, signal, onProgress } = checkWaitOptions(options)
     const { closed } = this[INTERNALS]
@@ -102,7 +106,10 @@ export class ResultQueue<V = unknown, R = unknown, In = V, Out = R> extends Queu
     const call = { signals: [signal, closed], timeoutMs: timeoutMs ?? Infinity, onProgress }
     return this.#reader.awaitEnding(parsed, call).then((ending) => {
       if (ending.state !== 'completed') throw notCompleted(this.name, ending)
-      return this.#read(ending.value)
+      if (ending.problem === undefined) return this.#read(ending.value)
+
+      const message = describeUnstored(this.name, ending.problem)
+      throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: 'RESULT_NOT_STORED', message, retriable: false })
     })
   }
 
@@ -122,6 +129,9 @@ export class ResultQueue<V = unknown, R = unknown, In = V, Out = R> extends Queu
     return this.#serde.deserialize(bytes, topic)
   }
 }
+
+const describeUnstored = (queue: string, problem: string): string =>
+  `The job of the queue ${queue} has completed, but ${problem}`
 
 function notCompleted(queue: string, ending: Exclude<Ending, { state: 'completed' }>): KafkaError {
   const options = { code: 'JOB_NOT_COMPLETED', retriable: false }

@@ -1,6 +1,6 @@
 // Writes the results topic: the records of `submit`, and a worker's progress and outcomes.
 import { errorText, stringifyLossless } from '@odradek/base'
-import { PermanentError, type Producer, type Serialized, type Serializer } from '@odradek/client'
+import type { Producer, Serialized, Serializer } from '@odradek/client'
 import {
   type AnyRecord,
   copyBytes,
@@ -12,6 +12,7 @@ import {
   serializeValue,
   sleep,
   toKafkaError,
+  UnstoredResult,
   unlessAborted,
   withTimeLimit
 } from '@odradek/client/internal'
@@ -32,12 +33,14 @@ interface WriterHost {
 
 const PROGRESS_INTERVAL_MS = 100
 const PROGRESS_BYTES_MAX = 4096
+const PROBLEM_CHARS_MAX = 1000
 const STORE_AGAIN_MS = 1000
 
 export class ResultWriter {
   readonly #host: WriterHost
   readonly #topic: string
   #hasSkippedProgress = false
+  #hasWarnedOfResult = false
 
   constructor(host: WriterHost) {
     this.#host = host
@@ -153,9 +156,34 @@ export class ResultWriter {
     warn(context, `A progress report in the queue ${context.layout.name} was skipped: ${errorText(error)}. ${rule}`)
   }
 
-  /** The job keeps its lock through an outage, because its work is done. */
+  /** The job's work is done, so only an aborted `signal` or a closed client makes this reject. */
   async #storeResult(ticket: string, result: unknown, signal: AbortSignal): Promise<void> {
     const value = this.#serialize(result)
+    let problem = value instanceof UnstoredResult ? value.problem : undefined
+    if (!(value instanceof UnstoredResult)) {
+      const refusal = await this.#storeOutcome(ticket, result === null ? 'completed-null' : 'completed', value, signal)
+      if (refusal === undefined) return
+
+      problem = isTooLarge(refusal)
+        ? `its result of ${Buffer.byteLength(value ?? '')} bytes is too large. Increase max.message.bytes of the topic ${this.#topic} (1 MB by default), or store the data elsewhere and return a reference to it`
+        : `its result cannot be written to ${this.#topic}: ${errorText(refusal)}`
+    }
+
+    const refusal = await this.#storeOutcome(ticket, 'completed-unstored', problem?.slice(0, PROBLEM_CHARS_MAX), signal)
+    if (refusal === undefined && this.#hasWarnedOfResult) return
+
+    this.#hasWarnedOfResult = true
+    const { context } = this.#host
+    warn(context, `A job of the queue ${context.layout.name} has completed, but ${problem}`)
+  }
+
+  /** Resolves to the error that refuses the record for good, if any. The job keeps its lock through an outage. */
+  async #storeOutcome(
+    ticket: string,
+    kind: RecordKind,
+    value: Serialized | null | undefined,
+    signal: AbortSignal
+  ): Promise<unknown> {
     const waiter = this.#host.context.cluster.work.waiter({
       kind: 'job result',
       cause: 'dependency',
@@ -166,13 +194,12 @@ export class ResultWriter {
     try {
       for (;;) {
         try {
-          return void (await this.#send(ticket, result === null ? 'completed-null' : 'completed', value))
+          return void (await this.#send(ticket, kind, value))
         } catch (cause) {
-          if (isTooLarge(cause)) {
-            const message = `The job has run, but its result of ${Buffer.byteLength(value ?? '')} bytes is too large. Increase max.message.bytes of the topic ${this.#topic} (1 MB by default), or store the data elsewhere and return a reference to it`
-            throw new PermanentError(message, { cause })
-          }
-          if (toKafkaError(cause).fatal) throw cause
+          const { code, fatal } = toKafkaError(cause)
+          // A closed client cannot acknowledge the job either.
+          if (code === 'CLIENT_CLOSED') throw cause
+          if (fatal || isTooLarge(cause)) return cause
           waiter.report(cause)
         }
         await sleep(this.#host.context.cluster.world, STORE_AGAIN_MS, signal)
@@ -182,13 +209,14 @@ export class ResultWriter {
     }
   }
 
-  #serialize(result: unknown): Serialized | null {
+  #serialize(result: unknown): Serialized | null | UnstoredResult {
     if (result === undefined || result === null) return null
     if (result instanceof SerializedResult) return result.bytes
+    if (result instanceof UnstoredResult) return result
     try {
       return copyBytes(serializeValue(this.#host.serde, result, this.#topic))
     } catch (cause) {
-      throw new PermanentError(`The job has run, but its result cannot be serialized: ${errorText(cause)}`, { cause })
+      return new UnstoredResult(`its result cannot be serialized: ${errorText(cause)}`)
     }
   }
 

@@ -57,18 +57,39 @@ scenario('null, undefined and the words of share consumers are results', async (
   for (const [at, result] of results.entries()) assert.equal(await queue.result(await queue.submit(at)), result)
 })
 
-scenario('a result that is too large or cannot be serialized fails the job after one run', async (cluster) => {
-  const queue = open(cluster)
-  let runs = 0
-  void queue.work(({ value }) => [++runs && 'x'.repeat(2_000_000), { toJSON: () => assert.fail('no JSON') }][value])
+scenario(
+  'a result that is too large or cannot be serialized makes result() reject, and completes the job',
+  async (cluster) => {
+    const queue = open(cluster)
+    let runs = 0
+    void queue.work(({ value }) => [++runs && 'x'.repeat(2_000_000), { toJSON: () => assert.fail('no JSON') }][value])
 
-  await assert.rejects(queue.result(await queue.submit(0)), {
-    reason: 'JOB_FAILED',
-    message: /2000002 bytes is too large/
-  })
-  await assert.rejects(queue.result(await queue.submit(1)), { reason: 'JOB_FAILED', message: /cannot be serialized/ })
-  await cluster.sleep(30_000)
-  assert.equal(runs, 2)
+    for (const [value, message] of [/2000002 bytes is too large/, /cannot be serialized: .*no JSON/].entries()) {
+      const ticket = await queue.submit(value)
+      await assert.rejects(queue.result(ticket), { code: 'RESULT_NOT_STORED', message })
+      const status = await open(cluster).status(ticket)
+      assert.ok(status.state === 'completed')
+      assert.match(String(status.resultError), message)
+    }
+    await cluster.sleep(30_000)
+    assert.deepEqual([runs, await queue.listFailed()], [2, []])
+  }
+)
+
+scenario('a job is completed even if the results topic refuses every record', async (cluster) => {
+  const queue = open(cluster)
+  const ticket = await queue.submit(1)
+  const ops = [{ name: 'max.message.bytes', value: '0' }]
+  await cluster
+    .kafka()
+    .admin()
+    .incrementalAlterConfigs([{ type: 'TOPIC', name: TOPIC, ops }])
+  let runs = 0
+  void queue.work(() => ++runs)
+
+  await assert.rejects(queue.result(ticket), { reason: 'JOB_REMOVED' })
+  await cluster.sleep(60_000)
+  assert.deepEqual([runs, await queue.listFailed()], [1, []])
 })
 
 scenario('a failure is found even if the results topic rejects it', async (cluster) => {
@@ -78,7 +99,7 @@ scenario('a failure is found even if the results topic rejects it', async (clust
   const limitSize = (value: string) =>
     admin.incrementalAlterConfigs([{ type: 'TOPIC', name: TOPIC, ops: [{ name: 'max.message.bytes', value }] }])
   await limitSize('0')
-  void queue.work(() => 'done')
+  void queue.work(() => Promise.reject(new PermanentError('no disk')))
   await assert.rejects(queue.result(ticket), { reason: 'JOB_FAILED' })
 })
 
@@ -145,7 +166,7 @@ scenario('the first result stays, even if the job runs again', async (cluster) =
   const ticket = await queue.submit(1)
   await queue.result(ticket)
   const producer = cluster.kafka().producer()
-  for (const kind of ['completed', 'completed-null', 'failed']) {
+  for (const kind of ['completed', 'completed-null', 'completed-unstored', 'failed']) {
     await producer.send(TOPIC, { key: ticket, value: '2', headers: { 'queue.result': kind } })
   }
   assert.deepEqual(await open(cluster).status(ticket), { state: 'completed', result: 1 })

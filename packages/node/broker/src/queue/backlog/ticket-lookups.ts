@@ -80,7 +80,7 @@ type Search = Parameters<TicketIndex['find']>[0]
 async function findResults(index: TicketIndex, search: Search, endOffset: number): Promise<BacklogRecord[]> {
   const byKind = new Map<string | undefined, BacklogRecord>()
   await index.find({ ...search, tickets: search.tickets.slice(0, 1) }, ({ ticket, offset, record }) => {
-    const kind = readResultKind(record.headers)?.replace('completed-null', 'completed')
+    const kind = readResultKind(record.headers)?.replace(/^completed-.*/, 'completed')
     if (offset >= endOffset || (kind === 'completed' && byKind.has(kind))) return
 
     const value = record.value && Buffer.from(record.value)
