@@ -58,9 +58,9 @@ export function defineSink(
     check,
     open,
     keyedCopy,
-    keepsValues = false
+    writesText = false
   }: {
-    keepsValues?: boolean
+    writesText?: boolean
     check(settings: Settings, origin: SettingsOrigin): unknown
     keyedCopy?: SinkConnector['keyedCopy']
     open(context: SinkContext): Sink | Promise<Sink>
@@ -73,7 +73,7 @@ export function defineSink(
     aliases,
     version,
     settings: served,
-    keepsValues,
+    writesText,
     tasks: equalTasks,
     keyedCopy: (given) => keyedCopy?.(withDefaults(sinkClass, given)),
     check: (given, { isStored = false } = {}) => {

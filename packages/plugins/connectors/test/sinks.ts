@@ -61,7 +61,7 @@ export async function openSink(
     }
     throw new Error('the records still wait')
   }
-  return Object.assign(seen, { sink, write, bodies: () => seen.requests.map(({ body }) => String(body)) })
+  return Object.assign(seen, { connector, sink, write, bodies: () => seen.requests.map(({ body }) => String(body)) })
 }
 
 export function seeded(seed: number): (limit: number) => number {

@@ -7,7 +7,6 @@ import { icebergClass, readSettings } from './settings.ts'
 
 export function icebergSink(world: World, version: string): SinkConnector {
   const connector = defineSink(icebergClass, version, {
-    keepsValues: true,
     check: (settings, origin) => {
       readSettings(settings)
       checkInstalled({ ...PARQUET_WRITER, neededBy: 'The Iceberg sink' }, origin)

@@ -330,12 +330,8 @@ export interface KeyedCopy {
 
 export interface SinkConnector extends Plugin {
   readonly type: 'sink'
-  /**
-   * If true, the converters preserve or reject values that Java's converters would silently change. A number that does
-   * not fit a long or a double arrives as a bigint or a Decimal, and JSON that does not match its schema's type is a
-   * bad record.
-   */
-  readonly keepsValues?: boolean
+  /** For a built-in sink: true if it passes numbers on as text, so that none has to fit the type of a column. */
+  readonly writesText?: boolean
   /**
    * For a built-in sink: returns undefined unless it stores microseconds, unsigned numbers and JSON in typed columns.
    * `hasKeysInValue` means that fields of a record's value may identify its row.

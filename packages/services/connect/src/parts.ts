@@ -19,7 +19,7 @@ export type Definitions = Readonly<Record<string, SettingDefinition>>
 export interface PartContext extends TransformContext, ConverterDefaults {
   /** True for the key converter. */
   readonly isKey: boolean
-  /** True for the converters of a sink with `keepsValues`. */
+  /** True for the converters of a sink, which preserve or reject the values that Java's converters would change. */
   readonly keepsValues?: boolean
 }
 

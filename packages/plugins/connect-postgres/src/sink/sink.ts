@@ -51,7 +51,6 @@ export function postgresSink(world: World, version: string): SinkConnector {
     aliases: ['PostgresSink', 'JdbcSinkConnector', ...Object.keys(SINK_CLASSES)],
     version,
     settings: SINK_DEFINITIONS,
-    keepsValues: true,
     check(settings, origin) {
       readSinkSettings(settings, origin)
       checkInstalled(PG, origin)

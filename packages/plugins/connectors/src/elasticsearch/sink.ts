@@ -32,7 +32,7 @@ const originalPartition = (record: SinkRecord): SinkPartition => ({
 export function elasticsearchSinks(world: World, version: string): SinkConnector[] {
   return sinkClasses.map((sinkClass) =>
     defineSink(sinkClass, version, {
-      keepsValues: true,
+      writesText: true,
       check: (settings) => [readOptions(settings, sinkClass), new Retries(world.clock, settings)],
       keyedCopy: (settings) => {
         const { idStrategy, dataStream, versionHeader, onNull } = readOptions(settings, sinkClass)

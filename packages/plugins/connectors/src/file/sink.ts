@@ -29,6 +29,7 @@ export function fileSink(world: World, version: string, streams?: StandardStream
     aliases: ['FileStreamSinkConnector', 'FileStreamSink'],
     version,
     settings: sinkSettings.descriptions,
+    writesText: true,
     open: async ({ settings, log, valueConverter = '' }) => {
       const format = REGISTRY_CONVERTER.test(valueConverter) ? javaText : formatValue
       const path = sinkSettings.get(settings, 'file')

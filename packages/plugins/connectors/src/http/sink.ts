@@ -29,6 +29,7 @@ const SERVER_ERRORS_MAX = 10
 export function httpSinks(world: World, version: string): SinkConnector[] {
   const plain = [ownClass, aivenClass].map((sinkClass) =>
     defineSink(sinkClass, version, {
+      writesText: true,
       check: (settings) => [readOptions(settings), new Retries(world.clock, settings)],
       open: async (context) => {
         const { settings } = context
@@ -44,6 +45,7 @@ export function httpSinks(world: World, version: string): SinkConnector[] {
     })
   )
   const confluent = defineSink(confluentClass, version, {
+    writesText: true,
     check: (settings) => [readConfluentOptions(settings), new Retries(world.clock, settings)],
     open: async (context) => {
       const options = readConfluentOptions(context.settings)

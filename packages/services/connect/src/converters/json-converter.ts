@@ -83,6 +83,7 @@ export class JsonConverter implements Converter {
   readonly #hasEnvelope: boolean
   readonly #isExact: boolean
   readonly #keepsValues: boolean
+  readonly #keepsEveryDigit: boolean
   readonly #isNumeric: boolean
   readonly #usesDefaults: boolean
   /** An optional field keeps its null. A required or absent field still gets its default. */
@@ -101,7 +102,11 @@ export class JsonConverter implements Converter {
    * value of the wrong type is an error, and null is written as null. `isExact` also preserves each number's source
    * text, and all digits of a value declared as a double.
    */
-  constructor(settings: Settings = {}, { isExact = false, keepsValues = false, keepsNulls = false } = {}) {
+  constructor(
+    settings: Settings = {},
+    { isExact = false, keepsValues = false, keepsEveryDigit = false, keepsNulls = false } = {}
+  ) {
+    this.#keepsEveryDigit = keepsEveryDigit
     this.#isExact = isExact
     this.#keepsValues = keepsValues || isExact
     const values = jsonConverterSettings.read(settings)
@@ -287,7 +292,9 @@ export class JsonConverter implements Converter {
 
   #read(schema: Schema | null, json: Json | undefined): ConnectValue {
     if (schema === null)
-      return this.#isExact ? exactValue(json) : untypedValue(json, { keepsDigits: this.#keepsValues })
+      return this.#isExact
+        ? exactValue(json)
+        : untypedValue(json, { keepsDigits: this.#keepsValues, keepsEveryDigit: this.#keepsEveryDigit })
     if (json === null || json === undefined) {
       if (json === null && this.#keepsNulls && schema.optional === true) return null
       if (schema.default !== undefined && schema.default !== null && this.#usesDefaults) return schema.default

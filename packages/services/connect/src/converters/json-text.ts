@@ -79,15 +79,23 @@ export function withoutLeadingZeros(bytes: Uint8Array): Buffer {
   return Buffer.from(Buffer.from(bytes).toString('latin1').replace(STRING_OR_ZEROS, '$1'), 'latin1')
 }
 
+interface DigitOptions {
+  readonly keepsDigits?: boolean
+  /** Also for a fraction that may be a double that was printed with too many digits. */
+  readonly keepsEveryDigit?: boolean
+}
+
 /**
  * Converts parsed JSON to Connect values, adding float markers. Like Java, keeps the low 64 bits of an integer and
  * rounds other numbers to a double, unless `keepsDigits` is set.
  */
-export function untypedValue(json: Json | undefined, options = { keepsDigits: false }): ConnectValue {
+export function untypedValue(json: Json | undefined, options: DigitOptions = {}): ConnectValue {
   if (json === undefined) return null
   if (typeof json !== 'object' || json === null) return json
   if (json instanceof NumberText) {
-    if (options.keepsDigits && needsDecimal(json)) return new WrittenNumber(json)
+    const isLong =
+      options.keepsEveryDigit && json.isFloat ? isLongNumber(json) : options.keepsDigits && needsDecimal(json)
+    if (isLong) return new WrittenNumber(json)
     return json.isFloat ? Number(json.text) + 0 : integer(BigInt.asIntN(64, BigInt(json.text)))
   }
 

@@ -37,7 +37,7 @@ export function taskConverters(
   connector?: Connector,
   { takesMicroseconds }: Pick<Sink, 'takesMicroseconds'> = {}
 ): ConverterSet {
-  const keepsValues = connector?.type === 'sink' && connector.keepsValues === true
+  const keepsValues = connector?.type === 'sink'
   const [key, value, header] = CONVERTERS.map((setting) => {
     const { part, own } = findConverter(host, settings, setting)
     const isKey = setting === 'key.converter'
