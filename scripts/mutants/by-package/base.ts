@@ -13,7 +13,7 @@ export const baseMutants: readonly Mutant[] = [
     name: 'lossless: a Map is written as {}',
     breaks: 'JSON keeps the data of a value',
     file: 'packages/foundation/base/src/lossless-json.ts',
-    edits: [['if (loss !== undefined) throw new TypeError(loss)', '']],
+    edits: [['if (problem !== undefined) return { problem, path: [] }', '']],
     killedBy: {
       file: 'packages/foundation/base/test/lossless-json.test.ts',
       title: 'a value that JSON would lose data of is rejected'

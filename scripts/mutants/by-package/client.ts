@@ -269,5 +269,35 @@ export const clientMutants: readonly Mutant[] = [
       file: 'packages/libraries/client/test/producer/transaction-states.test.ts',
       title: 'a partition that the response to AddPartitionsToTxn omits'
     }
+  },
+  {
+    name: 'json: a fallback discards a large number',
+    breaks: 'the schema decides the type of an integer',
+    file: 'packages/libraries/client/src/serdes/schema-reader.ts',
+    edits: [['result.issues === undefined && hasLongs', 'false']],
+    killedBy: {
+      file: 'packages/libraries/client/test/serdes/json-schema.test.ts',
+      title: 'the schema decides the type of an integer'
+    }
+  },
+  {
+    name: 'json: an array is accepted as an object',
+    breaks: 'a record that does not fit its schema is rejected',
+    file: 'packages/libraries/client/src/serdes/revival.ts',
+    edits: [['if (takesDecoy) return false', '']],
+    killedBy: {
+      file: 'packages/libraries/client/test/serdes/json-schema.test.ts',
+      title: 'a record that does not fit is not accepted as another type'
+    }
+  },
+  {
+    name: 'json: a key gains a getter',
+    breaks: 'no key changes its bytes',
+    file: 'packages/libraries/client/src/serdes/json.ts',
+    edits: [['!isWritingValue && parts.changesKey()', 'false']],
+    killedBy: {
+      file: 'packages/libraries/client/test/serdes/json-schema.test.ts',
+      title: 'a key is refused rather than written with other bytes'
+    }
   }
 ]

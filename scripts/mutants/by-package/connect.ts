@@ -309,5 +309,12 @@ export const connectMutants: readonly Mutant[] = [
       file: 'packages/services/connect/test/converters/json-envelopes.test.ts',
       title: 'a converter that remembers schemas has the results and errors of one that parses each whole document'
     }
+  },
+  {
+    name: 'sinks: an integer keeps only its low 64 bits',
+    breaks: 'sinks keep every digit',
+    file: 'packages/services/connect/src/worker/converters.ts',
+    edits: [["connector?.type === 'sink'", 'false']],
+    killedBy: { file: 'test/values/every-path.sim.ts', title: 'a sink delivers every digit' }
   }
 ]

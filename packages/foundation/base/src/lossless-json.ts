@@ -1,7 +1,9 @@
-// The JSON of users' values. Writing keeps a value's data or throws, and reading keeps every integer exact.
+// The record codec: users' values as ordinary JSON. Its table is in docs/client/schemas.md.
 //
-// Data is lost if the text cannot tell what the value held. A change of type alone is no loss: a Date becomes a string,
-// an instance becomes its fields, an empty Map becomes {}, and undefined becomes a missing field or null.
+// Writing keeps a value's data or throws. Data is lost if the text cannot tell what the value held. A change of type
+// alone is no loss: a Date becomes a string, an instance or an Error becomes its fields, an empty Map becomes {}, and
+// undefined becomes a missing field or null. Reading restores bytes, and returns each unsafe integer as a bigint.
+import { isError } from './errors.ts'
 import { type JsonObject, parseExactJson, rawJson } from './exact-json.ts'
 
 interface Loss {
@@ -10,16 +12,35 @@ interface Loss {
   readonly path: (string | number)[]
 }
 
+interface Inspection {
+  /** The value, and the parts that were too deep for an earlier pass. */
+  readonly parts: unknown[]
+  readonly isKey: boolean
+  /** False while the value may be circular through fields that `JSON.stringify` omits, such as an error's cause. */
+  readonly isConverted: boolean
+}
+
 /** The parts below this depth are inspected in a further pass, so that nesting cannot overflow the stack. */
 const DEPTH_MAX = 500
 const PATH_PARTS_MAX = 20
+/** Ends an inspection at the first part that `JSON.stringify` alone does not write. */
+const NEEDS_CONVERSION: Loss = { problem: '', path: [] }
+/** The standard fields of errors that are not enumerable. The stack is left out, because it describes the sender. */
+const ERROR_FIELDS = ['cause', 'errors', 'error', 'suppressed']
+const KEY_BYTES =
+  'a Uint8Array, which is written only in the value of a record. Pass Buffer.from(bytes), or { ...bytes } to match keys that were written as objects'
 
-/** Like `JSON.stringify`, but writes a bigint as an integer, and throws a TypeError instead of losing data. */
-export function stringifyLossless(value: unknown): string | undefined {
+/**
+ * Like `JSON.stringify`, but writes bigints, errors and bytes, and throws a TypeError instead of losing data. With
+ * `isKey`, it rejects a Uint8Array that is not a Buffer, because existing keys hold it in another form.
+ */
+export function stringifyLossless(value: unknown, isKey = false): string | undefined {
   const text = stringifyWithBigints(value)
-  const loss = describeJsonLoss(value)
-  if (loss !== undefined) throw new TypeError(loss)
-  return text
+  if (isWrittenWhole({ parts: [value], isKey, isConverted: false })) return text
+
+  const converted = stringifyConverted(value)
+  isWrittenWhole({ parts: [value], isKey, isConverted: true })
+  return converted
 }
 
 /** A replacer is slow, so only a value that fails without one gets one. */
@@ -31,27 +52,47 @@ export function stringifyWithBigints(value: unknown): string | undefined {
   }
 }
 
-/** Names the first part of `value` that JSON would lose, and the remedy. `value` must not be circular. */
-export function describeJsonLoss(value: unknown): string | undefined {
-  const parts = [value]
+/** The text of `stringifyLossless`, without its checks. */
+export function stringifyConverted(value: unknown): string | undefined {
+  // Each error becomes one object, so that a circular cause is recognized.
+  const errors = new Map<Error, JsonObject>()
+  return JSON.stringify(value, (_, part) => {
+    if (typeof part === 'bigint') return rawJson(String(part))
+    if (typeof part !== 'object' || part === null) return part
+    if (isError(part)) return errors.getOrInsertComputed(part, errorFields)
+    return readKind(part) === 'Uint8Array' ? Buffer.from(part).toJSON() : part
+  })
+}
+
+/** What a record holds of an error. */
+export function errorFields(error: Error): JsonObject {
+  const hidden = ERROR_FIELDS.filter((name) => Object.hasOwn(error, name)).map((name) => [name, Object(error)[name]])
+  return { name: error.name, message: error.message, ...Object.fromEntries(hidden), ...(error as object) }
+}
+
+/** False if the value needs conversion. Throws for the first part that JSON would lose. It must not be circular. */
+function isWrittenWhole(inspection: Inspection): boolean {
+  const { parts } = inspection
   for (let at = 0; at < parts.length; at++) {
-    const loss = findLoss(parts[at], '', 0, parts)
+    const loss = findLoss(parts[at], '', 0, inspection)
     if (loss === undefined) continue
+    if (loss === NEEDS_CONVERSION) return false
 
     const isShortened = at > 0 || loss.path.length > PATH_PARTS_MAX
     const path = loss.path.slice(-PATH_PARTS_MAX).map(formatKey).join('')
-    return `${path === '' && !isShortened ? 'the value' : `value${isShortened ? '…' : ''}${path}`} is ${loss.problem}`
+    const subject = path === '' && !isShortened ? 'the value' : `value${isShortened ? '…' : ''}${path}`
+    throw new TypeError(`${subject} is ${loss.problem}`)
   }
-  return undefined
+  return true
 }
 
 function formatKey(key: string | number): string {
   return typeof key === 'string' && /^[A-Za-z_$][\w$]*$/.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`
 }
 
-function findLoss(given: unknown, key: string | number, depth: number, deeper: unknown[]): Loss | undefined {
+function findLoss(given: unknown, key: string | number, depth: number, inspection: Inspection): Loss | undefined {
   if (typeof given !== 'object' || given === null) return findPrimitiveLoss(given, key)
-  if (depth === DEPTH_MAX) return void deeper.push(given)
+  if (depth === DEPTH_MAX) return void inspection.parts.push(given)
 
   let value = given as JsonObject
   if (typeof value.toJSON === 'function') {
@@ -67,9 +108,16 @@ function findLoss(given: unknown, key: string | number, depth: number, deeper: u
     value = json as JsonObject
   }
 
-  if (Array.isArray(value)) return findItemLoss(value, depth, deeper)
-  if (value.constructor !== Object) {
-    if (ArrayBuffer.isView(value) && 'length' in value) return findItemLoss(Object(value), depth, deeper)
+  if (Array.isArray(value)) return findItemLoss(value, depth, inspection)
+  if (value.constructor !== Object && isError(value)) {
+    if (!inspection.isConverted) return NEEDS_CONVERSION
+    value = errorFields(value)
+  } else if (value.constructor !== Object) {
+    if (readKind(value) === 'Uint8Array') {
+      if (inspection.isKey) return { problem: KEY_BYTES, path: [] }
+      return inspection.isConverted ? undefined : NEEDS_CONVERSION
+    }
+    if (ArrayBuffer.isView(value) && 'length' in value) return findItemLoss(Object(value), depth, inspection)
     if (readKind(value) === 'Number') return findPrimitiveLoss(+value, key)
 
     const problem = describeHiddenData(value)
@@ -80,18 +128,18 @@ function findLoss(given: unknown, key: string | number, depth: number, deeper: u
     const field = value[name]
     if (isKeptPrimitive(field) || !Object.hasOwn(value, name)) continue
 
-    const loss = findLoss(field, name, depth + 1, deeper)
+    const loss = findLoss(field, name, depth + 1, inspection)
     if (loss !== undefined) return below(name, loss)
   }
   return undefined
 }
 
-function findItemLoss(items: ArrayLike<unknown>, depth: number, deeper: unknown[]): Loss | undefined {
+function findItemLoss(items: ArrayLike<unknown>, depth: number, inspection: Inspection): Loss | undefined {
   for (let at = 0; at < items.length; at++) {
     const item = items[at]
     if (isKeptPrimitive(item)) continue
 
-    const loss = findLoss(item, at, depth + 1, deeper)
+    const loss = findLoss(item, at, depth + 1, inspection)
     if (loss !== undefined) return below(at, loss)
   }
   return undefined
@@ -102,7 +150,7 @@ function isKeptPrimitive(value: unknown): boolean {
 }
 
 function below(key: string | number, loss: Loss): Loss {
-  loss.path.unshift(key)
+  if (loss !== NEEDS_CONVERSION) loss.path.unshift(key)
   return loss
 }
 
@@ -132,7 +180,7 @@ export function describeHiddenData(value: object): string | undefined {
   if (kind === 'Set' || value instanceof Set) {
     return Object(value).size === 0 ? undefined : 'a Set, whose items would be lost. Pass [...set]'
   }
-  if (kind === 'Error' || value instanceof Error) {
+  if (isError(value)) {
     return 'an Error, whose message would be lost. Pass the fields that you need, such as error.message'
   }
   if (kind === 'Promise') return 'a promise, whose result would be lost. Await it'
@@ -148,7 +196,7 @@ export function describeHiddenData(value: object): string | undefined {
 }
 
 /** True if the object's class exposes data through a getter or an iterator, as classes with private fields do. */
-function hasAccessors(value: object): boolean {
+export function hasAccessors(value: object): boolean {
   if (Symbol.iterator in value) return true
 
   // The last prototype is Object.prototype, which has the getter __proto__.
@@ -163,22 +211,52 @@ function hasAccessors(value: object): boolean {
 }
 
 /**
- * Like `JSON.parse`, but returns a bigint for an integer whose digits a number would change. Every number that
- * JavaScript has written therefore stays a number. `rounded` is the result of `JSON.parse`, if the caller has it.
+ * Like `JSON.parse`, but returns a bigint for an integer beyond `Number.MAX_SAFE_INTEGER`, and a Buffer for the form
+ * in which bytes are written. `rounded` is the result of `JSON.parse`, if the caller has it, and may be changed.
  */
 export function parseLossless(text: string, rounded: unknown = JSON.parse(text)): unknown {
+  const value = parseWithBigints(text, rounded)
+  return mayHoldBytes(text) ? restoreBytes(value) : value
+}
+
+/** Returns `rounded` itself if it has no unsafe number. A number with a fraction or an exponent stays a number. */
+export function parseWithBigints(text: string, rounded: unknown = JSON.parse(text)): unknown {
   if (!hasUnsafeNumber(rounded)) return rounded
   return parseExactJson(text, keepInteger, { keepsShortIntegers: true })
 }
 
 const keepInteger = (digits: string, value: number): unknown =>
-  digits !== String(value) && /^-?\d{16,}$/.test(digits) ? BigInt(digits) : value
+  isUnsafe(value) && /^-?\d+$/.test(digits) ? BigInt(digits) : value
+
+/** False if `restoreBytes` would find nothing. V8 finds a string of up to six characters five times faster. */
+export const mayHoldBytes = (text: string): boolean => text.includes('Buffer') && text.includes('"Buffer"')
+
+/** Replaces the bytes in parsed JSON, in place. */
+export function restoreBytes(json: unknown): unknown {
+  if (typeof json !== 'object' || json === null) return json
+
+  const bytes = parseBuffer(json)
+  if (bytes !== undefined) return bytes
+  for (const [key, part] of Object.entries(json)) {
+    if (typeof part === 'object') (json as JsonObject)[key] = restoreBytes(part)
+  }
+  return json
+}
+
+/** The Buffer that is written as exactly this JSON, if there is one. */
+export function parseBuffer(json: unknown): Buffer | undefined {
+  if ((json as JsonObject | null | undefined)?.type !== 'Buffer') return undefined
+
+  const { data } = json as JsonObject
+  if (!Array.isArray(data) || Object.keys(json as object).join() !== 'type,data') return undefined
+  return data.every((byte) => typeof byte === 'number' && byte === (byte & 255)) ? Buffer.from(data) : undefined
+}
 
 const isDigit = (byte: number): boolean => byte >= 48 && byte <= 57
 
 /**
  * False if `JSON.parse` is enough for these bytes, because they lack the 16 consecutive digits of any integer beyond
- * 2^53. This is much faster than `parseLossless` can tell, because it skips most bytes.
+ * 2^53. This is much faster than `parseWithBigints` can tell, because it skips most bytes.
  */
 export function hasLongDigits(bytes: Uint8Array): boolean {
   for (let last = 15; last < bytes.length; last += 16) {

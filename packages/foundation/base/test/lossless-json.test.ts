@@ -34,10 +34,7 @@ test('a value that JSON would lose data of is rejected, with its path', () => {
   const lossy: [unknown, RegExp][] = [
     [new Map([[1, 2]]), /a Map.*Object\.fromEntries/],
     [new Cart([['tea', 1]]), /a Map/],
-    [new Proxy(new Declined('no'), {}), /an Error/],
     [new Set([1]), /a Set.*\[\.\.\.set\]/],
-    [new Declined('no'), /an Error/],
-    [new DOMException('no'), /an Error/],
     [Promise.resolve(1), /a promise/],
     [Number.NaN, /NaN/],
     [-Infinity, /-Infinity/],
@@ -54,7 +51,6 @@ test('a value that JSON would lose data of is rejected, with its path', () => {
     [{ toJSON: () => new Set([1]) }, /a Set/],
     [{ toJSON: () => Number.NaN }, /NaN/],
     [runInNewContext('new Map([[1, 2]])'), /a Map/],
-    [runInNewContext('Object.assign(new TypeError("no"), { code: 1 })'), /an Error/],
     [runInNewContext('new Date(NaN)'), /an invalid Date/]
   ]
   for (const [part, message] of lossy) {
@@ -73,7 +69,7 @@ test('a value that keeps its data is written as JSON.stringify writes it', () =>
     { missing: undefined, method() {}, constructor: 'a field', toJSON: 1, [Symbol('tag')]: new Set([1]) },
     [shared, shared],
     [new Point(), new (class Ping {})(), Object.create(null), Object.create({ inherited: new Set([1]) })],
-    [new Date(0), new URL('http://localhost'), Buffer.from('a'), Uint8Array.of(1), Float64Array.of(0.5)],
+    [new Date(0), new URL('http://localhost'), Buffer.from('a'), Float64Array.of(0.5)],
     [new Map(), new Set(), Object('a'), Object(''), Object(1), Object(false)],
     Object.assign(new Declined('no'), { toJSON: () => 'declined' }),
     Object.assign(new Cart([['tea', 1]]), { toJSON: () => ({ tea: 1 }) }),
@@ -81,6 +77,36 @@ test('a value that keeps its data is written as JSON.stringify writes it', () =>
     runInNewContext('({ list: [{}, new Date(0), new (class A {})()] })')
   ]
   for (const value of kept) assert.equal(stringifyLossless(value), JSON.stringify(value))
+})
+
+test('an error is written with its name, message, cause and own fields, and without its stack', () => {
+  const written = (value: unknown) => JSON.parse(String(stringifyLossless(value)))
+  const declined = { name: 'Error', message: 'no', code: 402 }
+  assert.deepEqual(written([new Proxy(new Declined('no'), {})]), [declined])
+  assert.deepEqual(written(new DOMException('late', 'TimeoutError')), { name: 'TimeoutError', message: 'late' })
+  assert.deepEqual(written(runInNewContext('new TypeError("no")')), { name: 'TypeError', message: 'no' })
+  assert.deepEqual(written(new AggregateError([new Declined('no')], 'all', { cause: 5n })), {
+    name: 'AggregateError',
+    message: 'all',
+    cause: 5,
+    errors: [declined]
+  })
+
+  assert.throws(() => written({ error: new Error('no', { cause: new Set([1]) }) }), /value\.error\.cause is a Set/)
+  assert.throws(() => written([new Error('no'), Number.NaN]), /value\[1\] is NaN/)
+  const circular = new Error('no', { cause: 1 })
+  circular.cause = [circular, circular]
+  assert.throws(() => written(circular), /circular/)
+})
+
+test('bytes are read as a Buffer, and an object that only resembles their form stays an object', () => {
+  const bytes = { buffer: Buffer.of(0, 255), view: Uint8Array.of(1, 2, 3).subarray(1) }
+  assert.deepEqual(parseLossless(String(stringifyLossless(bytes))), { ...bytes, view: Buffer.of(2, 3) })
+  assert.throws(() => stringifyLossless(bytes, true), /value\.view is a Uint8Array/)
+
+  const others = [[256], [-1], [0.5], ['1'], 'a'].map((data): unknown => ({ type: 'Buffer', data }))
+  others.push({ type: 'Buffer', data: [1], more: 1 }, { data: [1], type: 'Buffer' })
+  assert.deepEqual(parseLossless(JSON.stringify(others)), others)
 })
 
 test('deep values are checked to the end, and circular ones are rejected', () => {
@@ -94,11 +120,14 @@ test('deep values are checked to the end, and circular ones are rejected', () =>
   assert.throws(() => stringifyLossless(circular), /circular/)
 })
 
-test('an integer is read as a bigint only if a number would change its digits', () => {
+test('an integer is read as a bigint if it is beyond the safe range, whatever its digits', () => {
   const value = { id: 2n ** 53n + 1n, list: [-(2n ** 63n) + 1n, 10n ** 30n], text: '9007199254740993', small: 1.5 }
   assert.deepEqual(parseLossless(String(stringifyLossless(value))), value)
 
-  const numbers = [2 ** 53, 2 ** 63, -(2 ** 60), 1e20, 1e21, 0.1 + 0.2, Number.MAX_VALUE]
+  const longs = [2n ** 53n, 1234567890123456800n, -(10n ** 20n)]
+  assert.deepEqual(parseLossless(`[${longs}]`), longs)
+
+  const numbers = [2 ** 53 - 1, 1 - 2 ** 53, 1e21, 0.1 + 0.2, Number.MAX_VALUE]
   assert.deepEqual(parseLossless(JSON.stringify(numbers)), numbers)
   assert.deepEqual(parseLossless('[9007199254740993.0, 1.50, -0]'), [2 ** 53, 1.5, -0])
 })

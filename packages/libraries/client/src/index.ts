@@ -187,7 +187,7 @@ export type {
 } from './producer/types.ts'
 export type { SaslOptions } from './security/sasl.ts'
 export type { TlsClientOptions, TypedSecurity } from './security/security.ts'
-export { type JsonOptions, json } from './serdes/json.ts'
+export { type JsonOptions, json, type PlainJsonOptions } from './serdes/json.ts'
 export { bigint, type NumberForm, number } from './serdes/number.ts'
 export {
   buffer,

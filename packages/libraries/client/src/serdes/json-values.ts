@@ -1,5 +1,6 @@
 // Predicates for values that are serialized as JSON.
-import { stringifyWithBigints } from '@odradek/base'
+
+export { parseBuffer } from '@odradek/base'
 
 export type Fields = Record<string, unknown>
 
@@ -68,27 +69,10 @@ export function isSameValue(a: unknown, b: unknown, depth = 0): boolean {
   return fieldCount === 0
 }
 
-/**
- * True if `value` contains a Date or bytes that the schema preserves in `wanted`, but that a consumer
- * would read back as something else.
- */
-export function isLost(value: unknown, wanted: unknown, read: unknown): boolean {
-  if (isFields(value) || Array.isArray(value)) {
-    return Object.entries(value).some(([name, field]) => isLost(field, Object(wanted)[name], Object(read)[name]))
-  }
-
-  const isKept = /Date|Uint8/.test(builtInKind(value)) && isSameValue(value, wanted)
-  return isKept && stringifyWithBigints(value) !== stringifyWithBigints(read)
-}
-
-/** `value` without the fields that `written`, which is derived from its JSON, omits. */
-export function withFieldsOf(value: unknown, written: unknown): unknown {
-  if (Array.isArray(value) && Array.isArray(written)) return value.map((item, at) => withFieldsOf(item, written[at]))
-  if (builtInKind(value) !== 'Object' || !isFields(written)) return value
-
-  const fields = value as Fields
-  if (typeof fields.toJSON === 'function' || Object.keys(fields).length === 0) return value
-  return Object.fromEntries(Object.keys(written).map((name) => [name, withFieldsOf(fields[name], written[name])]))
+/** True for a Map or a Set. */
+export function isCollection(value: unknown): value is Map<unknown, unknown> | Set<unknown> {
+  if (typeof value !== 'object' || value === null || value.constructor === Object) return false
+  return value instanceof Map || value instanceof Set || ['Map', 'Set'].includes(builtInKind(value))
 }
 
 /** `Date`, `Map`, `Uint8Array` and so on; `Object` also for user-defined classes. */
@@ -100,10 +84,4 @@ export function builtInKind(value: unknown): string {
 export function contents(value: object): unknown {
   if (value instanceof Map || value instanceof Set) return [...value]
   return 'toJSON' in value && typeof value.toJSON === 'function' ? value.toJSON() : { ...value }
-}
-
-/** The Buffer that JSON.stringify has written as `value`, if it is one. */
-export function parseBuffer(value: unknown): Buffer | undefined {
-  if (!isFields(value) || value.type !== 'Buffer' || !Array.isArray(value.data)) return undefined
-  return Object.keys(value).length === 2 ? Buffer.from(value.data) : undefined
 }

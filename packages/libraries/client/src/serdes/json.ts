@@ -1,17 +1,20 @@
 // JSON as UTF-8, optionally with a schema that validates sent and received values.
 import {
-  describeJsonLoss,
   errorText,
   hasLongDigits,
-  parseLossless,
+  mayHoldBytes,
+  parseWithBigints,
+  restoreBytes,
+  stringifyConverted,
   stringifyLossless,
   stringifyWithBigints
 } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { rejectUnknownNames } from '@odradek/world'
 import { KafkaError } from '../errors.ts'
-import { isLost, isPlainJson, isSameValue, withFieldsOf } from './json-values.ts'
-import { readParsed, validate } from './schema-reader.ts'
+import { isPlainJson, isSameValue } from './json-values.ts'
+import { findChange, NamedParts, withFieldsOf } from './schema-forms.ts'
+import { readJson, validate } from './schema-reader.ts'
 import { type JsonOptions, SchemaWriter } from './schema-writer.ts'
 import { described, type Serde, type Serialized, type Serializer, serializationError } from './serde.ts'
 import {
@@ -24,6 +27,11 @@ import {
 
 export type { JsonOptions }
 
+export interface PlainJsonOptions {
+  /** The type in which integers beyond 2^53 are read. `number` rounds them, as `JSON.parse` does. Default `bigint`. */
+  readonly longs?: 'bigint' | 'number'
+}
+
 /** What Streams needs to know of a serde from `json`. */
 export interface JsonDetails {
   readonly schema: StandardSchema | undefined
@@ -35,18 +43,19 @@ let isWritingValue = false
 
 /**
  * Creates a JSON serde. It rejects a value that JSON would lose data of, such as a Map or NaN, and reads an integer
- * that a number would change as a bigint.
+ * beyond 2^53 as a bigint.
  *
  * Without a schema, values are not validated. With a schema, a value is sent only if the schema
  * accepts its JSON form. A record's value is sent with the schema's defaults filled in and without the fields that the
  * schema strips, unless `options` disable that. A key is sent unchanged. The schema's transformations apply when a
  * value is received. The schema must be synchronous.
  */
-export function json<T = unknown>(): Serde<T>
+export function json<T = unknown>(options?: PlainJsonOptions): Serde<T>
 export function json<S extends StandardSchema>(schema: S, options?: JsonOptions): Serde<SchemaOutput<S>, SchemaInput<S>>
-export function json(schema?: StandardSchema, options: JsonOptions = {}): Serde<unknown> {
+export function json(first?: StandardSchema | PlainJsonOptions, options: JsonOptions = {}): Serde<unknown> {
   checkOptions(options)
-  const serde = schema === undefined ? { serialize, deserialize: parsed } : withSchema(schema, options)
+  const schema = '~standard' in Object(first) ? (first as StandardSchema) : undefined
+  const serde = schema === undefined ? withoutSchema(first as PlainJsonOptions) : withSchema(schema, options)
   const details: JsonDetails = { schema }
 
   // The details are not enumerable, so that an application's `{ ...json(), serialize }` counts as a custom serde.
@@ -81,6 +90,36 @@ export function serializeValue<T>(serializer: Serializer<T>, value: T, topic: st
   }
 }
 
+function withoutSchema(options: PlainJsonOptions = {}): Serde<unknown> {
+  rejectUnknownNames('json()', options, ['longs'])
+  const { longs = 'bigint' } = options
+  if (longs !== 'bigint' && longs !== 'number') {
+    throw new KafkaError(ErrorCode.INVALID_CONFIG, {
+      message: "The option longs of json() must be 'bigint' or 'number'"
+    })
+  }
+  return { serialize, deserialize: longs === 'bigint' ? deserialize : deserializeRounded }
+}
+
+function serialize(value: unknown, topic: string): string {
+  return printed(value, topic, stringifyChecked)
+}
+
+const stringifyChecked = (value: unknown): string | undefined => stringifyLossless(value, !isWritingValue)
+
+function deserialize(bytes: Buffer, topic: string): unknown {
+  const text = decode(bytes)
+  const rounded = parsed(text, bytes, topic)
+  const value = hasLongDigits(bytes) ? parseWithBigints(text, rounded) : rounded
+  return mayHoldBytes(text) ? restoreBytes(value) : value
+}
+
+function deserializeRounded(bytes: Buffer, topic: string): unknown {
+  const text = decode(bytes)
+  const value = parsed(text, bytes, topic)
+  return mayHoldBytes(text) ? restoreBytes(value) : value
+}
+
 function withSchema(schema: StandardSchema, options: JsonOptions): Serde<unknown> {
   const writer = new SchemaWriter(schema, options)
   const choose = (input: unknown, output: unknown): unknown =>
@@ -91,33 +130,34 @@ function withSchema(schema: StandardSchema, options: JsonOptions): Serde<unknown
       const wanted = requireValid(validate(schema, value), 'A value for', topic)
       if (isPlainJson(value)) return printed(choose(value, wanted), topic, stringifyWithBigints)
 
-      const text = printed(value, topic, stringifyWithBigints)
-      const read = readParsed(schema, parseLossless(text))
-      if (read.issues !== undefined) requireNoLoss(value, topic)
+      const parts = new NamedParts(schema, { value, wanted }, (form, stringify) => printed(form, topic, stringify))
+      const { form, text, read } = parts.write()
+      if (read.issues !== undefined) serialize(form, topic)
 
       const output = requireValid(read, 'Once it is JSON, a value for', topic)
-      const written = choose(parseLossless(text), output)
+      const input = isWritingValue ? parseWithBigints(text) : undefined
+      const written = isWritingValue ? choose(input, output) : undefined
       // A field that the schema strips is not lost, whatever it holds.
-      requireNoLoss(withFieldsOf(value, written), topic)
-      if (isLost(value, wanted, output)) {
+      if (parts.mayLoseData) printed(written === input ? form : withFieldsOf(form, written), topic, stringifyValue)
+
+      const change = findChange(value, wanted, output) ?? parts.findGetterChange(output)
+      if (change !== undefined) throw serializationError(`The schema of ${topic} would lose ${change}`)
+      if (!isWritingValue && parts.changesKey()) {
         throw serializationError(
-          `The schema of ${topic} would lose a Date or Buffer: change it to accept their JSON form`
+          `A key for ${topic} has a getter or a Uint8Array, which existing keys hold in another form or not at all: pass a plain object with the fields to write`
         )
       }
-      return printed(written, topic, stringifyWithBigints)
+      return written === input ? text : printed(written, topic, stringifyConverted)
     },
-    deserialize: (bytes, topic) => requireValid(readParsed(schema, parsed(bytes, topic)), 'A value of', topic)
+    deserialize(bytes, topic) {
+      const text = decode(bytes)
+      const read = readJson(schema, text, parsed(text, bytes, topic), hasLongDigits(bytes))
+      return requireValid(read, 'A value of', topic)
+    }
   }
 }
 
-function serialize(value: unknown, topic: string): string {
-  return printed(value, topic, stringifyLossless)
-}
-
-function requireNoLoss(value: unknown, topic: string): void {
-  const loss = describeJsonLoss(value)
-  if (loss !== undefined) throw serializationError(`JSON cannot represent a value for ${topic}: ${loss}`)
-}
+const stringifyValue = (value: unknown): string | undefined => stringifyLossless(value)
 
 function printed(value: unknown, topic: string, stringify: (value: unknown) => string | undefined): string {
   let text: string | undefined
@@ -130,12 +170,14 @@ function printed(value: unknown, topic: string, stringify: (value: unknown) => s
   return text
 }
 
-function parsed(bytes: Buffer, topic: string): unknown {
+/** Producers in .NET often write a byte order mark, which Java's JSON parsers skip too. */
+function decode(bytes: Buffer): string {
+  return bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf ? bytes.toString('utf8', 3) : bytes.toString()
+}
+
+function parsed(text: string, bytes: Buffer, topic: string): unknown {
   try {
-    // Producers in .NET often write a byte order mark, which Java's JSON parsers skip too.
-    const hasMark = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf
-    const text = bytes.toString('utf8', hasMark ? 3 : 0)
-    return hasLongDigits(bytes) ? parseLossless(text) : JSON.parse(text)
+    return JSON.parse(text)
   } catch (error) {
     throw serializationError(`A value of ${topic} (${bytes.length} bytes) is not JSON`, error)
   }

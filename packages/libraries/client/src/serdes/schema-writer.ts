@@ -4,7 +4,7 @@
 //
 // A Standard Schema can be run but not inspected, so each candidate is read back and must produce the same output.
 import { warnProcess } from '@odradek/world'
-import { type Fields, isFields, isPlainJson, isSameValue } from './json-values.ts'
+import { type Fields, isCollection, isFields, isPlainJson, isSameValue } from './json-values.ts'
 import { readBack, UNREADABLE } from './schema-reader.ts'
 import type { StandardSchema } from './standard-schema.ts'
 
@@ -114,6 +114,7 @@ export class SchemaWriter {
 
 /** A copy of the input, with its own values but with the fields of the output. */
 function reshape({ input, output }: Reading, changes: Changes): unknown {
+  if (Array.isArray(input) && isCollection(output)) return reshape({ input, output: [...output] }, changes)
   if (Array.isArray(input) && Array.isArray(output) && input.length === output.length) {
     return input.map((each, at) => reshape({ input: each, output: output[at] }, changes))
   }

@@ -7,6 +7,19 @@ import { json, serializeValue } from '../../src/serdes/json.ts'
 const sent = (schema: z.ZodType, value: unknown): string => String(serializeValue(json(schema), value, 't'))
 const read = (schema: z.ZodType, text: string): unknown => json(schema).deserialize(Buffer.from(text), 't')
 
+const passed = (schema: z.ZodType, value: unknown): unknown => read(schema, sent(schema, value))
+
+class Money {
+  currency = 'EUR'
+  readonly #cents = 500
+  get cents(): number {
+    return this.#cents
+  }
+  get secret(): string {
+    return 'hidden'
+  }
+}
+
 test('dates and bytes come back where the schema asks for them, and text stays text', () => {
   const schema = z.object({
     at: z.array(z.date()),
@@ -24,7 +37,8 @@ test('dates and bytes come back where the schema asks for them, and text stays t
 })
 
 test('a value that the schema could not read again is refused', () => {
-  assert.throws(() => sent(z.object({ tags: z.set(z.string()) }), { tags: new Set() }), /Once it is JSON.*tags/)
+  const money = new Money()
+  assert.throws(() => sent(z.object({ money: z.instanceof(Money) }), { money }), /Once it is JSON.*money/)
   assert.throws(() => sent(z.set(z.string()).catch(new Set()), new Set(['a'])), /the value is a Set/)
 })
 
@@ -86,7 +100,7 @@ test('data that JSON would lose is rejected with its path, unless the schema str
   const value = { id: 1, tags: new Set(['new']) }
   const refusal = { code: 'SERIALIZATION_FAILED', message: /for t: value\.tags is a Set/ }
   assert.throws(() => json().serialize(value, 't'), refusal)
-  for (const tags of [z.any(), z.set(z.string())]) assert.throws(() => sent(z.object({ tags }), value), refusal)
+  assert.throws(() => sent(z.object({ tags: z.any() }), value), refusal)
   assert.throws(() => sent(z.object({ sum: z.unknown() }), { sum: Number.NaN }), /value\.sum is NaN/)
 
   const narrow = z.object({ id: z.number() })
@@ -102,4 +116,108 @@ test('integers keep their digits, and a schema can ask for a bigint of any size'
     const value = { id, count: 1, at: new Date(0) }
     assert.deepEqual(json(schema).deserialize(Buffer.from(sent(schema, value)), 't'), value)
   }
+})
+
+test('the schema decides the type of an integer, whatever its messages say', () => {
+  const ns = 1_800_000_000_123_456_789n
+  const longs = [z.bigint('no'), z.coerce.bigint(), z.union([z.string(), z.bigint()])]
+  for (const id of longs) assert.deepEqual(passed(z.object({ id }), { id: 5n }), { id: 5n })
+
+  const numbers = [z.number(), z.number().catch(0), z.number().optional().catch(undefined), z.json()]
+  for (const at of numbers) assert.deepEqual(read(z.object({ at }), `{"at":${ns}}`), { at: Number(ns) })
+
+  assert.equal(
+    read(
+      z.preprocess((at) => (at as number) / 1e9, z.number()),
+      `${ns}`
+    ),
+    Number(ns) / 1e9
+  )
+
+  const mixed = z.object({ at: z.number().catch(0), id: z.coerce.string(), other: z.unknown() })
+  const expected = { at: Number(ns), id: String(ns), other: ns }
+  assert.deepEqual(read(mixed, `{"at":${ns},"id":${ns},"other":${ns},"stripped":${ns}}`), expected)
+  assert.throws(() => sent(z.object({ id: z.bigint().catch(0n) }), { id: 5n }), /lose a BigInt at value\.id/)
+})
+
+test('each option of a union is tried with the JSON as it was written', () => {
+  const options = [
+    z.object({ x: z.string() }),
+    z.object({ x: z.number(), at: z.date() }),
+    z.object({ x: z.bigint(), n: z.number(), on: z.instanceof(Temporal.PlainDate) }),
+    z.array(z.string()),
+    z.set(z.number())
+  ]
+  const values = [
+    { x: 5, at: new Date(1) },
+    { x: 5n, n: 6, on: Temporal.PlainDate.from('2027-01-02') },
+    new Set([1, 2])
+  ]
+  assert.deepEqual(passed(z.array(z.union(options)), values), values)
+})
+
+test('a Map is written as its entries and a Set as its items, without the fields that the schema strips', () => {
+  const schema = z.object({
+    users: z.map(z.bigint(), z.object({ at: z.date() })),
+    none: z.set(z.string()),
+    any: z.any()
+  })
+  const value = { users: new Map([[1n, { at: new Date(0), password: 'x' }]]), none: new Set(), any: new Map() }
+  assert.equal(sent(schema, value), '{"users":[[1,{"at":"1970-01-01T00:00:00.000Z"}]],"none":[],"any":{}}')
+  assert.deepEqual(read(z.map(z.string(), z.number()), '{"a":1}'), new Map([['a', 1]]))
+
+  const renamed = z.object({ tags: z.set(z.string()) }).transform(({ tags }) => ({ count: tags.size }))
+  assert.deepEqual(passed(renamed, { tags: new Set(['a']) }), { count: 1 })
+  const circular = new Map<string, unknown>()
+  assert.throws(() => sent(z.map(z.string(), z.any()), circular.set('a', circular)), /circular/)
+})
+
+test('a record that does not fit is not accepted as another type', () => {
+  const optional = { note: z.string().optional() }
+  const misfits: [z.ZodType, string][] = [
+    [z.object(optional), '[1]'],
+    [z.object(optional), '"2027-01-02"'],
+    [z.object({ size: z.number() }), '[1]'],
+    [z.strictObject(optional), '{"other":1}'],
+    [z.strictObject({ message: z.string() }), '{"name":"Error","message":"no"}'],
+    [z.instanceof(Temporal.PlainDate), '"2027-01-02T10:00:00"'],
+    [z.instanceof(Int8Array), '{"0":300}'],
+    [z.bigint(), '1.5']
+  ]
+  for (const [field, text] of misfits) {
+    assert.throws(() => read(z.object({ field }), `{"field":${text}}`), /does not fit its schema: field/, text)
+  }
+})
+
+test('a getter is written only if the schema names it', () => {
+  const money = new Money()
+  for (const cents of [z.number(), z.number().default(0)]) {
+    assert.equal(sent(z.object({ currency: z.string(), cents }), money), '{"currency":"EUR","cents":500}')
+  }
+  for (const schema of [z.any(), z.looseObject({}), z.any().refine((given) => given.secret !== '')]) {
+    assert.equal(sent(schema, money), '{"currency":"EUR"}')
+  }
+  const renamed = z.object({ cents: z.number().default(0) }).transform(({ cents }) => ({ amount: cents }))
+  assert.throws(() => sent(renamed, money), /would lose a getter/)
+})
+
+test('a key is refused rather than written with other bytes than JSON.stringify gives it', () => {
+  const key = (schema: z.ZodType, value: unknown) => json(schema).serialize(value, 't')
+  assert.throws(() => key(z.object({ cents: z.number().default(0) }), new Money()), /A key for t has a getter/)
+  assert.throws(() => key(z.any(), [Uint8Array.of(1)]), /A key for t has a getter or a Uint8Array/)
+  assert.throws(() => json().serialize([Uint8Array.of(1)], 't'), /value\[0\] is a Uint8Array/)
+  assert.equal(key(z.object({ cents: z.number() }), new Money()), '{"currency":"EUR","cents":500}')
+})
+
+test('bytes are a Buffer unless the schema describes their JSON form', () => {
+  const form = z.object({ type: z.literal('Buffer'), data: z.array(z.number()) })
+  const text = JSON.stringify({ form: Buffer.of(1), any: [Buffer.of(2)] })
+  const expected = { form: { type: 'Buffer', data: [1] }, any: [Buffer.of(2)] }
+  assert.deepEqual(read(z.object({ form, any: z.unknown() }).readonly(), text), expected)
+})
+
+test('with longs: number, every integer is read as JSON.parse reads it', () => {
+  const text = '[9007199254740993,5]'
+  assert.deepEqual(json({ longs: 'number' }).deserialize(Buffer.from(text), 't'), JSON.parse(text))
+  assert.throws(() => json({ longs: 'string' as never }), { code: 'INVALID_CONFIG' })
 })

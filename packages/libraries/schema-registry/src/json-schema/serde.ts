@@ -1,4 +1,4 @@
-import { hasLongDigits, type JsonObject, parseLossless, stringifyLossless } from '@odradek/base'
+import { hasLongDigits, type JsonObject, mayHoldBytes, parseLossless, stringifyLossless } from '@odradek/base'
 import { configInvalid, parsing } from '../errors.ts'
 import { createSerde, type SchemaFormat, type SchemaSerde, type SerdeOptions } from '../schema-serde.ts'
 import type { ResolvedSchema } from '../types.ts'
@@ -11,18 +11,20 @@ export interface JsonSchemaOptions extends SerdeOptions {
 }
 
 /**
- * Values are JSON, with a bigint for any integer that a number cannot represent exactly. They are validated on write
+ * Values are JSON, with a bigint for every integer beyond 2^53. They are validated on write
  * and on read, against the given schema or else the writer's schema.
  */
 export function jsonSchema<T, In = T>(options: JsonSchemaOptions): Promise<SchemaSerde<T, In>> {
-  return createSerde(new JsonSchemaFormat<T, In>(options.validateOnRead ?? true), options)
+  return createSerde(new JsonSchemaFormat<T, In>(options.validateOnRead ?? true, options.isKey), options)
 }
 
 export class JsonSchemaFormat<T, In> implements SchemaFormat<T, In> {
   readonly schemaType = 'JSON'
   readonly #validatesOnRead: boolean
+  readonly #isKey: boolean
 
-  constructor(validatesOnRead: boolean) {
+  constructor(validatesOnRead: boolean, isKey = false) {
+    this.#isKey = isKey
     this.#validatesOnRead = validatesOnRead
   }
 
@@ -36,7 +38,7 @@ export class JsonSchemaFormat<T, In> implements SchemaFormat<T, In> {
     // Ajv's types for TypeScript demand `nullable` of each optional property.
     const validate = createValidator(schema, { followsNullable: true })
     return (value) => {
-      const text = stringifyLossless(value)
+      const text = stringifyLossless(value, this.#isKey)
       if (text === undefined) throw new Error(`${typeof value} is not JSON`)
       // The serialized form is checked, in which a Date is already a string.
       validate(JSON.parse(text))
@@ -59,7 +61,7 @@ export function jsonReader<T>(validate: ((value: unknown) => void) | undefined):
     // The validator knows no bigints, so it gets the rounded numbers.
     const rounded: unknown = JSON.parse(text)
     validate?.(rounded)
-    return (hasLongDigits(payload) ? parseLossless(text, rounded) : rounded) as T
+    return (hasLongDigits(payload) || mayHoldBytes(text) ? parseLossless(text, rounded) : rounded) as T
   }
 }
 

@@ -1,7 +1,7 @@
 // Serde resolution in the DSL. A serde is given explicitly, derived from the application's defaults, or unspecified.
 
 import { json, type Serde, type Serializer } from '@odradek/client'
-import { jsonDetails, parseBuffer, serializeValue } from '@odradek/client/internal'
+import { jsonDetails, serializeValue } from '@odradek/client/internal'
 import { requireSynchronous } from '../errors.ts'
 
 import { withoutDrift } from './drifting-serdes.ts'
@@ -9,16 +9,8 @@ import { storedKeys, storedValues } from './stored-json.ts'
 
 export type SerdeSource<T> = Serde<T> | ((defaults: DefaultSerdes) => Serde<T>) | undefined
 
-const { serialize, deserialize } = json<unknown>()
-
-/** Sources without a serde return buffers, which must come back from JSON as buffers. */
-const asJson: Serde<unknown> = {
-  serialize,
-  deserialize(bytes, topic) {
-    const value = deserialize(bytes, topic)
-    return parseBuffer(value) ?? value
-  }
-}
+/** The default serde of stores and internal topics. */
+const asJson: Serde<unknown> = { ...json<unknown>() }
 
 export function isDefaultJson(serde: Serde<unknown>): boolean {
   return serde === asJson

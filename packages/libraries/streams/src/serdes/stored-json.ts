@@ -31,7 +31,7 @@ export interface StoredValuesOptions {
   readonly schema?: StandardSchema
   /** True for a store that is restored from a user's topic, so that its ordinary JSON must be read as a record. */
   readonly holdsRecords?: boolean
-  /** True if `records` reads a value in the JSON form of a Buffer as a Buffer. */
+  /** True if a value that is a Buffer is stored in its JSON form. */
   readonly revivesBuffer?: boolean
 }
 
@@ -41,8 +41,12 @@ export function storedValues(records: Serde<unknown>, options: StoredValuesOptio
 
   function deserialize(bytes: Buffer, topic: string): unknown {
     if (isExactForm(bytes)) return readExact(bytes)
-    const read = holdsRecords || !hasLongDigits(bytes) ? UNREADABLE : readStored(bytes.toString(), schema)
-    return read === UNREADABLE ? records.deserialize(bytes, topic) : read
+    if (holdsRecords) return records.deserialize(bytes, topic)
+
+    const hasLongs = hasLongDigits(bytes)
+    const read = hasLongs || schema === undefined ? readStored(bytes.toString(), schema, hasLongs) : UNREADABLE
+    if (read === UNREADABLE) return records.deserialize(bytes, topic)
+    return (revivesBuffer ? parseBuffer(read) : undefined) ?? read
   }
 
   /** Returns the text that `write` returns, if `value` is read back from it. */
@@ -58,7 +62,7 @@ export function storedValues(records: Serde<unknown>, options: StoredValuesOptio
   }
 
   function writeWithSchema(value: unknown, topic: string, checked: StandardSchema): Serialized {
-    if (isPlain(value, holdsRecords, 0)) {
+    if (isPlain(value, true, 0)) {
       if (keepsAll(value, readBack(checked, value))) return JSON.stringify(value)
     } else {
       const text = ifRestored(value, () => stringifyWithBigints(value))
@@ -131,14 +135,14 @@ const keepNumber = (digits: string, value: number): unknown =>
   digits !== String(value) && /^-?\d{16,}$/.test(digits) ? BigInt(digits) : value
 
 /** Reads ordinary JSON that a store has written. Returns UNREADABLE if it is malformed, or the schema rejects it. */
-function readStored(text: string, schema: StandardSchema | undefined): unknown {
+function readStored(text: string, schema: StandardSchema | undefined, mayHaveLongs = true): unknown {
   let parsed: unknown
   try {
     parsed = JSON.parse(text)
   } catch {
     return UNREADABLE
   }
-  if (!isPlain(parsed, true, 0)) parsed = parseExactJson(text, keepNumber, { keepsShortIntegers: true })
+  if (mayHaveLongs && !isPlain(parsed, true, 0)) parsed = parseExactJson(text, keepNumber, { keepsShortIntegers: true })
   if (schema === undefined) return parsed
 
   const result = readParsed(schema, parsed)
@@ -147,7 +151,7 @@ function readStored(text: string, schema: StandardSchema | undefined): unknown {
 
 /**
  * True if `JSON.stringify` keeps all of the value. An undefined field counts as missing. With `isSafeOnly`, numbers
- * beyond 2^53 do not count, because a record's reader takes them for bigints.
+ * beyond 2^53 do not count, because a record's reader takes them for bigints, nor does the JSON form of a Buffer.
  */
 function isPlain(value: unknown, isSafeOnly: boolean, depth: number): boolean {
   if (typeof value === 'number') {
@@ -164,7 +168,7 @@ function isPlain(value: unknown, isSafeOnly: boolean, depth: number): boolean {
     return true
   }
 
-  if (!isFields(value)) return false
+  if (!isFields(value) || (isSafeOnly && parseBuffer(value) !== undefined)) return false
   for (const name in value) {
     const field = value[name]
     if (field !== undefined && !isPlain(field, isSafeOnly, depth + 1)) return false

@@ -249,5 +249,5 @@ test('a schema or a serde that restores a class makes it storable', () => {
 
 test("a schema's default never replaces a private field", () => {
   const payments = json(z.object({ currency: z.string(), amount: z.number().default(0) }))
-  assert.throws(() => roundTrip(new Payment(500), payments), /private field #amount/)
+  assert.equal((roundTrip(new Payment(500), payments) as Payment).amount, 500)
 })

@@ -1,4 +1,5 @@
 // The state, progress and outcome of one job of a queue with results.
+import { stringifyWithBigints } from '@odradek/base'
 import { findResultsTopic, readTicketStatus } from '@odradek/operations/queues'
 import type { Call } from '../router.ts'
 import { type Html, html, rooted } from './html.ts'
@@ -30,7 +31,7 @@ export async function ticketForm(clients: Call['clients'], queue: string): Promi
 
 export async function ticketPage({ clients, params: { queue, ticket }, request: { signal } }: Call): Promise<Page> {
   const status = await readTicketStatus(clients, { queue, ticket, signal })
-  const progress = status.state === 'active' ? JSON.stringify(status.progress) : undefined
+  const progress = status.state === 'active' ? stringifyWithBigints(status.progress) : undefined
 
   return {
     title: `A job of ${queue}`,
@@ -39,7 +40,7 @@ export async function ticketPage({ clients, params: { queue, ticket }, request: 
 <p>Ticket: <code class="job-text">${ticket}</code></p>
 <p><span class="tag">${status.state}</span> ${STATES[status.state]}</p>
 ${progress !== undefined && html`<p>Progress: <code class="job-text">${progress}</code></p>`}
-${status.state === 'completed' && wholeContent(status.result, 'result')}
+${status.state === 'completed' && (status.resultError === undefined ? wholeContent(status.result, 'result') : html`<div class="job-error">${status.resultError}</div>`)}
 ${status.state === 'failed' && html`<div class="job-error">${status.error.name}: ${status.error.message}</div>`}`
   }
 }

@@ -1,5 +1,5 @@
 // Lists a queue's schedules, and cancels jobs and schedules by their ids.
-import { type Content, toContent } from '../records/contents.ts'
+import { type Content, toJsonContent } from '../records/contents.ts'
 import { describeInterval } from './limits.ts'
 import { openExisting, type QueueClients } from './queues.ts'
 
@@ -36,7 +36,7 @@ export async function listSchedules(
   await using queue = await openExisting(clients, query.queue)
   return (await queue.listSchedules({ limit, after, signal })).map(({ value, ...schedule }) => ({
     ...schedule,
-    value: toContent(value === undefined ? null : Buffer.from(JSON.stringify(value)))
+    value: toJsonContent(value)
   }))
 }
 

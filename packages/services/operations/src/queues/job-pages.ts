@@ -5,7 +5,7 @@ import { KafkaError } from '@odradek/client'
 import { JOB_ID_BYTES_MAX } from '@odradek/protocol'
 import type { Clients } from '../cluster/clients.ts'
 import type { Paging } from '../paging.ts'
-import { type Content, toContent } from '../records/contents.ts'
+import { type Content, toJsonContent } from '../records/contents.ts'
 import { Refusal } from '../refusal.ts'
 import { listSchedules, type ScheduleRow } from './job-ids.ts'
 import { type JobRow, listJobs, openExisting } from './queues.ts'
@@ -125,15 +125,16 @@ async function listFirst(
 async function findById(clients: Clients, { queue: name, state, search: id, signal }: JobPageQuery): Promise<Row[]> {
   if (state === 'failed' || Buffer.byteLength(id) > JOB_ID_BYTES_MAX) return []
   await using queue = await openExisting(clients, name)
-  const toJson = (value: unknown) => toContent(value === undefined ? null : Buffer.from(JSON.stringify(value)))
 
   if (state === 'schedules') {
     const schedule = await queue.getSchedule(id, { signal })
-    return schedule === undefined ? [] : [{ ...schedule, value: toJson(schedule.value) }]
+    return schedule === undefined ? [] : [{ ...schedule, value: toJsonContent(schedule.value) }]
   }
 
   const { pending } = await queue.get(id, { signal })
   if (pending === undefined) return []
   const found = pending.dueAt > clients.world.clock.now() ? 'delayed' : 'waiting'
-  return found === state ? [{ customId: id, state, time: pending.dueAt, key: null, value: toJson(pending.value) }] : []
+  return found === state
+    ? [{ customId: id, state, time: pending.dueAt, key: null, value: toJsonContent(pending.value) }]
+    : []
 }

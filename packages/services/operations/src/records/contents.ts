@@ -1,6 +1,7 @@
 // Converts keys, values and headers for display: as text if possible, and otherwise as base64. Long values are
 // truncated in lists.
 import { isUtf8 } from 'node:buffer'
+import { stringifyWithBigints } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import { coordinatorRecordReader, type JsonValue } from '@odradek/protocol'
 import type { FindFields } from './filter.ts'
@@ -168,4 +169,10 @@ function toRecordView(record: AnyRecord, bytesMax?: number): RecordView {
     headers: headers.map(({ key, value }) => ({ key: key.slice(0, bytesMax), value: toContent(value, bytesMax) })),
     ...(omittedHeaders > 0 && { omittedHeaders })
   }
+}
+
+/** For a value that `json()` has read. Undefined stands for a value that is not JSON. */
+export function toJsonContent(value: unknown): Content | null {
+  const text = stringifyWithBigints(value)
+  return toContent(text === undefined ? null : Buffer.from(text))
 }

@@ -1,0 +1,237 @@
+// Sends generated values through every path, with and without a schema. Each value arrives as the manual's table says,
+// or is refused before anything is written.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { inspect, isDeepStrictEqual } from 'node:util'
+import { createPrng } from '@odradek/base'
+import { json, type Serde, string, topic } from '@odradek/client'
+import { Plugins } from '@odradek/connect'
+import { listSchedules } from '@odradek/operations/queues'
+import { Kafka } from '@odradek/queue'
+import { StreamsBuilder, TopologyTestDriver } from '@odradek/streams'
+import { testSeeds } from '@odradek/testkit'
+import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
+import type { World } from '@odradek/world'
+import { MessageWriter } from '../../packages/libraries/outbox/src/messages.ts'
+import { Tables } from '../../packages/libraries/outbox/src/tables.ts'
+import { openSink } from '../../packages/plugins/connectors/test/sinks.ts'
+import { taskConverters } from '../../packages/services/connect/src/worker/converters.ts'
+import { Instance } from '../../packages/services/rest-server/test/instance.ts'
+import { createSamples, REFUSED, type Sample } from './samples.ts'
+
+/** Resolves to what arrives, or to REFUSED. */
+type Path = (value: unknown, serde: Serde<unknown>) => Promise<unknown>
+
+const TOPIC = 'values'
+const NESTED_COUNT = 8
+const settings = {
+  'share.coordinator.state.topic.replication.factor': '1',
+  'share.coordinator.state.topic.min.isr': '1',
+  'share.coordinator.state.topic.num.partitions': '1'
+}
+
+function asRefusal(error: unknown): typeof REFUSED {
+  const { code, cause } = Object(error)
+  if (![code, cause?.code].includes('SERIALIZATION_FAILED') && code !== 'RESULT_NOT_STORED') throw error
+  return REFUSED
+}
+
+/** The types and contents of a value, because `deepEqual` sees nothing inside Temporal's objects. */
+function describe(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value
+  if (value instanceof Map || value instanceof Set || Array.isArray(value)) {
+    return [value.constructor.name, ...Array.from(value as Iterable<unknown>, describe)]
+  }
+  // Bytes may arrive as a Buffer, which is a Uint8Array.
+  if (value instanceof Uint8Array) return ['bytes', ...value]
+
+  const fields = value instanceof Error ? { ...value, message: value.message, cause: value.cause } : value
+  if (fields.constructor !== Object) return inspect(value) + String(value)
+  return [
+    value.constructor.name,
+    Object.fromEntries(Object.entries(fields).map(([name, part]) => [name, describe(part)]))
+  ]
+}
+
+function openPaths(cluster: SimulatedCluster): Record<string, Path> {
+  const { world } = cluster.machine('application')
+  const kafka = new Kafka({ brokers: cluster.brokers, world })
+  const producer = kafka.producer()
+  const service = new Instance(cluster)
+  const consumer = kafka.consumer({ autoOffsetReset: 'earliest' })
+  consumer.assign([{ topic: TOPIC, partition: 0 }])
+  const readStored = async (): Promise<Buffer> => {
+    const records = [...(await consumer.poll(10_000))]
+    assert.equal(records.length, 1, 'a refused value is not written')
+    return records[0].rawValue as Buffer
+  }
+  const write = async (value: unknown, serde: Serde<unknown>): Promise<Buffer> => {
+    await producer.send(topic(TOPIC, { value: serde }), { value })
+    return await readStored()
+  }
+  // One queue serves all values, so its serde passes each call on to that of the current value.
+  let current = json()
+  let returned: unknown
+  let received: unknown
+  const value: Serde<unknown> = {
+    serialize: (given, name) => current.serialize(given, name),
+    deserialize: (bytes, name) => current.deserialize(bytes, name)
+  }
+  const jobs = kafka.queue('jobs', { partitions: 1, value, results: {} })
+  void jobs.work((job) => {
+    received = job.value
+  })
+  const tasks = kafka.queue('tasks', { partitions: 1, results: { value } })
+  void tasks.work(async (job, { progress }) => {
+    if (job.value === 'result') return returned
+    progress(returned)
+    await cluster.sleep(500)
+  })
+
+  return {
+    record: async (value, serde) => serde.deserialize(await write(value, serde), TOPIC),
+
+    async job(value, serde) {
+      current = serde
+      await jobs.result(await jobs.submit(value))
+      return received
+    },
+
+    async result(value, serde) {
+      current = serde
+      returned = value
+      const ticket = await tasks.submit('result')
+      const result = await tasks.result(ticket).catch(asRefusal)
+      assert.equal((await tasks.status(ticket)).state, 'completed')
+      return result
+    },
+
+    async progress(value) {
+      returned = value
+      let seen: unknown = REFUSED
+      await tasks.result(await tasks.submit('progress'), { onProgress: (progress) => (seen = progress) })
+      return seen
+    },
+
+    /** What the console and the commands show of a job. */
+    async schedule(value, serde) {
+      current = serde
+      await jobs.schedule('daily', value, { everyMs: 86_400_000 })
+      const clients = { admin: cluster.admin, openQueue: (name: string) => kafka.queue(name) }
+      const [shown] = await listSchedules(clients, { queue: 'jobs', signal: new AbortController().signal })
+      return serde.deserialize(Buffer.from(String(shown.value?.text)), TOPIC)
+    },
+
+    /** The relay sends the bytes of the row unchanged. */
+    async outbox(value, serde) {
+      let row: unknown[] = []
+      const query = async (_: unknown, values: unknown[]) => {
+        row = values
+        return { rows: [{ id: '1', added: '1' }] }
+      }
+      const database = { pool: {} as never, world, tables: new Tables({}, world, 'public') }
+      const writer = new MessageWriter(database, { producer: {}, interceptorClasses: [], notify: false })
+      await writer.send({ query }, topic(TOPIC, { value: serde }), { value })
+      return serde.deserialize(Buffer.from(row[6] as Uint8Array), TOPIC)
+    },
+
+    async 'HTTP service'(value, serde) {
+      const body = `{"valueJson":${await write(value, serde)}}`
+      assert.equal((await service.ask(`/api/topics/${TOPIC}/records`, { body })).status, 200)
+      return serde.deserialize(await readStored(), TOPIC)
+    },
+
+    'HTTP sink': async (value, serde) =>
+      serde.deserialize(Buffer.from(await deliver(world, await write(value, serde))), TOPIC)
+  }
+}
+
+/** Passes a record's value through a worker's JSON converter and the HTTP sink, and returns the request's body. */
+async function deliver(world: World, bytes: Buffer): Promise<string> {
+  const run = await openSink('HttpSink', { 'http.url': 'http://127.0.0.1:1/' }, () => ({ status: 200 }), { world })
+  const worker = {
+    'key.converter': 'StringConverter',
+    'value.converter': 'JsonConverter',
+    'value.converter.schemas.enable': 'false'
+  }
+  const { converter } = taskConverters({ world, worker, plugins: new Plugins() }, {}, run.connector).value
+  const { schema, value } = await converter.toConnect(bytes, TOPIC)
+  await run.write([{ valueSchema: schema, value }])
+  return run.bodies()[0]
+}
+
+/** Creates the value inside a topology, and returns it from a store, or from behind a repartition topic. */
+function throughState(value: unknown, serde: Serde<unknown> | undefined, part: 'store' | 'repartition'): unknown {
+  const builder = new StreamsBuilder()
+  const input = topic('input', { key: string(), value: string() })
+  const values = builder.stream(input).mapValues(() => value)
+  const seen: unknown[] = []
+  if (part === 'store') values.toTable({ store: 'kept', value: serde })
+  else values.repartition({ value: serde }).foreach((_, arrived) => void seen.push(arrived))
+
+  using driver = new TopologyTestDriver(builder.build())
+  try {
+    driver.createInputTopic(input).pipeInput('key', '')
+    return part === 'store' ? driver.getKeyValueStore('kept').get('key') : seen[0]
+  } catch (error) {
+    return asRefusal(error)
+  }
+}
+
+function assertArrival(arrived: unknown, expected: unknown, path: string, { value }: Sample): void {
+  const show = (part: unknown) => inspect(part, { depth: null })
+  const message = `${path}: ${show(value)} has arrived as ${show(arrived)}, not as ${show(expected)}`
+  assert.ok(isDeepStrictEqual(describe(arrived), describe(expected)), message)
+}
+
+for (const seed of testSeeds(1)) {
+  const samples = createSamples(createPrng(seed), NESTED_COUNT)
+
+  test(`a value arrives as the table says on every path of records, or is refused (seed ${seed})`, () =>
+    withCluster({ topics: { [TOPIC]: 1 }, settings }, async (cluster) => {
+      for (const [name, path] of Object.entries(openPaths(cluster))) {
+        for (const sample of samples) {
+          assertArrival(await path(sample.value, json()).catch(asRefusal), sample.plain, name, sample)
+          if (name === 'progress') continue
+
+          const arrived = await path(sample.value, json(sample.schema)).catch(asRefusal)
+          assertArrival(arrived, sample.typed, `${name} with a schema`, sample)
+        }
+      }
+    }))
+
+  test(`a value comes back from state as the table says, or is refused (seed ${seed})`, () => {
+    for (const part of ['store', 'repartition'] as const) {
+      for (const sample of samples) {
+        assertArrival(throughState(sample.value, undefined, part), sample.state, part, sample)
+
+        const arrived = throughState(sample.value, json(sample.schema), part)
+        // With a schema, an instance is stored only if the schema restores the whole value from its JSON.
+        if (arrived === REFUSED && sample.hasInstance) continue
+        assertArrival(arrived, sample.typedState, `${part} with a schema`, sample)
+      }
+    }
+  })
+
+  test(`a key keeps its bytes when it is read and written again (seed ${seed})`, () => {
+    for (const { value, schema } of samples) {
+      for (const serde of [json(), json(schema)]) {
+        let key: unknown
+        try {
+          key = serde.serialize(value, TOPIC)
+        } catch (error) {
+          asRefusal(error)
+          continue
+        }
+        assert.equal(serde.serialize(serde.deserialize(Buffer.from(String(key)), TOPIC), TOPIC), key)
+      }
+    }
+  })
+}
+
+test('a sink delivers every digit of a number that another language has written', () =>
+  withCluster({}, async (cluster) => {
+    const numbers =
+      '[123456789012345678901234,-9223372036854775809,0.12345678901234567,1234567890.12345678901234567890]'
+    assert.equal(await deliver(cluster.machine('worker').world, Buffer.from(`{"n":${numbers}}`)), `{"n":${numbers}}`)
+  }))
