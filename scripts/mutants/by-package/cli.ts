@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.ts'
 
 export const cliMutants: readonly Mutant[] = [
   {
+    name: 'kafka-dump-log ignores the journal',
+    breaks: 'a tool sees the records of the journal',
+    file: 'packages/programs/cli/src/commands/kafka-dump-log.ts',
+    edits: [['replayed.set(folder, changes)', 'replayed.set(folder, new Map())']],
+    killedBy: { file: 'test/storage/crashes/stopped-node-tools.test.ts', title: 'of a segment sees' }
+  },
+  {
     name: 'a real-time signal gives exit code 0',
     breaks: 'exec reports a killed command',
     file: 'packages/programs/cli/bin/run-program.mjs',

@@ -3,6 +3,20 @@ import type { Mutant } from '../mutant.ts'
 
 export const odradekMutants: readonly Mutant[] = [
   {
+    name: 'a salvage ignores the journal',
+    breaks: 'a tool sees the records of the journal',
+    file: 'packages/programs/odradek/src/salvage.ts',
+    edits: [['{ ...given, disk: replayed.disk }', 'given']],
+    killedBy: { file: 'test/storage/crashes/stopped-node-tools.test.ts', title: 'salvage sees' }
+  },
+  {
+    name: 'the doctor ignores the journal',
+    breaks: 'a tool sees the records of the journal',
+    file: 'packages/programs/odradek/src/examine-directory.ts',
+    edits: [['checkLog(replayed.disk,', 'checkLog(disk,']],
+    killedBy: { file: 'test/storage/crashes/stopped-node-tools.test.ts', title: 'doctor sees' }
+  },
+  {
     name: 'consume commits the records that its closed output did not take',
     breaks: 'a record is finished only when the program says so',
     file: 'packages/programs/odradek/src/commands/consume.ts',

@@ -7,15 +7,18 @@ import { corePath, parseMarkers } from '@odradek/server/core-markers'
 import {
   findDamagedRanges,
   isHole,
+  lockState,
   META_PROPERTIES,
   METADATA_TOPIC,
   parsePartitionDirectory,
   partitionName,
+  previewReplay,
   readCheckpointOffsets,
   readMetaProperties,
   readSegmentNotes
 } from '@odradek/storage'
 import type { Disk } from '@odradek/world'
+import { createNodeWorld } from '@odradek/world/node'
 
 const CLEAN_SHUTDOWN = '.kafka_cleanshutdown'
 const SEGMENT = /^(\d{20})\.log$/
@@ -117,10 +120,11 @@ async function examineDirectory(
   const why = 'a running node cannot be distinguished from a killed one without write permission on .lock'
   const unknown = lock === 'unknown' && !hasMark ? [{ part: `the last stop of ${path}`, why }] : []
   const cleanerOffsets = await readCheckpointOffsets(disk, `${path}/cleaner-offset-checkpoint`)
+  const replayed = await previewReplay(createNodeWorld({ disk }), path)
   const damages: Damage[] = []
   for (const { name, topic, partition } of partitions.filter(({ kind }) => kind === 'live'))
     damages.push(
-      ...(await checkLog(disk, `${path}/${name}`, cleanerOffsets.get(partitionName(topic, partition)), onRead))
+      ...(await checkLog(replayed.disk, `${path}/${name}`, cleanerOffsets.get(partitionName(topic, partition)), onRead))
     )
   // The last write of a running or killed node may be incomplete.
   const mayBeTorn = lock === 'held' || isUnclean || unknown.length > 0
@@ -131,19 +135,11 @@ async function examineDirectory(
     unknown,
     findings: [
       ...damaged(certain),
+      ...journalFindings(replayed.warnings),
       ...uncleanShutdownFindings(isUnclean, path),
       ...(await freeSpaceFindings(disk, path)),
       ...strayPartitionFindings(stray)
     ]
-  }
-}
-
-async function lockState(disk: Disk, path: string): Promise<'free' | 'held' | 'unknown'> {
-  try {
-    await (await disk.lock(path)).release()
-    return 'free'
-  } catch (error) {
-    return (error as { code?: string }).code === 'EBUSY' ? 'held' : 'unknown'
   }
 }
 
@@ -211,6 +207,13 @@ const damaged = (damages: readonly Damage[]): Finding[] =>
         'Check the disk, and do not delete any files. With the node running, odradek doctor --scrub repairs the records from other replicas, and reports those that have no intact copy.'
     })
   )
+
+const journalFindings = (warnings: readonly string[]): Finding[] =>
+  createFinding('segments-damaged', 'error', warnings, () => ({
+    what: 'The journal cannot restore all records that the segments lack',
+    advice:
+      'Check the disk, and do not delete any files. Other replicas, if there are any, restore the records after the next startup.'
+  }))
 
 const uncleanShutdownFindings = (isUnclean: boolean, path: string): Finding[] =>
   createFinding('directory-not-stopped-cleanly', 'warning', isUnclean ? [path] : [], () => ({

@@ -1,7 +1,7 @@
 // Reads the committed records of a log that no broker serves, from its folder and from older segments in a remote
 // store. It modifies no file. A first pass finds damage and the outcome of each transaction, and a second pass yields
 // the records.
-import { basename } from 'node:path'
+import { basename, dirname } from 'node:path'
 import { OdradekError, type OffsetSpan, type Uuid } from '@odradek/base'
 import { epochGeneration } from '@odradek/metadata'
 import { decodeRecords, nextBatch, type RecordBatch } from '@odradek/protocol'
@@ -11,10 +11,12 @@ import {
   type LogBounds,
   parsePartitionDirectory,
   parsePartitionMetadata,
+  previewReplay,
   readLogBounds,
   readSegmentNotes
 } from '@odradek/storage'
 import type { Disk } from '@odradek/world'
+import { createNodeWorld } from '@odradek/world/node'
 
 export interface SalvageSource {
   readonly disk: Disk
@@ -67,7 +69,8 @@ export async function openSalvage(given: SalvageSource): Promise<SalvagedLog> {
     throw refused(`${folder} is not a partition directory: its name must be TOPIC-PARTITION, such as orders-0`)
 
   const files = (await disk.exists(folder)) ? await disk.readdir(folder) : []
-  const local = await localSegments(given, files)
+  const replayed = await previewReplay(createNodeWorld({ disk }), dirname(folder), basename(folder))
+  const local = await localSegments({ ...given, disk: replayed.disk }, files)
   const stored = await findStoredSegments(given, named)
   if (local.length + stored.length === 0) throw refused(`No segment of ${folder} was found`)
 
@@ -91,6 +94,7 @@ export async function openSalvage(given: SalvageSource): Promise<SalvagedLog> {
   const reachedOffset = Math.max(summary.endOffset, fromOffset, local.at(-1)?.baseOffset ?? 0)
   const lostEnd = describeLostEnd({ reachedOffset, lastEpoch, bounds, files, stored })
   if (lostEnd !== undefined) summary.leftOut.push(lostEnd)
+  summary.leftOut.push(...replayed.warnings.map((warning) => `Possibly records of the journal. ${warning}`))
 
   async function* records(): ReturnType<SalvagedLog['records']> {
     for await (const batch of readBatches(segments, source)) {

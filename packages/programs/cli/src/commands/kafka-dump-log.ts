@@ -1,6 +1,8 @@
 // kafka-dump-log: prints the content of files in a log directory, in the format of Kafka's tool. Reads files and needs
 // no broker.
-import { basename, extname, resolve } from 'node:path'
+import { basename, dirname, extname, resolve } from 'node:path'
+import { type FileChanges, previewReplay } from '@odradek/storage'
+import { createNodeWorld } from '@odradek/world/node'
 import { OutputBuffer } from '../console/output-buffer.ts'
 import { classDecoder, decoders } from '../dump-log/decoders.ts'
 import { type DumpOptions, dumpBatches, type Findings } from '../dump-log/dump-batches.ts'
@@ -42,11 +44,12 @@ async function run(options: Options, io: ToolIo): Promise<number> {
     isSanityCheck: options.has('index-sanity-check'),
     isVerifyOnly: options.has('verify-index-only')
   }
+  const replayed = new Map<string, ReadonlyMap<string, FileChanges>>()
   let name = ''
   try {
     for (name of (options.value('files') ?? '').split(',')) {
       output.text(`Dumping ${name}\n`)
-      if (!(await dumpFile(name, { dump, index, output, findings, io }))) return 0
+      if (!(await dumpFile(name, { dump, index, output, findings, replayed, io }))) return 0
     }
   } catch (error) {
     await output.flush()
@@ -77,13 +80,29 @@ interface Dump {
   readonly index: IndexOptions
   readonly output: OutputBuffer
   readonly findings: Findings & IndexFindings
+  /** The journal's records, by the partition directories that were read so far. */
+  readonly replayed: Map<string, ReadonlyMap<string, FileChanges>>
   readonly io: ToolIo
 }
 
+/** After a power cut, the last records of a segment can be only in the journal. */
+async function findSegmentChanges(path: string, { replayed, io }: Dump): Promise<FileChanges | undefined> {
+  const folder = dirname(path)
+  const [directory, partition] = [dirname(folder), basename(folder)]
+  if (!replayed.has(folder)) {
+    const { changes, warnings } = await previewReplay(createNodeWorld(), directory, partition)
+    for (const warning of warnings) io.err(`${warning}\n`)
+    replayed.set(folder, changes)
+  }
+  return replayed.get(folder)?.get(`${directory}/${partition}/${basename(path, extname(path))}.log`)
+}
+
 /** Resolves to false when the output was closed. */
-async function dumpFile(name: string, { dump, index, output, findings, io }: Dump): Promise<boolean> {
+async function dumpFile(name: string, context: Dump): Promise<boolean> {
+  const { dump, index, output, findings, io } = context
   const stem = basename(name).split('.')[0]
-  const at = { path: resolve(io.cwd, name), name }
+  const path = resolve(io.cwd, name)
+  const at = { path, name, segmentChanges: await findSegmentChanges(path, context) }
   switch (extname(name)) {
     case '.log':
       output.text(`Log starting offset: ${parseBaseOffset(stem)}\n`)

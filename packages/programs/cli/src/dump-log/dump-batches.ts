@@ -37,12 +37,12 @@ const optionalLong = (value: number | undefined): string =>
 
 /** Resolves to false when the output was closed. */
 export async function dumpBatches(
-  { path, name }: DumpedFile,
+  { path, name, segmentChanges }: DumpedFile,
   options: DumpOptions,
   output: OutputBuffer,
   findings: Findings
 ): Promise<boolean> {
-  using file = new LogFile(path, name)
+  using file = new LogFile(path, segmentChanges, name)
   const batches = file.batches(0, options.maxBytes)
   let last = -1
   for (;;) {

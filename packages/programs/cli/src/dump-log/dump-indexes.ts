@@ -1,7 +1,7 @@
 // kafka-dump-log of the files beside a log: offset, time and transaction indexes, and producer snapshots.
 import { closeSync, existsSync, fstatSync, openSync, readFileSync, readSync } from 'node:fs'
 import { basename } from 'node:path'
-import { parseAbortedTxns, parseProducerSnapshot } from '@odradek/storage'
+import { type FileChanges, parseAbortedTxns, parseProducerSnapshot } from '@odradek/storage'
 import type { OutputBuffer } from '../console/output-buffer.ts'
 import { ToolError } from '../tool/tool.ts'
 import { LogFile } from './log-file.ts'
@@ -10,6 +10,8 @@ import { LogFile } from './log-file.ts'
 export interface DumpedFile {
   readonly path: string
   readonly name: string
+  /** The journal's records for the `.log` file of the same segment. */
+  readonly segmentChanges: FileChanges | undefined
 }
 
 /** Differences between an index and its log, by file. */
@@ -66,7 +68,7 @@ function checkSanity(
 }
 
 export function dumpOffsetIndex(
-  { path, name }: DumpedFile,
+  { path, name, segmentChanges }: DumpedFile,
   options: IndexOptions,
   output: OutputBuffer,
   findings: IndexFindings
@@ -87,7 +89,7 @@ export function dumpOffsetIndex(
     output.text(`${name} passed sanity check.\n`)
     return
   }
-  using log = new LogFile(path.replace(/\.index$/, '.log'))
+  using log = new LogFile(path.replace(/\.index$/, '.log'), segmentChanges)
   for (let index = 0; index < count; index++) {
     const { offset, position } = entry(index)
     // unused space of an index contains zeros
@@ -99,7 +101,7 @@ export function dumpOffsetIndex(
 }
 
 export function dumpTimeIndex(
-  { path, name }: DumpedFile,
+  { path, name, segmentChanges }: DumpedFile,
   options: IndexOptions,
   output: OutputBuffer,
   findings: IndexFindings
@@ -118,7 +120,7 @@ export function dumpTimeIndex(
   }
   const indexPath = path.replace(/\.timeindex$/, '.index')
   const offsets = existsSync(indexPath) ? readIndex(indexPath, OFFSET_ENTRY_BYTES) : Buffer.alloc(0)
-  using log = new LogFile(path.replace(/\.timeindex$/, '.log'))
+  using log = new LogFile(path.replace(/\.timeindex$/, '.log'), segmentChanges)
   let previous = -1n
   for (let index = 0; index < count; index++) {
     const { timestamp, offset } = entry(index)

@@ -1,6 +1,7 @@
 // The batches of a .log or .checkpoint file, one in memory at a time. A file may be truncated or damaged anywhere.
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import { LOG_OVERHEAD, RECORD_BATCH_OVERHEAD, RecordBatch } from '@odradek/protocol'
+import type { FileChanges } from '@odradek/storage'
 import { ToolError } from '../tool/tool.ts'
 
 /** The smallest value of the length field in any version. */
@@ -15,13 +16,15 @@ export interface BatchAt {
 export class LogFile {
   readonly #fd: number
   readonly #name: string
+  readonly #changes: FileChanges | undefined
   readonly size: number
 
-  /** Throws the error of the file system. */
-  constructor(path: string, name = path) {
+  /** `changes`: the journal's records for this file. Throws the error of the file system. */
+  constructor(path: string, changes: FileChanges | undefined, name = path) {
     this.#name = name
+    this.#changes = changes
     this.#fd = openSync(path, 'r')
-    this.size = fstatSync(this.#fd).size
+    this.size = changes?.size ?? fstatSync(this.#fd).size
   }
 
   [Symbol.dispose](): void {
@@ -58,11 +61,13 @@ export class LogFile {
 
   #read(position: number, size: number): Buffer {
     const bytes = Buffer.allocUnsafe(size)
-    for (let read = 0; read < size;) {
-      const count = readSync(this.#fd, bytes, read, size - read, position + read)
+    const storedCount = Math.min(size, (this.#changes?.storedBytes ?? Infinity) - position)
+    for (let read = 0; read < storedCount;) {
+      const count = readSync(this.#fd, bytes, read, storedCount - read, position + read)
       if (count === 0) throw new Error('the file became shorter while it was read')
       read += count
     }
+    this.#changes?.applyTo(bytes, position)
     return bytes
   }
 }
