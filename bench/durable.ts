@@ -40,8 +40,7 @@ await using stack = new AsyncDisposableStack()
 /** Resolves to the bootstrap servers of each party. */
 async function startBrokers(): Promise<Map<string, string>> {
   const parties: [name: string, builtPackage: string | undefined, overrides: Record<string, string>][] = [
-    // The setting that `odradek start` adds.
-    ['Odradek', values.package, { 'odradek.single.machine.sync.enable': 'true' }],
+    ['Odradek', values.package, { 'odradek.durability': 'sync' }],
     ['Odradek, no sync', values.package, { 'odradek.durability': 'page-cache' }]
   ]
   if (values.old !== undefined) parties.push(['old, sync', values.old, { 'odradek.durability': 'sync' }])

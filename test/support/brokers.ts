@@ -106,6 +106,8 @@ function serverProperties(
     'share.coordinator.state.topic.min.isr': '1',
     'share.coordinator.state.topic.num.partitions': '2',
     'group.initial.rebalance.delay.ms': '0',
+    // The data is disposable.
+    'odradek.durability': 'page-cache',
     ...overrides
   }
   return `${Object.entries(properties)

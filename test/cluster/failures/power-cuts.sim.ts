@@ -6,8 +6,7 @@ import type { Simulation } from '@odradek/world/sim'
 import { SimCluster, type SimServer, TOPIC } from '../sim-cluster.ts'
 import { Producer, Reader } from '../workload.ts'
 
-const DEFAULT = { 'odradek.single.machine.sync.enable': 'true' }
-const simulation = () => ({ onHalt: SimCluster.onHalt })
+const simulation = () => ({ onHalt: SimCluster.onHalt, hasLastingData: true })
 
 /** `finish` ends the load, and checks that exactly the acknowledged records can be read. */
 function startLoad(cluster: SimCluster) {
@@ -16,9 +15,12 @@ function startLoad(cluster: SimCluster) {
   let isOver = false
   producer.run(() => isOver).catch((error) => sim.fail(error))
 
-  const finish = async (): Promise<void> => {
+  const stop = async (): Promise<void> => {
     isOver = true
-    await sim.run({ until: () => producer.isDone, maxVirtualMs: 120_000 })
+    if (!producer.isDone) await sim.run({ until: () => producer.isDone, maxVirtualMs: 120_000 })
+  }
+  const finish = async (): Promise<void> => {
+    await stop()
     const reader = new Reader(cluster, 0)
     reader.run(() => reader.hasRead(producer.acked)).catch((error) => sim.fail(error))
     await sim.run({ until: () => reader.isDone, maxVirtualMs: 120_000 })
@@ -29,7 +31,7 @@ function startLoad(cluster: SimCluster) {
     const count = producer.acked.length
     return sim.run({ until: () => producer.acked.length > count, maxVirtualMs: 120_000 })
   }
-  return { finish, nextAck }
+  return { stop, finish, nextAck }
 }
 
 function cutPower(servers: readonly SimServer[]): void {
@@ -50,7 +52,7 @@ async function reassign(cluster: SimCluster, replicas: number[]): Promise<void> 
 }
 
 sweepSeeds('a partition syncs while it is on one machine', { seeds: 3, simulation }, async (sim) => {
-  const cluster = await SimCluster.start(sim, { brokers: 2, replicationFactor: 1, settings: DEFAULT })
+  const cluster = await SimCluster.start(sim, { brokers: 2, replicationFactor: 1 })
   const load = startLoad(cluster)
   const durabilities = () => cluster.registration().replicas.map((id) => cluster.replica(id)?.log.config.durability)
 
@@ -68,6 +70,41 @@ sweepSeeds('a partition syncs while it is on one machine', { seeds: 3, simulatio
   cutPower(cluster.servers)
   await load.finish()
 })
+
+const oneKernel = () => ({ ...simulation(), kernelOf: () => 'shared' })
+
+sweepSeeds('the containers of one kernel lose nothing together', { seeds: 2, simulation: oneKernel }, async (sim) => {
+  const cluster = await SimCluster.start(sim, {
+    brokers: 3,
+    topicConfigs: { 'min.insync.replicas': '2' },
+    settings: { 'odradek.unclean.recovery.timeout.ms': '2000' }
+  })
+  const load = startLoad(cluster)
+  for (let acks = 0; acks < 5; acks++) await load.nextAck()
+  cutPower(cluster.servers)
+  await load.finish()
+})
+
+for (const role of ['leader', 'follower']) {
+  sweepSeeds(`the machine that a ${role} leaves behind syncs all records`, { seeds: 2, simulation }, async (sim) => {
+    const cluster = await SimCluster.start(sim, { brokers: 2 })
+    const load = startLoad(cluster)
+    for (let acks = 0; acks < 5; acks++) await load.nextAck()
+    await load.stop()
+
+    const { leader } = cluster.registration()
+    const [leading, following] = leader === 1 ? cluster.brokers : cluster.brokers.toReversed()
+    const [lost, survivor] = role === 'leader' ? [leading, following] : [following, leading]
+    const log = cluster.replica(survivor.id)?.log
+    assert.ok(log !== undefined && log.state.syncedOffset < log.logEndOffset, 'two machines need no sync')
+
+    lost.node.losePower()
+    await sim.run({ until: () => log.state.syncedOffset === log.logEndOffset, maxVirtualMs: 10_000 })
+    cutPower([survivor])
+    await lost.bootWithNewDisk()
+    await load.finish()
+  })
+}
 
 const SYNC_MS = 40
 

@@ -45,7 +45,11 @@ export const BREAKS: readonly Break[] = [
 ]
 
 /** By the bold sentence of their entry, as "owner: name" with the owners of names.json. */
-export const REMOVED_NAMES: Readonly<Record<string, readonly string[]>> = {}
+export const REMOVED_NAMES: Readonly<Record<string, readonly string[]>> = {
+  'A partition syncs before it acknowledges, unless its in-sync replicas are on two machines.': [
+    'broker settings: odradek.single.machine.sync.enable'
+  ]
+}
 
 /** Messages for people that a page shows as a command's output. Their wording is not promised. */
 export const REWORDINGS: readonly (Edit & { readonly page: string })[] = []

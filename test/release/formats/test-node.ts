@@ -4,6 +4,7 @@ import { Kafka, type StartKafkaOptions, startKafka } from 'odradek'
 import { runCommand } from '../../../packages/programs/odradek/test/support/run-command.ts'
 
 const CONFIG = {
+  'odradek.durability': 'page-cache',
   'num.partitions': 1,
   'offsets.topic.num.partitions': 1,
   'transaction.state.log.num.partitions': 1,

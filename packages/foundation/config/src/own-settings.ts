@@ -134,8 +134,9 @@ const ofBrokers = {
   'odradek.durability': {
     ...choice(
       ['page-cache', 'sync'],
-      'When a write is acknowledged: page-cache (as in Kafka) or sync (once it is on disk). If unset, odradek start and the image use sync for partitions whose replicas are all on one machine.'
+      'When a write is acknowledged: page-cache (as in Kafka) or sync (once it is on disk). If unset, a partition uses sync unless its in-sync replicas are on two machines.'
     ),
+    default: null,
     importance: 'HIGH' as const
   },
   'odradek.failover.rules.enable': {
@@ -261,10 +262,6 @@ const ofBrokers = {
   },
   'odradek.services.listener.names': list(
     'The listeners whose users the console, the schema registry and the HTTP service accept. The first one with TLS provides the certificate. If unset, they follow the client listeners at their addresses.'
-  ),
-  'odradek.single.machine.sync.enable': flag(
-    false,
-    'While odradek.durability is unset, uses sync for partitions whose replicas are all on one machine. odradek start and the image set it.'
   ),
   'odradek.socket.tuning.enable': flag(
     true,

@@ -296,7 +296,14 @@ export const ExtensionValue = {
    * Without it: a client can write to old voters that have missed the recovery.
    * Apache Kafka: treats it as an ordinary offset.
    */
-  IDS_PER_GENERATION: 1e12
+  IDS_PER_GENERATION: 1e12,
+  /**
+   * The UUID version of a broker's incarnation id whose last 8 bytes identify the broker's running kernel.
+   * Writer: a broker on Linux. Reader: the other replicas of its partitions.
+   * Without it: brokers count as one machine if their inter-broker listeners have the same host.
+   * Apache Kafka: treats it as an ordinary incarnation id.
+   */
+  INCARNATION_WITH_KERNEL: 8
 } as const
 
 /**

@@ -533,6 +533,10 @@ export interface World {
   readonly disk: Disk
   /** The disk with certificates, keys and the audit log, if `disk` keeps the data in memory. */
   readonly machineDisk?: Disk
+  /** True if nobody expects the data on `disk` to survive a power loss, so that acknowledgements need no sync. */
+  readonly hasDisposableData?: boolean
+  /** The same for all processes and containers that one running kernel hosts. Undefined if it is unknown. */
+  readonly kernelId?: string | undefined
   readonly network: Network
   /** True in virtual time, which does not wait for work on other threads. */
   readonly isSimulated?: boolean

@@ -40,13 +40,12 @@ async function run({ options, overrides, clientFile, warnings }: StartPlan): Pro
   const onStarted = (started: Started): void =>
     console.log(welcome(started, { isEphemeral, variables, clientFile, tier }))
 
-  const durable = new Map([['odradek.single.machine.sync.enable', String(!isEphemeral)]])
   if (options.brokers === 1) {
     const { startBroker } = await import('@odradek/server/start-broker')
-    return await startBroker({ ...options, overrides: new Map([...durable, ...overrides]), onStarted })
+    return await startBroker({ ...options, overrides, onStarted })
   }
   const { startCluster } = await import('@odradek/server/start-cluster')
-  return await startCluster({ ...options, overrides: new Map([...durable, ...options.overrides]), onStarted })
+  return await startCluster({ ...options, onStarted })
 }
 
 interface StartSettings {

@@ -63,6 +63,7 @@ export function loadBrokerConfig(sources: BrokerConfigSources): { config: Broker
     else if (
       !isProviderSetting(name) &&
       !ofPlugins.includes(name) &&
+      !retired.includes(name) &&
       !isApplicationVariable(variable) &&
       !prefixes.some((prefix) => name.startsWith(prefix))
     )
@@ -147,6 +148,9 @@ function ignoredTlsSettings(texts: ReadonlyMap<string, string>, system: Readonly
 
 /** Settings of plugin classes: Kafka knows them only when the plugin is configured. */
 const ofPlugins: readonly string[] = ['super.users', 'allow.everyone.if.no.acl.found']
+
+/** Former settings whose effect is now the default. */
+const retired: readonly string[] = ['odradek.single.machine.sync.enable']
 
 const ofNetworkThreads: readonly string[] = ['odradek.network.threads.enable', 'odradek.network.threads.start.bytes']
 

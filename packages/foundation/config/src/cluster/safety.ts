@@ -24,7 +24,7 @@ const RANKS = new Map<BrokerConfigName, Rank>([
   ['unclean.leader.election.enable', less],
   ['log.flush.interval.messages', less],
   ['log.flush.interval.ms', less],
-  ['odradek.durability', (value) => Number(value === 'sync')]
+  ['odradek.durability', (value) => ['page-cache', null, 'sync'].indexOf(value as string | null)]
 ])
 
 const POLICY = 'log.cleanup.policy'

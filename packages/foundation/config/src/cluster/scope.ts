@@ -30,7 +30,7 @@ const FAMILIES: Readonly<Record<Scope, readonly string[]>> = {
     ...['socket', 'log.cleaner.dedupe', 'log.cleaner.io', 'odradek.cores', 'odradek.frame', 'odradek.request'],
     // Services and features of the process
     ...['telemetry', 'odradek.console', 'odradek.http', 'odradek.metrics', 'odradek.schema.registry', 'odradek.zero'],
-    ...['odradek.services', 'odradek.single', 'odradek.socket']
+    ...['odradek.services', 'odradek.socket']
   ]
 }
 

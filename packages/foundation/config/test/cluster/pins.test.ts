@@ -31,7 +31,7 @@ test('an upgrade keeps the safer value of every safety setting', () => {
     'unclean.leader.election.enable': ['false', 'true'],
     'log.flush.interval.messages': ['1', '2'],
     'log.flush.interval.ms': ['1', '2'],
-    'odradek.durability': ['sync', String(toConfig({}).get('odradek.durability'))],
+    'odradek.durability': ['sync', 'page-cache'],
     'log.cleanup.policy': ['compact', 'compact,delete'],
     'log.cleaner.enable': ['false', 'true'],
     'log.message.timestamp.type': ['LogAppendTime', 'CreateTime']

@@ -19,6 +19,7 @@ import { createNodeDisk } from './disk.ts'
 import { NodeHeartbeatThread } from './heartbeat-thread.ts'
 import { environmentProperties } from './java-properties.ts'
 import type { KerberosProcess } from './kerberos/kerberos-process.ts'
+import { readKernelId } from './kernel.ts'
 import { createNodeLogger } from './logger.ts'
 import type { LoopWatch } from './loop-watch.ts'
 import { createNodeNetwork } from './network.ts'
@@ -54,7 +55,7 @@ export interface NodeWorldOptions {
   logger?: Logger
   /** The level of the default logger. Default `INFO`. */
   logLevel?: LogLevel | 'OFF'
-  /** Default: the file systems of the machine. `createMemoryDisk()` keeps everything in memory. */
+  /** A disk for disposable data, such as `createMemoryDisk()`. Default: the file systems of the machine. */
   disk?: Disk
   /** Reads and writes certificates, keys and the audit log on the real file system, regardless of `disk`. */
   usesMachineFiles?: boolean
@@ -95,6 +96,8 @@ export function createNodeWorld(options: NodeWorldOptions = {}): World {
     random: nodeRandom,
     disk: options.disk ?? createNodeDisk(logger, { zeroCopy: options.zeroCopy, watch }),
     machineDisk: options.usesMachineFiles === true ? createNodeDisk() : undefined,
+    hasDisposableData: options.disk !== undefined,
+    kernelId: readKernelId(),
     network: createNodeNetwork(logger, { isService: options.isService, tunesSockets: options.tunesSockets }),
     codecThreads,
     kerberos,

@@ -82,6 +82,8 @@ export class SimProcess {
       isSimulated: true,
       random: { bytes: (size) => random.bytes(size), below: (bound) => random.below(bound) },
       disk: node.storage.createPort(this),
+      hasDisposableData: !simulation.hasLastingData,
+      kernelId: simulation.kernelOf?.(node.name),
       network: simulation.network.createPort(this),
       logger: this.#createLogger(),
       halt: (reason, error) => {

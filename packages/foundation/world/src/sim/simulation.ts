@@ -19,6 +19,10 @@ export interface SimulationOptions {
   startMs?: number
   network?: Partial<NetworkConditions>
   disk?: Partial<DiskConditions>
+  /** Brokers sync their records where real ones do. By default, their data is disposable. */
+  hasLastingData?: boolean
+  /** Returns the kernel id of a node. By default, it is unknown. */
+  kernelOf?: (name: string) => string | undefined
   /** A timer fires up to this late. Default 1. */
   timerSlackMs?: number
   /** Lines below this level are neither printed nor hashed. Default `INFO`. */
@@ -70,6 +74,8 @@ export class Simulation {
   readonly seed: string
   readonly prng: Prng
   readonly startMs: number
+  readonly hasLastingData: boolean
+  readonly kernelOf: SimulationOptions['kernelOf']
   readonly timerSlackMs: number
   readonly logLevel: LogLevel
   readonly onLog: ((line: string) => void) | undefined
@@ -92,6 +98,8 @@ export class Simulation {
     this.seed = String(options.seed)
     this.prng = createPrng(options.seed)
     this.startMs = options.startMs ?? Date.UTC(2026, 0, 1)
+    this.hasLastingData = options.hasLastingData ?? false
+    this.kernelOf = options.kernelOf
     this.timerSlackMs = options.timerSlackMs ?? 1
     this.logLevel = options.logLevel ?? 'INFO'
     this.onLog = options.onLog

@@ -1,7 +1,7 @@
 // The broker from the controller's point of view: it registers, keeps its session alive with heartbeats, asks to be
 // unfenced when it is ready, and asks for a controlled shutdown when it stops (KIP-631). The controller may be another
 // process and temporarily unavailable: calls wait for it, and retries back off.
-import { OdradekError, randomUuid, type Uuid } from '@odradek/base'
+import { OdradekError, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import {
   encodeLinkReport,
@@ -22,6 +22,7 @@ import {
   type UnknownTaggedField
 } from '@odradek/protocol'
 import { backoffMs, type TimerHandle, type World } from '@odradek/world'
+import { createIncarnationId } from '../replica/durability.ts'
 import type { DiskReport } from './disk-failover.ts'
 
 export interface BrokerLifecycleOptions {
@@ -233,7 +234,7 @@ export class BrokerLifecycle {
 
   #registration() {
     const { clusterId, config, world, listeners, features, directories, previousBrokerEpoch } = this.#options
-    const incarnationId = randomUuid((size) => world.random.bytes(size))
+    const incarnationId = createIncarnationId(world)
     return {
       brokerId: this.#nodeId,
       clusterId,

@@ -17,7 +17,6 @@ import { ErrorCode } from '@odradek/protocol'
 import { isDiskFull, logConfigFrom } from '@odradek/storage'
 import type { World } from '@odradek/world'
 import { GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from '../cluster/internal-topics.ts'
-import { chooseDurability } from '../replica/durability.ts'
 import { Partition, type PartitionHost } from '../replica/partition.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import { isThrottled } from '../replica/replication-quota.ts'
@@ -183,11 +182,7 @@ export class MetadataApplier {
     const logConfig = logConfigFrom(config, this.#options.config)
     for (const partition of topic.partitions) {
       if (partition === undefined) continue
-      const registration = image.partition(name, partition.partition)
-      const durability = registration
-        ? chooseDurability(this.#options.config, image, registration)
-        : partition.log.config.durability
-      partition.reconfigure({ ...logConfig, durability }, config.get('min.insync.replicas'))
+      partition.reconfigure(logConfig, config.get('min.insync.replicas'))
       partition.throttles = this.#replicationThrottles(config, partition.partition)
     }
   }
@@ -233,9 +228,6 @@ export class MetadataApplier {
         const change = { image, topic, index, registration, config, previous }
         opening.push(() => this.#open(change))
       } else {
-        const durability = chooseDurability(this.#options.config, image, registration)
-        if (durability !== existing.log.config.durability)
-          existing.log.updateConfig({ ...existing.log.config, durability })
         existing.setState(registration)
         logs.checkDirectory({ image, registration }, existing.log)
       }

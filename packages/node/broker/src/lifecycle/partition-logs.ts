@@ -37,7 +37,7 @@ import {
   RECREATED_LOG_FILE
 } from '@odradek/storage'
 import type { World } from '@odradek/world'
-import { chooseDurability } from '../replica/durability.ts'
+import { chooseDurability, type DurabilityContext } from '../replica/durability.ts'
 import { DIRECTORY_DAMAGED } from './lost-replicas.ts'
 
 export interface PartitionLogsOptions {
@@ -88,15 +88,16 @@ function assignedDirectory(registration: PartitionRegistration, brokerId: number
  * is current.
  */
 export function logOwnersFrom(
-  config: BrokerConfig,
+  node: DurabilityContext,
   image: MetadataImage
 ): [(topic: string) => LogConfig | undefined, FindOwner] {
+  const { config } = node
   // Recovery rewrites the unsynced end of a log that syncs. `open` then gives each partition its own durability.
   const syncing = new Set<string>()
   for (const { name, partitions } of image.topics()) {
     for (const [, registration] of partitions.entries()) {
       const isLocal = registration.replicas.includes(config.nodeId)
-      if (isLocal && chooseDurability(config, image, registration) === 'sync') syncing.add(name)
+      if (isLocal && chooseDurability(node, image, registration.isr) === 'sync') syncing.add(name)
     }
   }
 
@@ -170,7 +171,7 @@ export class PartitionLogs {
     const { image, topic, index, registration, config, mayExist } = change
     const { logs, nodeId } = this.#options
     const topicPartition = { topic: topic.name, partition: index }
-    const durability = chooseDurability(this.#options.config, image, registration)
+    const durability = chooseDurability(this.#options, image, registration.isr)
     const logConfig = { ...logConfigFrom(config, this.#options.config), durability }
 
     const existing = logs.get(topicPartition)

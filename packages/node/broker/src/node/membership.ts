@@ -175,7 +175,7 @@ export class Membership {
     startup.throwIfCancelled()
 
     await checkTieredTopics(world.disk, config, metadata.image)
-    await logs.load(...logOwnersFrom(config, metadata.image), (lost) =>
+    await logs.load(...logOwnersFrom({ world, config }, metadata.image), (lost) =>
       reportLostReplicas({ world, metadata, nodeId: config.nodeId, brokerEpoch: lifecycle.epoch, startup }, lost)
     )
     startup.throwIfCancelled()

@@ -87,6 +87,8 @@ export interface PartitionHost extends Quotas, Pick<CommitRules, 'isEligible'> {
    * changes.
    */
   mayLead(partition: Partition): boolean
+  /** Decides whether the partition's log syncs before it acknowledges. */
+  chooseDurability(partition: Partition): LogConfig['durability']
   /** Called when the partition becomes a leader or follower, or is removed. */
   onRole(partition: Partition): void
 }
@@ -257,7 +259,7 @@ export class Partition implements RestingSource {
 
   /** The topic's settings have changed. */
   reconfigure(config: LogConfig, minInsyncReplicas: number): void {
-    this.log.updateConfig(config)
+    this.log.updateConfig({ ...config, durability: this.#host.chooseDurability(this) })
     this.minInsyncReplicas = minInsyncReplicas
     this.#host.onRole(this)
   }
@@ -272,13 +274,24 @@ export class Partition implements RestingSource {
     this.#state = state
     this.restingReaders.wakeAll()
 
+    // A smaller ISR commits waiting writes, so syncing starts first. The end of syncing acknowledges waiting writes, so
+    // it comes last, when a former leader has failed them.
+    const durability = this.#host.chooseDurability(this)
+    if (durability === 'sync') this.#setDurability(durability)
+
     // A state of the same epoch only repeats the controller's response, and must not end a newer ISR change.
     if (state.partitionEpoch > partitionEpoch) this.#leader?.decide(state.isr, this.#host.nowMs())
     if (this.#truncations === 0) this.#takeRole()
     else this.#host.onRole(this)
+    this.#setDurability(durability)
 
     // Consumers that wait at a follower learn that their epoch is fenced.
     if (state.leaderEpoch !== leaderEpoch && !this.isLeader) this.wakeFetches()
+  }
+
+  /** A log that starts to sync also syncs the records that it has already acknowledged. */
+  #setDurability(durability: LogConfig['durability']): void {
+    if (durability !== this.log.config.durability) this.log.updateConfig({ ...this.log.config, durability })
   }
 
   #takeRole(): void {

@@ -3,7 +3,9 @@
 import type { BrokerConfig } from '@odradek/config'
 import { LOG_END_PENDING, type LogEnd, type MetadataNode, NO_LEADER } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
+import type { LogConfig } from '@odradek/storage'
 import type { TimerHandle, World } from '@odradek/world'
+import { chooseDurability } from './durability.ts'
 import { FollowerWakeups } from './follower-wakeups.ts'
 import { IsrChanges } from './isr-changes.ts'
 import type { IsrChange, Partition, PartitionHost } from './partition.ts'
@@ -181,6 +183,10 @@ export class Replication implements PartitionHost {
   mayLead(partition: Partition): boolean {
     if (!partition.log.damage.permits('lead')) return false
     return this.#options.remote()?.mayLead(partition) ?? true
+  }
+
+  chooseDurability({ isr }: Partition): LogConfig['durability'] {
+    return chooseDurability(this.#options, this.#options.metadata.image, isr)
   }
 
   onRole(partition: Partition): void {

@@ -425,7 +425,7 @@ test('a tiered log in place of a missing one serves only after it is marked, and
 test('recovery learns from the metadata who owns a log', () => {
   const node = new VirtualNode()
   node.publish(partitionRecord(inDirectory(DIRECTORY_LOST)), partitionRecord({ partitionId: 1, replicas: [2, 3] }))
-  const [configFor, findOwner] = logOwnersFrom(node.config, node.image)
+  const [configFor, findOwner] = logOwnersFrom(node, node.image)
   assert.equal(configFor('unknown'), undefined)
   assert.deepEqual(
     [0, 1, 2].map((partition) => findOwner({ topic: 'events', partition })),

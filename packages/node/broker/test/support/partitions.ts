@@ -60,6 +60,10 @@ export class TestHost implements PartitionHost {
     return true
   }
 
+  chooseDurability({ log }: Partition) {
+    return log.config.durability
+  }
+
   onRole(): void {}
 }
 

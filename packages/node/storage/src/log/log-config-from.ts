@@ -64,7 +64,7 @@ export function logConfigFrom(topic: TopicConfig, broker: BrokerConfig): LogConf
     ...(finishesDeliveries(topic) && { finishesDeliveries: true }),
     isRemoteStorageEnabled,
     ...(isTiered && { tier: tierConfigFrom(topic) }),
-    durability: broker.get('odradek.durability') as LogConfig['durability'],
+    durability: (broker.get('odradek.durability') ?? 'page-cache') as LogConfig['durability'],
     decompressionRatioMax: broker.get('odradek.decompression.ratio.max')
   }
 }

@@ -448,16 +448,12 @@ scenario('a cluster that synced each write needs brokers that do', SYNCING, asyn
   await site.create('orders')
   await site.backUp()
 
-  await site.replaceCluster()
+  await site.replaceCluster({ settings: { 'odradek.durability': 'page-cache' } })
   await site.assertRefused({}, /odradek.durability=sync/)
   await site.create('stray')
   await site.assertRefused({}, /odradek.durability=sync/)
 
-  const alone = { 'odradek.single.machine.sync.enable': 'true' }
-  await site.replaceCluster({ settings: { ...alone, 'odradek.durability': 'page-cache' } })
-  await site.assertRefused({}, /odradek.durability=sync/)
-
-  for (const target of [SYNCING, { settings: alone }]) {
+  for (const target of [SYNCING, {}]) {
     await site.replaceCluster(target)
     await site.restore()
     assert.deepEqual(await site.listTopics(), ['orders'])

@@ -59,5 +59,5 @@ function findDifferences(described: readonly ResourceConfig[]): string[] {
 
 function valueText(value: unknown): string {
   if (Array.isArray(value)) return value.toSorted().join() || 'none'
-  return value === LONG_MAX || value === -1 ? 'unlimited' : String(value)
+  return value === LONG_MAX || value === -1 ? 'unlimited' : String(value ?? 'unset')
 }

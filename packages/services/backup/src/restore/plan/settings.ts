@@ -90,10 +90,9 @@ export function planSettings(
   const { cluster, options, findings } = context
   if (options.topics !== undefined) return undefined
 
-  const syncsAlone = cluster.brokers.values('odradek.single.machine.sync.enable')
   const isSyncing = cluster.brokers
     .values('odradek.durability')
-    .every((value, at) => (value === '' ? cluster.machineCount === 1 && syncsAlone[at] === 'true' : value === 'sync'))
+    .every((value) => (value === '' ? cluster.machineCount === 1 : value === 'sync'))
   if (base.settings.defaults?.['odradek.durability'] === 'sync' && !isSyncing) {
     findings.push({ code: 'PROTECTION_MISSING', protection: 'sync' })
   }
