@@ -359,6 +359,26 @@ export const brokerReplicaMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'replica: the containers of one kernel count as several machines',
+    breaks: 'D2',
+    file: 'packages/node/broker/src/replica/durability.ts',
+    edits: [['if (kernelId === undefined) return id', 'return id']],
+    killedBy: {
+      file: 'packages/node/broker/test/replica/durability.test.ts',
+      title: 'replicas sync unless they are on two machines'
+    }
+  },
+  {
+    name: 'replica: a machine outside the ISR spares the sync',
+    breaks: 'D2',
+    file: 'packages/node/broker/src/replica/replication.ts',
+    edits: [['chooseDurability({ isr }: Partition)', 'chooseDurability({ replicas: isr }: Partition)']],
+    killedBy: {
+      file: 'test/cluster/failures/power-cuts.sim.ts',
+      title: 'the machine that a follower leaves behind syncs all records'
+    }
+  },
+  {
     name: 'log: read_committed reads an open transaction',
     breaks: 'R1',
     file: 'packages/node/broker/src/replica/partition.ts',

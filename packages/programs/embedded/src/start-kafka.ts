@@ -56,7 +56,7 @@ export interface StartKafkaOptions {
    * have this machine's first network address.
    */
   readonly host?: string
-  /** The data directory, which is formatted if it is new. Default: all data is kept in memory. */
+  /** The data directory, which is formatted if it is new. Writes then wait for the disk. Default: all data is kept in memory. */
   readonly dataDir?: string
   /** The tiered storage location for new topics that are not compacted: `s3://bucket/prefix`, or a directory. */
   readonly tier?: string
