@@ -371,8 +371,8 @@ export const brokerReplicaMutants: readonly Mutant[] = [
   {
     name: 'replica: a machine outside the ISR spares the sync',
     breaks: 'D2',
-    file: 'packages/node/broker/src/replica/replication.ts',
-    edits: [['chooseDurability({ isr }: Partition)', 'chooseDurability({ replicas: isr }: Partition)']],
+    file: 'packages/node/broker/src/replica/partition.ts',
+    edits: [['const staying = this.isr.filter', 'const staying = this.replicas.filter']],
     killedBy: {
       file: 'test/cluster/failures/power-cuts.sim.ts',
       title: 'the machine that a follower leaves behind syncs all records'

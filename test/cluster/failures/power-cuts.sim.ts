@@ -1,9 +1,10 @@
 // Acknowledged records survive the power loss of every machine that has them, wherever the durability promises it.
 import assert from 'node:assert/strict'
+import { Kafka } from '@odradek/client'
 import { AlterPartitionReassignmentsRequest } from '@odradek/protocol'
 import { sweepSeeds } from '@odradek/testkit'
 import type { Simulation } from '@odradek/world/sim'
-import { SimCluster, type SimServer, TOPIC } from '../sim-cluster.ts'
+import { PORT, SimCluster, type SimServer, TOPIC } from '../sim-cluster.ts'
 import { Producer, Reader } from '../workload.ts'
 
 const simulation = () => ({ onHalt: SimCluster.onHalt, hasLastingData: true })
@@ -138,6 +139,43 @@ sweepSeeds('three replicas sync a record at the same time', { seeds: 1, simulati
 
   commitsMs.sort((a, b) => a - b)
   assert.ok(commitsMs[0] >= SYNC_MS && commitsMs[4] < 1.5 * SYNC_MS, `the commits took ${commitsMs.join(', ')} ms`)
+})
+
+const BACKLOG_SYNC_MS = 500
+
+sweepSeeds('no write of a rolling restart waits for the backlog', { seeds: 1, simulation: steady }, async (sim) => {
+  const cluster = await SimCluster.start(sim, { brokers: 2, partitions: 2 })
+  const { world } = sim.node('application')
+  const producer = new Kafka({ brokers: cluster.brokers.map(({ host }) => `${host}:${PORT}`), world }).producer()
+  const send = () => Promise.all([0, 1].map((partition) => producer.send(TOPIC, { partition, value: 'record' })))
+
+  for (const [stopping, survivor] of [cluster.brokers, cluster.brokers.toReversed()]) {
+    await sim.complete(send())
+    const logs = [0, 1].map((partition) => cluster.replica(survivor.id, partition)?.log ?? assert.fail())
+    const backlogEnds = logs.map(({ logEndOffset }) => logEndOffset)
+    const hasBacklog = () => logs.some(({ state }, index) => state.syncedOffset < backlogEnds[index])
+    assert.ok(hasBacklog())
+    const endSlowSyncs = sim.addInvariant('a backlog is slow to sync', () => {
+      survivor.node.storage.conditions.syncLatencyMs = hasBacklog() ? [BACKLOG_SYNC_MS, BACKLOG_SYNC_MS] : [2, 2]
+    })
+
+    void stopping.stop()
+    let longestMs = 0
+    while (stopping.node.isAlive) {
+      const startMs = sim.nowMs
+      await sim.complete(send())
+      longestMs = Math.max(longestMs, sim.nowMs - startMs)
+      await sim.advance(50)
+    }
+    endSlowSyncs()
+    assert.ok(longestMs < BACKLOG_SYNC_MS, `a write took ${longestMs} ms`)
+
+    await sim.complete(send())
+    for (const log of logs) assert.equal(log.state.syncedOffset, log.logEndOffset)
+    stopping.restart()
+    await stopping.ready()
+    await cluster.settle()
+  }
 })
 
 for (const victims of ['the leader', 'all nodes']) {

@@ -63,6 +63,13 @@ export const ExtensionTag = {
    */
   PROBE_LINKS: 20_306,
   /**
+   * ApiVersions request: the id of a broker that is about to stop (int32). The response waits until the partitions that
+   * it leaves with one machine are synced.
+   * Writer: a stopping broker. Reader: the other replicas.
+   * Without it: the next write to such a partition waits for that sync.
+   */
+  DEPARTURE: 20_307,
+  /**
    * ShareGroupHeartbeat and ShareFetch requests: the member is a [worker](../queues/workers.md); empty, or the time at which it
    * began (int64, ms). A ShareFetch response repeats it.
    * Writer: a share consumer. Reader: the coordinator and the leader.

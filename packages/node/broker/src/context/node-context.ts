@@ -14,6 +14,7 @@ import type { ForwardingNode } from '../cluster/forwarded.ts'
 import type { History } from '../history/history.ts'
 import type { ClientQuotas } from '../quotas/client-quotas.ts'
 import type { StoreStatus, TieredStatus } from '../remote/remote-metrics.ts'
+import type { Partition } from '../replica/partition.ts'
 import type { RequestContext } from '../request/handler.ts'
 
 export interface NodeContext extends ForwardingNode {
@@ -35,6 +36,8 @@ export interface NodeContext extends ForwardingNode {
   readonly quotas: ClientQuotas
   /** Undefined on a controller listener. */
   readonly history?: History
+  /** Undefined on a controller listener. */
+  readonly replicas?: { partitions(): Iterable<Partition> }
   /** Undefined on a controller listener. */
   readonly responseMemory?: MemoryBudget
   /** Undefined on a controller listener, and without a remote store. */

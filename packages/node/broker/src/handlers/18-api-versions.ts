@@ -12,6 +12,7 @@ import {
 import { anyone } from '../access/access.ts'
 import { isClusterMember } from '../access/gate.ts'
 import type { NodeContext } from '../context/node-context.ts'
+import { prepareForDeparture, readDeparture } from '../lifecycle/departure.ts'
 import { defineHandler, type Handler, type RequestContext } from '../request/handler.ts'
 
 type Served = ReadonlyMap<number, Pick<Handler<never>, 'api' | 'maxVersion' | 'isAdvertised'>>
@@ -42,7 +43,7 @@ function handleApiVersions(
   request: ApiVersionsRequest,
   context: RequestContext,
   table: Served
-): Input<ApiVersionsResponse> {
+): Input<ApiVersionsResponse> | Promise<Input<ApiVersionsResponse>> {
   if (context.apiVersion >= SOFTWARE_VERSION && !isSoftwareValid(request))
     return { errorCode: ErrorCode.INVALID_REQUEST }
   // From version 5 on a client may name the broker that it expects at this address (KIP-1242). Controllers do not
@@ -54,12 +55,16 @@ function handleApiVersions(
   const process = node.isController ? decodeBrokerProcess(request) : undefined
   if (process !== undefined && isClusterMember(node, context))
     node.metadata.processes?.onLifeline(process, context.connectionId)
-  return {
+  const response = {
     errorCode: ErrorCode.NONE,
     apiKeys: advertisedApis(node, table),
     ...(context.apiVersion >= SOFTWARE_VERSION ? features(node, context) : {}),
     ...(request.clientSoftwareName === 'odradek' && { unknownTaggedFields: [extensionField(ExtensionTag.DECLARATION)] })
   }
+
+  const departingId = readDeparture(request)
+  if (departingId === undefined || node.replicas === undefined || !isClusterMember(node, context)) return response
+  return prepareForDeparture(node, node.replicas.partitions(), departingId).then(() => response)
 }
 
 function advertisedApis(node: NodeContext, table: Served): readonly ApiVersion[] {

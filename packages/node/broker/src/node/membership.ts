@@ -13,6 +13,7 @@ import { nodeClientId } from '../cluster/node-client-id.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import { BrokerLifecycle } from '../lifecycle/broker-lifecycle.ts'
 import { BrokerLoads } from '../lifecycle/broker-loads.ts'
+import { announceDeparture } from '../lifecycle/departure.ts'
 import { DirectoryAssignments } from '../lifecycle/directory-assignments.ts'
 import { DiskFailover } from '../lifecycle/disk-failover.ts'
 import { InheritedSettings } from '../lifecycle/inherited-settings.ts'
@@ -142,6 +143,13 @@ export class Membership {
   /** Undefined until the logs are loaded. */
   get appliedImage(): MetadataImage | undefined {
     return this.#isApplying ? this.applier.image : undefined
+  }
+
+  /** The controlled shutdown. With `patienceMs`, the whole cluster stops, so no broker needs to prepare for it. */
+  async leave(patienceMs: number | undefined): Promise<void> {
+    const { cluster, replicas } = this.#options
+    if (patienceMs === undefined) await announceDeparture(cluster, replicas.partitions())
+    await this.lifecycle.controlledShutdown(patienceMs)
   }
 
   /** Only a broker with a remote store loads the code of tiered storage. Call it before `join`. */

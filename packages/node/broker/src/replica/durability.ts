@@ -52,20 +52,21 @@ function isSameMachine(config: BrokerConfig, nodes: readonly [BrokerRegistration
 }
 
 /**
- * Decides for this broker's replica, which counts as in sync: a replica on another machine than the ISR catches up
- * without syncs, and one on the same machine has synced its records when it joins. An unregistered broker protects nothing.
+ * The deciding replica counts as in sync. So it catches up without syncs on another machine than the ISR, and has synced
+ * its records when it joins on the same machine. An unregistered broker protects nothing.
  */
 export function chooseDurability(
   { world, config }: DurabilityContext,
   { brokers }: Pick<MetadataImage, 'brokers'>,
-  isr: readonly number[]
+  isr: readonly number[],
+  replicaId = config.nodeId
 ): LogConfig['durability'] {
   const explicit = config.get('odradek.durability') as LogConfig['durability'] | null
   if (explicit !== null) return explicit
   if (world.hasDisposableData) return 'page-cache'
 
   // The cores of a node share its machine.
-  const nodes = [...new Set([config.nodeId, ...isr].map(machineId))].flatMap((id) => brokers.get(id) ?? [])
+  const nodes = [...new Set([replicaId, ...isr].map(machineId))].flatMap((id) => brokers.get(id) ?? [])
   const isSpread = nodes.some((node, at) => nodes.slice(0, at).some((other) => !isSameMachine(config, [node, other])))
   return isSpread ? 'page-cache' : 'sync'
 }

@@ -87,8 +87,8 @@ export interface PartitionHost extends Quotas, Pick<CommitRules, 'isEligible'> {
    * changes.
    */
   mayLead(partition: Partition): boolean
-  /** Decides whether the partition's log syncs before it acknowledges. */
-  chooseDurability(partition: Partition): LogConfig['durability']
+  /** Decides whether the partition's log syncs before it acknowledges, given these in-sync replicas. */
+  chooseDurability(partition: Partition, isr: readonly number[]): LogConfig['durability']
   /** Called when the partition becomes a leader or follower, or is removed. */
   onRole(partition: Partition): void
 }
@@ -147,6 +147,8 @@ export class Partition implements RestingSource {
   #leaderStartOffset = 0
   /** The number of running truncations. Until they end, the log end and the start of a new epoch are unknown. */
   #truncations = 0
+  /** An in-sync replica whose broker is about to stop. */
+  #departingId: number | undefined
 
   constructor(options: {
     topic: string
@@ -259,7 +261,7 @@ export class Partition implements RestingSource {
 
   /** The topic's settings have changed. */
   reconfigure(config: LogConfig, minInsyncReplicas: number): void {
-    this.log.updateConfig({ ...config, durability: this.#host.chooseDurability(this) })
+    this.log.updateConfig({ ...config, durability: this.#chooseDurability() })
     this.minInsyncReplicas = minInsyncReplicas
     this.#host.onRole(this)
   }
@@ -272,11 +274,12 @@ export class Partition implements RestingSource {
     if (state.partitionEpoch < partitionEpoch) return
 
     this.#state = state
+    this.#departingId = state.isr.find((id) => id === this.#departingId)
     this.restingReaders.wakeAll()
 
     // A smaller ISR commits waiting writes, so syncing starts first. The end of syncing acknowledges waiting writes, so
     // it comes last, when a former leader has failed them.
-    const durability = this.#host.chooseDurability(this)
+    const durability = this.#chooseDurability()
     if (durability === 'sync') this.#setDurability(durability)
 
     // A state of the same epoch only repeats the controller's response, and must not end a newer ISR change.
@@ -287,6 +290,17 @@ export class Partition implements RestingSource {
 
     // Consumers that wait at a follower learn that their epoch is fenced.
     if (state.leaderEpoch !== leaderEpoch && !this.isLeader) this.wakeFetches()
+  }
+
+  /** The replica's machine no longer counts for the durability, until the replica has left the ISR. */
+  expectDeparture(replicaId: number): void {
+    this.#departingId = this.isr.find((id) => id === replicaId)
+    if (this.#errorCode === ErrorCode.NONE) this.#setDurability(this.#chooseDurability())
+  }
+
+  #chooseDurability(): LogConfig['durability'] {
+    const staying = this.isr.filter((id) => id !== this.#departingId)
+    return this.#host.chooseDurability(this, staying)
   }
 
   /** A log that starts to sync also syncs the records that it has already acknowledged. */

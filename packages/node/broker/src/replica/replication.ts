@@ -185,7 +185,7 @@ export class Replication implements PartitionHost {
     return this.#options.remote()?.mayLead(partition) ?? true
   }
 
-  chooseDurability({ isr }: Partition): LogConfig['durability'] {
+  chooseDurability(_: Partition, isr: readonly number[]): LogConfig['durability'] {
     return chooseDurability(this.#options, this.#options.metadata.image, isr)
   }
 
