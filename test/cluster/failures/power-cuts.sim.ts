@@ -144,7 +144,9 @@ sweepSeeds('three replicas sync a record at the same time', { seeds: 1, simulati
 const BACKLOG_SYNC_MS = 500
 
 sweepSeeds('no write of a rolling restart waits for the backlog', { seeds: 1, simulation: steady }, async (sim) => {
-  const cluster = await SimCluster.start(sim, { brokers: 2, partitions: 2 })
+  // An idle metadata log has no syncs, which would be slow too.
+  const settings = { 'metadata.max.idle.interval.ms': '0' }
+  const cluster = await SimCluster.start(sim, { brokers: 2, partitions: 2, settings })
   const { world } = sim.node('application')
   const producer = new Kafka({ brokers: cluster.brokers.map(({ host }) => `${host}:${PORT}`), world }).producer()
   const send = () => Promise.all([0, 1].map((partition) => producer.send(TOPIC, { partition, value: 'record' })))
