@@ -213,6 +213,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/node/storage/test/recovery/failed-steps.sim.ts',
   'packages/node/storage/test/recovery/full-renames.sim.ts',
   'packages/node/storage/test/recovery/interrupted.sim.ts',
+  'packages/node/storage/test/recovery/journal-delays.sim.ts',
   'packages/libraries/streams/test/failures/contract.sim.ts',
   'packages/libraries/streams/test/failures/expired-group.sim.ts',
   'packages/libraries/streams/test/failures/rare-faults.sim.ts',

@@ -288,7 +288,7 @@ export const storageLogMutants: readonly Mutant[] = [
     name: 'a compacted log writes its next segment before the previous one is synced',
     breaks: 'O2',
     file: 'packages/node/storage/src/log/partition-log.ts',
-    edits: [['return syncSegment(this, previous)', 'return undefined']],
+    edits: [['return this.#within(this.directory.syncs, () => syncSegment(this, previous))', 'return undefined']],
     killedBy: {
       file: 'packages/node/storage/test/recovery/power-loss.sim.ts',
       title: 'a compacted log loses only its end in a power loss'

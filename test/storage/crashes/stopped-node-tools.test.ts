@@ -44,6 +44,8 @@ async function writeAndCopy(): Promise<{ copy: string; syncedBytes: number }> {
 
   for (const value of ['a', 'b', 'c', 'truncated', 'truncated']) await write(value)
   await Promise.all(logs.map((log) => log.truncateTo(3)))
+  // A truncation starts a drain, which must not remove a file during the copy.
+  await logs[0].directory.journal.drain()
   for (const value of ['d', 'e']) await write(value)
   await write('aborted', { ...producer, baseSequence: 0, isTransactional: true })
   for (const log of logs) appendMarker(log, { ...producer, isAbort: true })

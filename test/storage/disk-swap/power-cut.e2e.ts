@@ -14,7 +14,7 @@ function discardUnsynced(dataDir: string, syncsFile: string): number {
   const lines = readFileSync(syncsFile, 'utf8').trim().split('\n')
   const synced = new Map<string, number>(lines.map((line) => JSON.parse(line)))
   let discarded = 0
-  for (const path of [...globSync(`${dataDir}/orders-*/*.log`), ...globSync(`${dataDir}/*.journal`)]) {
+  for (const path of globSync(`${dataDir}/orders-*/*.log`)) {
     discarded += statSync(path).size - (synced.get(path) ?? 0)
     truncateSync(path, synced.get(path) ?? 0)
   }

@@ -147,6 +147,8 @@ export type OpenMode =
   | 'create'
   /** must not exist; read and write access */
   | 'exclusive'
+  /** like `create`, but the bytes of a write survive a power loss once it resolves */
+  | 'durable'
 
 export interface BlockingFile {
   /** Returns the number of bytes read, which is less than the length of `target` only at the end of the file. */

@@ -27,7 +27,7 @@ export const journal = archived({
 
     let removedCount = 0
     for (const path of globSync('data/**/*.journal')) {
-      const entries = [...decodeJournal(readFileSync(path), Number(parseJournalName(basename(path))))]
+      const { entries } = decodeJournal(readFileSync(path), Number(parseJournalName(basename(path))))
       for (const { folder, position, records } of entries.toReversed()) {
         const [segment] = globSync(`${dirname(path)}/${folder}/*.log`)
         if (statSync(segment).size !== position + records.length) continue

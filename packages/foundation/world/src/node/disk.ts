@@ -6,6 +6,7 @@ import { systemErrorCode } from '../disk-error.ts'
 import { FILE_IN_USE, patientDisk } from '../patient-disk.ts'
 import type { Disk, DiskFile, Logger, OpenMode } from '../ports.ts'
 import { nodeClock, nodeTimers } from './clock.ts'
+import { DurableFile, durableFlags } from './durable-file.ts'
 import { blockingDisk, NodeFile, type NodeFileOptions, runInLane, toFileStat } from './file.ts'
 import { isolateDirectories } from './isolated-disk.ts'
 import { type LinuxCalls, loadLinuxCalls } from './linux-calls.ts'
@@ -17,7 +18,8 @@ const FLAGS: Record<OpenMode, number> = {
   read: O_RDONLY,
   write: O_RDWR,
   create: O_RDWR | O_CREAT,
-  exclusive: O_RDWR | O_CREAT | O_EXCL
+  exclusive: O_RDWR | O_CREAT | O_EXCL,
+  durable: O_RDWR | O_CREAT
 }
 
 /** A write that blocks the event loop for longer than this is logged. */
@@ -204,9 +206,10 @@ async function openIsolated(
 }
 
 function openFile(path: string, mode: OpenMode, options: NodeFileOptions, flags = 0): Promise<DiskFile> {
+  const [File, syncFlags] = mode === 'durable' ? [DurableFile, durableFlags()] : [NodeFile, 0]
   return new Promise((resolve, reject) => {
-    fs.open(path, FLAGS[mode] | flags, 0o644, (error, fd) =>
-      error ? reject(error) : resolve(new NodeFile(path, fd, options))
+    fs.open(path, FLAGS[mode] | syncFlags | flags, 0o644, (error, fd) =>
+      error ? reject(error) : resolve(new File(path, fd, options))
     )
   })
 }

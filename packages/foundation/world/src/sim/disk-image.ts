@@ -16,7 +16,7 @@ import { PagedBytes } from '../memory/paged-bytes.ts'
 import type { OpenMode } from '../ports.ts'
 import type { DiskRules } from './disk-rules.ts'
 
-type FileOperation =
+export type FileOperation =
   { kind: 'write'; atMs: number; position: number; data: Buffer } | { kind: 'truncate'; atMs: number; size: number }
 
 /** One file, independent of its names. */
@@ -26,6 +26,7 @@ export class Inode {
   unsynced: FileOperation[] = []
   /** The number of all operations so far; `unsynced` contains the last ones. */
   operations = 0
+  failedSyncCount = 0
   mtimeMs = 0
   lockOwner: { isAlive: boolean } | undefined
   readonly openers = new Set<Opener>()
@@ -200,10 +201,12 @@ export class DiskImage {
   // ---- bytes
 
   /** Keeps `data`, which must not change afterwards. */
-  write(inode: Inode, position: number, data: Buffer): void {
+  write(inode: Inode, position: number, data: Buffer): FileOperation {
     this.#checkRoom(inode, position + data.length)
     inode.current.write(position, data)
-    this.#remember(inode, { kind: 'write', atMs: this.#now(), position, data })
+    const operation: FileOperation = { kind: 'write', atMs: this.#now(), position, data }
+    this.#remember(inode, operation)
+    return operation
   }
 
   truncate(inode: Inode, size: number): void {
@@ -219,8 +222,15 @@ export class DiskImage {
     if (count > 0) applyAll(inode.durable, inode.unsynced.splice(0, count))
   }
 
+  /** Makes only this write durable, as O_DSYNC does. */
+  syncWrite(inode: Inode, write: FileOperation, nameMark: number): void {
+    this.sync(inode, 0, nameMark)
+    if (inode.unsynced.includes(write)) applyAll(inode.durable, inode.unsynced.splice(inode.unsynced.indexOf(write), 1))
+  }
+
   /** Simulates a failed fsync on Linux: unsynced data counts as written although it is not, and remains visible. */
   forgetUnsynced(inode: Inode): void {
+    inode.failedSyncCount++
     inode.unsynced = []
   }
 

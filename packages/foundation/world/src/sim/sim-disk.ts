@@ -6,7 +6,7 @@ import type { Prng } from '@odradek/base'
 import { createDiskError } from '../disk-error.ts'
 import type { Disk, DiskFile, FileStat, OpenMode, PageCache } from '../ports.ts'
 import { WRITTEN } from '../written.ts'
-import { type Entry, type Inode, isLocked, type Opener } from './disk-image.ts'
+import { type Entry, type FileOperation, type Inode, isLocked, type Opener } from './disk-image.ts'
 import type { SimProcess } from './process.ts'
 import { simPageCache } from './sim-region.ts'
 import type { DiskOperation, SimStorage } from './storage.ts'
@@ -35,7 +35,7 @@ export class SimDisk implements Disk {
       return new SimFile(this.#storage, this, this.#storage.image.open(path, mode), {
         path,
         process: this.#process,
-        isReadOnly: mode === 'read'
+        mode
       })
     })
   }
@@ -162,23 +162,21 @@ class SimFile implements DiskFile {
   readonly #storage: SimStorage
   readonly #disk: SimDisk
   readonly #inode: Inode
-  readonly #isReadOnly: boolean
+  readonly #mode: OpenMode
   readonly #opener: Opener
   #isClosed = false
+  /** The failed syncs of the file that this descriptor has reported, or that preceded it. */
+  #reportedFailures: number
 
-  constructor(
-    storage: SimStorage,
-    disk: SimDisk,
-    inode: Inode,
-    options: Opener & { path: string; isReadOnly: boolean }
-  ) {
+  constructor(storage: SimStorage, disk: SimDisk, inode: Inode, options: Opener & { path: string; mode: OpenMode }) {
     this.#opener = options
     inode.openers.add(options)
     this.path = options.path
     this.#storage = storage
     this.#disk = disk
     this.#inode = inode
-    this.#isReadOnly = options.isReadOnly
+    this.#mode = options.mode
+    this.#reportedFailures = inode.failedSyncCount
   }
 
   read(position: number, target: Buffer, offset: number, length: number): Promise<number> {
@@ -191,7 +189,7 @@ class SimFile implements DiskFile {
 
   write(position: number, buffers: readonly Buffer[]): Promise<void> {
     const { image, simulation, name } = this.#storage
-    let isWritten = false
+    let operation: FileOperation | undefined
     const written = this.#submit(
       'write',
       true,
@@ -199,8 +197,7 @@ class SimFile implements DiskFile {
         // Copied only now, so that bytes that change during the write are detected, as on a real disk.
         const data = Buffer.concat(buffers)
         simulation.trace.add(simulation.nowMs, name, 'disk.bytes', position, data)
-        image.write(this.#inode, position, data)
-        isWritten = true
+        operation = image.write(this.#inode, position, data)
       },
       {
         applyPart: (random) => {
@@ -213,15 +210,33 @@ class SimFile implements DiskFile {
         }
       }
     )
-    return isWritten ? WRITTEN : written
+    if (this.#mode === 'durable') return written.then(() => this.#syncWrite(operation as FileOperation))
+    return operation === undefined ? written : WRITTEN
   }
 
   sync(): Promise<void> {
-    const inode = this.#inode
     // Data written while the sync runs is not included.
-    const { operations } = inode
+    const { operations } = this.#inode
+    return this.#sync((nameMark) => this.#storage.image.sync(this.#inode, operations, nameMark))
+  }
+
+  /** A failure also drops the other running writes. Like Linux, this reports it once to each descriptor. */
+  #syncWrite(write: FileOperation): Promise<void> {
+    return this.#sync((nameMark) => {
+      const hasFailed = this.#reportedFailures < this.#inode.failedSyncCount
+      this.#reportedFailures = this.#inode.failedSyncCount
+      if (hasFailed) throw createDiskError('EIO', 'sync failed', this.path)
+      this.#storage.image.syncWrite(this.#inode, write, nameMark)
+    })
+  }
+
+  #sync(makeDurable: (nameMark: number) => void): Promise<void> {
     const { image } = this.#storage
     const nameMark = image.nameMark()
+    const onSyncError = (): void => {
+      image.forgetUnsynced(this.#inode)
+      this.#reportedFailures = this.#inode.failedSyncCount
+    }
     return this.#submit(
       'sync',
       false,
@@ -229,12 +244,12 @@ class SimFile implements DiskFile {
         try {
           this.#storage.checkRoomAtSync()
         } catch (error) {
-          image.forgetUnsynced(inode)
+          onSyncError()
           throw error
         }
-        if (!this.#storage.liesAtSync()) image.sync(inode, operations, nameMark)
+        if (!this.#storage.liesAtSync()) makeDurable(nameMark)
       },
-      { onSyncError: () => image.forgetUnsynced(inode) }
+      { onSyncError }
     )
   }
 
@@ -265,7 +280,7 @@ class SimFile implements DiskFile {
 
   #submit<T>(operation: DiskOperation, changes: boolean, apply: () => T, parts?: Parts): Promise<T> {
     if (this.#isClosed) return Promise.reject(createDiskError('EBADF', 'the file is closed', this.path))
-    if (changes && this.#isReadOnly)
+    if (changes && this.#mode === 'read')
       return Promise.reject(createDiskError('EBADF', 'the file is open for reading only', this.path))
     return this.#disk.submit(operation, this.path, apply, parts)
   }

@@ -83,6 +83,25 @@ describe('the disk of a machine', { skip: process.platform === 'win32' }, () => 
     ])
   })
 
+  test('makes a durable write with O_DSYNC on Linux, and with a sync after it on macOS', async (t) => {
+    const calls: string[] = []
+    const hasFlag = (flags: number): boolean => (flags & fs.constants.O_DSYNC) !== 0
+    type Done = (error: null, value: number) => void
+    const record = (line: string, done: Done): void => void (calls.push(line) && setImmediate(done, null, 1))
+    replaceBuiltin(t, fs, {
+      open: (_: string, flags: number, __: number, done: Done) => record(hasFlag(flags) ? 'O_DSYNC' : 'open', done),
+      write: (...values: unknown[]) => record('write', values.at(-1) as Done),
+      fdatasync: (_: number, done: Done) => record('fdatasync', done)
+    })
+
+    for (const platform of ['linux', 'darwin'] as const) {
+      const { mock } = t.mock.property(process, 'platform', platform)
+      await (await plain.open('/d/f', 'durable')).write(0, [DATA])
+      mock.restore()
+    }
+    assert.deepEqual(calls, ['O_DSYNC', 'write', 'open', 'write', 'fdatasync'])
+  })
+
   test('reports each failed call of a file, repeats none, and uses no closed descriptor', async (t) => {
     const run = trace(t)
     for (const disk of [plain, isolated]) {

@@ -12,8 +12,8 @@ import type { Disk, DiskFile } from '@odradek/world'
 import { createMemoryDisk } from '@odradek/world/node'
 import { batchOf, createTopic, fetchOne, produce, startBroker, valuesOf } from '../support/test-broker.ts'
 
-/** A disk on which syncs of the log of `topic` wait until `release` is called. */
-function slowDisk(topic: string): { disk: Disk; hold(): void; release(): void } {
+/** A disk on which the writes of the journal wait until `release` is called. */
+function slowDisk(): { disk: Disk; hold(): void; release(): void } {
   const healthy = createMemoryDisk()
   let gate: Promise<void> | undefined
   let release = (): void => undefined
@@ -22,13 +22,14 @@ function slowDisk(topic: string): { disk: Disk; hold(): void; release(): void } 
       get(target, name) {
         const value: unknown = Reflect.get(target, name)
         if (typeof value !== 'function') return value
-        if (name === 'sync') return () => (gate ?? Promise.resolve()).then(() => target.sync())
-        return value.bind(target)
+        if (name !== 'write') return value.bind(target)
+        return (position: number, buffers: Buffer[]) =>
+          Promise.resolve(gate).then(() => target.write(position, buffers))
       }
     })
   const open: Disk['open'] = async (path, mode) => {
     const file = await healthy.open(path, mode)
-    return path.includes(`/${topic}-0/`) && path.endsWith('.log') ? slowed(file) : file
+    return mode === 'durable' ? slowed(file) : file
   }
   const disk: Disk = new Proxy(healthy, {
     get(target, name) {
@@ -51,7 +52,7 @@ function slowDisk(topic: string): { disk: Disk; hold(): void; release(): void } 
 }
 
 test('with durability=sync records are neither acknowledged nor read before they are on disk', async () => {
-  const slow = slowDisk('slow')
+  const slow = slowDisk()
   await using broker = await startBroker({ disk: slow.disk, overrides: { 'odradek.durability': 'sync' } })
   const [producer, reader] = [await broker.connect(), await broker.connect()]
   await createTopic(reader, 'slow')

@@ -21,7 +21,6 @@ import { Journal } from './journal.ts'
 import { CHECKPOINTS, partitionName, type TopicPartition } from './layout.ts'
 import { SharedRun } from './shared-run.ts'
 import type { StorageNode } from './storage-node.ts'
-import { SyncGroup } from './sync-group.ts'
 
 const FAILOVER = 'Other in-sync replicas lead its partitions, where there are any'
 const BELOW_RESERVE = 'its free space is below odradek.disk.reserve.bytes, which is kept for the metadata'
@@ -48,7 +47,12 @@ export class LogDirectory {
   readonly path: string
   readonly node: StorageNode
   readonly journal: Journal = new Journal(this)
-  readonly syncs: SyncGroup
+  /**
+   * These limit the logs that sync their own files: for a producer's records, and for a first write, roll or fence.
+   * Thousands at once would make the journal wait for a thread, and one queue would delay producers behind maintenance.
+   */
+  readonly syncs = new Semaphore(() => 8)
+  readonly maintenance = new Semaphore(() => 3)
   readonly folders: NamedFolders
   directoryId: Uuid | undefined
   state: DirectoryState = 'online'
@@ -98,7 +102,6 @@ export class LogDirectory {
     this.node = node
     this.directoryId = directoryId
     this.folders = new NamedFolders(node.world.disk, path)
-    this.syncs = new SyncGroup(node.world, this.journal)
   }
 
   /** Syncs the log directory, so that the entries of its partition directories survive a power loss. */

@@ -30,7 +30,9 @@ export const DAMAGED_SUFFIX = '.damaged'
 /** Not `.cleaned`, because a leftover file with that suffix would invalidate the swaps of later segments. */
 export const REPAIR_SUFFIX = `.repair${DELETED_SUFFIX}`
 export const PREFIX_COPY_SUFFIX = `.prefix${DELETED_SUFFIX}`
-export const JOURNALED_FILE = `odradek-journaled${DELETED_SUFFIX}`
+export const JOURNAL_MARKER = `odradek-replay${DELETED_SUFFIX}`
+/** Release 0.12 ignores fences. It replays only into logs with this marker, and reports the gaps of the others. */
+export const OLD_JOURNAL_MARKER = `odradek-journaled${DELETED_SUFFIX}`
 export const MOVED_FILE = 'odradek-moved'
 export const RECREATED_LOG_FILE = 'odradek-recreated'
 export const TIERED_LOG_FILE = 'odradek-tiered'
@@ -87,9 +89,18 @@ export const OWN_FILES: readonly OwnFile[] = [
     name: journalName('<salt>'),
     folder: 'directory',
     content: 'copies of acknowledged records whose segments are not synced yet. A clean stop removes it',
-    writer: 'a sync for several partitions',
+    writer: 'each small write that waits for a sync',
     reader: 'startup, which writes the records to their segments',
     loss: 'after a power loss, those records can be missing',
+    apacheKafka: 'ignores it'
+  },
+  {
+    name: `${journalName('<salt>')}${DAMAGED_SUFFIX}`,
+    folder: 'directory',
+    content: 'a journal with a damaged frame',
+    writer: 'startup',
+    reader: 'an operator, who also deletes it',
+    loss: 'the bytes of that frame are gone',
     apacheKafka: 'ignores it'
   },
   {
@@ -248,10 +259,10 @@ export const OWN_FILES: readonly OwnFile[] = [
     apacheKafka: 'removes it at startup'
   },
   {
-    name: JOURNALED_FILE,
+    name: JOURNAL_MARKER,
     folder: 'partition',
     content: 'empty: no other program has opened this log since its records went to the journal',
-    writer: 'the first sync that the log shares with other partitions',
+    writer: 'the first small write that waits for a sync',
     reader: 'startup',
     loss: 'the journal is not replayed for this log, and missing records are reported as a gap',
     apacheKafka: 'removes it at startup'

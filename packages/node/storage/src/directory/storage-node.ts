@@ -22,6 +22,8 @@ export interface StorageLimits {
   readAheadBytes: number
   indexCacheBytes: number
   openFiles: number
+  /** The size of each of the two journal files of a directory. */
+  journalFileBytes: number
 }
 
 export const defaultStorageLimits: StorageLimits = {
@@ -30,7 +32,8 @@ export const defaultStorageLimits: StorageLimits = {
   readPoolBytes: 96 * MIB,
   readAheadBytes: 16 * MIB,
   indexCacheBytes: 16 * MIB,
-  openFiles: 512
+  openFiles: 512,
+  journalFileBytes: 32 * MIB
 }
 
 export class StorageNode {
@@ -41,6 +44,7 @@ export class StorageNode {
   readonly ahead: ReadAhead
   readonly indexes: IndexCache
   readonly jobs: DelayedJobs
+  readonly journalFileBytes: number
   /** `producer.id.expiration.ms`: a snapshot's older producers are not loaded. */
   producerIdExpirationMs = 86400000
   /** Undefined when producer ids have no limit. */
@@ -64,6 +68,7 @@ export class StorageNode {
     this.ahead = new ReadAhead(world, this.buffers, all.readAheadBytes)
     this.indexes = new IndexCache(all.indexCacheBytes)
     this.jobs = new DelayedJobs(this.world)
+    this.journalFileBytes = all.journalFileBytes
   }
 
   /** Releases cached buffers that are no longer in use after the load has dropped. */

@@ -47,10 +47,7 @@ export async function flushLog(log: OpenLog, wanted: number): Promise<void> {
     if (!hasNewEpochs) await syncFolder(log)
     for (const segment of segments) segment.isNameSynced = true
   }
-  if (isFolderNew) {
-    await synced(log, log.directory.syncNames())
-    files.isFolderSynced = true
-  }
+  if (isFolderNew) await syncFolderName(log)
 
   files.flushedMs = clock.monotonicMs()
   log.node.flushTimes?.record(files.flushedMs - startMs, files.flushedMs)
@@ -69,11 +66,10 @@ function isFinished(segment: Segment): boolean {
   return !segment.isSealed || segment.areIndexesSynced
 }
 
-/** True if `flushLog` would sync nothing but the `.log` file of the active segment. */
+/** True if `flushLog` would sync nothing but the `.log` file of the active segment, and the leader epochs. */
 export function needsOnlySegmentSync({ state, files, damage }: OpenLog): boolean {
   return (
     files.isFolderSynced &&
-    files.syncedEpochsVersion === state.epochs.version &&
     state.activeSegment.isNameSynced &&
     firstUnfinished(state) === state.segments.length - 1 &&
     !damage.skips?.unsaved.length
@@ -94,6 +90,11 @@ export async function syncSegment(log: OpenLog, segment: Segment): Promise<void>
 
 export function syncFolder(log: OpenLog): Promise<void> {
   return synced(log, log.node.world.disk.syncDir(log.path))
+}
+
+export async function syncFolderName(log: OpenLog): Promise<void> {
+  await synced(log, log.directory.syncNames())
+  log.files.isFolderSynced = true
 }
 
 /** After any failed sync earlier writes may be lost, and no later sync would report it: the directory goes offline. */
@@ -201,7 +202,7 @@ export async function assignTopicId(log: OpenLog, topicId: Uuid): Promise<void> 
   await log.runTask(() => syncPartitionMetadata(log)).catch(() => undefined)
 }
 
-async function syncPartitionMetadata(log: OpenLog): Promise<void> {
+export async function syncPartitionMetadata(log: OpenLog): Promise<void> {
   await savePartitionMetadata(log)
   const file = await log.node.world.disk.open(`${log.path}/${PARTITION_METADATA}`, 'write')
   try {

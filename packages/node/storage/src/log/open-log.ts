@@ -59,6 +59,7 @@ export interface OpenLog {
   readonly leaderEpochs: readonly EpochEntry[]
 
   read(offset: number, options: ReadOptions): ReadResult | Promise<ReadResult>
+  flush(): Promise<void>
   runTask(task: () => Promise<void>): Promise<void>
   hasMovedSince(generation: number): Promise<boolean>
   newSegment(baseOffset: number, now: number): Segment

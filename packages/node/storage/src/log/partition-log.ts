@@ -5,12 +5,13 @@
 // One owner: the event loop of the node. Maintenance that takes several turns (flush, truncation, deletion, cleaning,
 // close) runs one after the other in `runTask`. A log in a failed directory refuses everything until the next startup.
 
-import { assert, OdradekError, SerialQueue, type Uuid } from '@odradek/base'
+import { assert, OdradekError, type Semaphore, SerialQueue, type Uuid } from '@odradek/base'
 import type { RecordBatch, RecordError, RecordsConfig, ValidatedRecords } from '@odradek/protocol'
 import { ErrorCode } from '@odradek/protocol'
 import { LogDamage } from '../damage/log-damage.ts'
 import type { EpochEntry } from '../directory/checkpoints.ts'
-import type { UnsyncedRecords } from '../directory/journal.ts'
+import { isCheckpointed } from '../directory/directory-files.ts'
+import type { Journal, UnsyncedRecords } from '../directory/journal.ts'
 import type { TopicPartition } from '../directory/layout.ts'
 import { LOG_SUFFIX, offsetName, partitionName } from '../directory/layout.ts'
 import type { CheckpointedOffsets, DirectoryLog, LogDirectory, LogStatus } from '../directory/log-directory.ts'
@@ -22,8 +23,23 @@ import type { AbortedTxn } from '../segment/txn-index.ts'
 import { checkProducer } from './check-producer.ts'
 import type { LogConfig } from './log-config.ts'
 import { toRecordsConfig } from './log-config.ts'
-import { closeLog, completeActiveFiles, flushLog, saveEpochs, saveProducerSnapshot, syncSegment } from './log-flush.ts'
-import { addJournalMarker, copyUnsynced, JOURNALED_BYTES_MAX, removeJournalMarker, usesJournal } from './log-journal.ts'
+import {
+  closeLog,
+  completeActiveFiles,
+  flushLog,
+  needsOnlySegmentSync,
+  saveEpochs,
+  saveProducerSnapshot,
+  syncSegment
+} from './log-flush.ts'
+import {
+  collectUnsynced,
+  JOURNALED_BYTES_MAX,
+  lacksNames,
+  prepareForJournal,
+  removeJournalMarker,
+  usesJournal
+} from './log-journal.ts'
 import { abortedTransactions, findOffsetForTimestamp, findOffsetOfMaxTimestamp } from './log-lookup.ts'
 import { LogReader } from './log-reader.ts'
 import type { LogStateView } from './log-state.ts'
@@ -120,7 +136,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
 
     directory.logs.add(this)
     // Records that a crash left in the page cache may be acknowledged only after a sync.
-    if (this.ackOffset < this.logEndOffset) directory.syncs.request(this)
+    if (this.ackOffset < this.logEndOffset) this.#flushSoon()
   }
 
   get node(): StorageNode {
@@ -307,12 +323,13 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     if (state.epochs.version !== epochsVersion) this.#saveEpochsSoon()
 
     // Lent bytes bypass the tail cache, unless the journal or the last step of a move takes them from there.
-    const isNeeded =
-      this.writer.isPaused || (this.files.hasJournalMarker && validated.records.length <= JOURNALED_BYTES_MAX)
+    const isJournaled = usesJournal(this)
+    const isNeeded = this.writer.isPaused || (isJournaled && validated.records.length <= JOURNALED_BYTES_MAX)
     const isLent = loan !== undefined && !isNeeded && this.tail.skips(this.node.world.clock)
     const bytes = isLent
       ? validated.records
       : this.tail.push(validated.records, batches[0].baseOffset, state.logEndOffset)
+    if (isJournaled) this.directory.journal.request(this)
     this.writer.enqueue(segment, position, bytes, state.logEndOffset, isLent ? loan : undefined)
     if (segment.wantsSpill) void this.completeActiveFiles()
   }
@@ -344,11 +361,15 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     sealed.seal()
     const snapshot = this.#snapshotForRoll()
     state.addSegment(next)
-    this.#inBackground(async () => {
-      if (snapshot) await saveProducerSnapshot(this, baseOffset, snapshot)
-      await flushLog(this, offset)
-      if (this.damage.needsNotes) await this.damage.saveNotes({ sync: false })
-    })
+    this.#runBesideJournal(async () => {
+      // A log whose writes are slow must not hold up the maintenance of the others.
+      await this.writer.whenWritten(Math.min(offset, this.logEndOffset))
+      await this.#within(this.directory.maintenance, async () => {
+        if (snapshot) await saveProducerSnapshot(this, baseOffset, snapshot)
+        await flushLog(this, offset)
+        if (this.damage.needsNotes) await this.damage.saveNotes({ sync: false })
+      })
+    }).catch(() => undefined)
   }
 
   newSegment(baseOffset: number, now: number): Segment {
@@ -380,6 +401,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     const { writer } = this
     writer.owner = DETACHED
     void writer.stop(new Error('the log moved'))
+    this.directory.journal.erase(this)
     this.directory.logs.delete(this)
     future.directory.logs.delete(future)
     this.directory = future.directory
@@ -453,7 +475,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
   }
 
   #saveEpochsSoon(): void {
-    if (!this.isAboutToMove) this.#inBackground(() => saveEpochs(this, false))
+    if (!this.isAboutToMove) this.#runBesideJournal(() => saveEpochs(this, false)).catch(() => undefined)
   }
 
   /** Restores the epochs of remote records after leader-epoch-checkpoint was lost. */
@@ -502,7 +524,8 @@ export class PartitionLog implements OpenLog, DirectoryLog {
 
     // The durability may have changed.
     this.#announced = Math.min(this.#announced, this.ackOffset)
-    this.#acknowledgeWritten()
+    this.#announce(this.ackOffset)
+    this.#requestSync()
   }
 
   /** Resolves when everything appended so far is on disk, with the recovery point after it. */
@@ -594,7 +617,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     if (this.status === 'truncating' && task !== undefined) this.#inBackground(() => this.#finishTruncation(task))
     if (this.files.hasStartMoved) void this.directory.keepLogStarts()
     // records that were written but not synced because of the full disk still have to be acknowledged
-    if (this.acksAfterSync && this.state.syncedOffset < this.logEndOffset) this.directory.syncs.request(this)
+    this.#requestSync()
   }
 
   /** Creates and updates all files that Apache Kafka has for the active segment, as a task of the log. */
@@ -630,6 +653,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     await this.writer.stop(new Error('the log is closed'))
     await this.#tasks.whenIdle()
     await this.directory.journal.release(this)
+    this.directory.journal.erase(this)
     this.tail.clear()
     this.#reader.close()
     for (const segment of this.state.segments) {
@@ -640,8 +664,8 @@ export class PartitionLog implements OpenLog, DirectoryLog {
   }
 
   /**
-   * Runs `task` after the previous ones, when the journal has no entry of this log, so it may change any file. A failed
-   * disk operation takes the directory offline.
+   * Runs `task` after the previous ones, when a replay would write no entry of this log, so it may change any file. A
+   * failed disk operation takes the directory offline.
    */
   runTask(task: () => Promise<void>): Promise<void> {
     this.#taskCount++
@@ -652,6 +676,8 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     return this.#runBesideJournal(checked, this.directory.journal.release(this)).finally(() => {
       this.#taskCount--
       this.#assertUnjournaled()
+      // A move has replaced the writer that a sync was waiting for.
+      this.#requestSync()
     })
   }
 
@@ -660,7 +686,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     assert(!this.directory.journal.hasEntries(this), 'the journal has an entry of a log during its task')
   }
 
-  /** Like `runTask`, for the frequent tasks that leave the bytes and names of segments unchanged. */
+  /** Like `runTask`, but without a fence, for tasks that leave the bytes and names of segments unchanged. */
   #runBesideJournal(task: () => Promise<void>, ready?: Promise<void>): Promise<void> {
     return this.#tasks.run(async () => {
       if (ready !== undefined) await ready
@@ -706,43 +732,61 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     const { segments } = this.state
     const previous = segments[segments.indexOf(segment) - 1]
     if (!this.config.isCompact || previous === undefined || !previous.file.isCreated) return undefined
-    return syncSegment(this, previous)
+    return this.#within(this.directory.syncs, () => syncSegment(this, previous))
   }
 
   onChunkWritten(endOffset: number): void {
     this.state.written(endOffset)
     if (!this.state.activeSegment.hasIndexFiles) void this.completeActiveFiles()
-    this.#acknowledgeWritten()
+    this.#announce(this.ackOffset)
+    if (!usesJournal(this)) this.#requestSync()
     if (this.acksAfterSync) this.#listener?.onUnsynced?.(endOffset)
     if (endOffset - this.state.recoveryPoint >= this.config.flushMessages) this.#flushSoon()
   }
 
-  #acknowledgeWritten(): void {
-    if (this.ackOffset < this.state.writtenOffset) this.directory.syncs.request(this)
-    else this.#announce(this.ackOffset)
+  #requestSync(): void {
+    if (this.ackOffset === this.logEndOffset) return
+    if (usesJournal(this)) this.directory.journal.request(this)
+    else if (this.ackOffset < this.state.writtenOffset) this.#flushSoon()
   }
 
+  /** Syncs the log's own files in the background. No round of the journal waits for that. */
   #flushSoon(): void {
     if (this.#isFlushQueued) return
     this.#isFlushQueued = true
-    this.#runBesideJournal(async () => {
-      this.#isFlushQueued = false
-      await flushLog(this, this.state.writtenOffset)
-    }).catch(() => undefined)
+    this.#runBesideJournal(() =>
+      this.#within(needsOnlySegmentSync(this) ? this.directory.syncs : this.directory.maintenance, () => {
+        this.#isFlushQueued = false
+        return flushLog(this, this.state.writtenOffset)
+      })
+    ).catch(() => undefined)
   }
 
-  /** For SyncGroup */
-  async syncWritten(): Promise<void> {
-    const offset = this.state.writtenOffset
-    await this.#runBesideJournal(() => flushLog(this, offset)).catch(() => undefined)
+  /** The metadata log and the copy of a moving log do not queue behind the partitions. */
+  #within(limit: Semaphore, work: () => Promise<void>): Promise<void> {
+    return isCheckpointed(this) ? limit.run(work) : work()
   }
 
-  /** For SyncGroup */
-  copyUnsynced(bytesMax: number): UnsyncedRecords | undefined {
-    if (!this.isWritable || this.#taskCount > 0 || !usesJournal(this)) return undefined
-    if (this.files.hasJournalMarker) return copyUnsynced(this, bytesMax)
-    this.#inBackground(() => addJournalMarker(this))
-    return undefined
+  get #mayUseJournal(): boolean {
+    return this.isWritable && this.#taskCount === 0 && usesJournal(this)
+  }
+
+  /** For Journal. The log may have moved to another directory since its request. */
+  joinRound(journal: Journal, bytesMax: number): UnsyncedRecords | undefined {
+    if (this.state.syncedOffset === this.logEndOffset) return undefined
+    const mayJoin = this.#mayUseJournal && journal === this.directory.journal
+    const unsynced = mayJoin ? collectUnsynced(this, bytesMax) : undefined
+    if (unsynced === undefined) this.writer.whenWritten(this.logEndOffset).then(this.#syncBeside, this.#syncBeside)
+    return unsynced
+  }
+
+  readonly #syncBeside = (): void => {
+    if (!this.#mayUseJournal || !lacksNames(this)) this.#flushSoon()
+    else
+      void this.#runBesideJournal(() => prepareForJournal(this)).then(
+        () => this.#requestSync(),
+        () => this.#flushSoon()
+      )
   }
 
   onSynced(offset: number): void {
@@ -785,5 +829,7 @@ export class PartitionLog implements OpenLog, DirectoryLog {
   #onFilesMoved(): void {
     this.#announced = Math.min(this.#announced, this.logEndOffset)
     this.#reader.forget()
+    // Records that have left the segments must leave the journal too.
+    this.directory.journal.erase(this)
   }
 }

@@ -53,7 +53,7 @@ export async function loadDirectory(directory: LogDirectory, load: DirectoryLoad
   }
 
   // A journal that this or a killed process has removed must not return after the logs have changed.
-  await replayJournal(directory, names, checkpoints)
+  await replayJournal(directory, names, checkpoints, wasClean)
   await directory.syncNames()
 
   await atMost(load.concurrency, names, async (entry) => {

@@ -656,6 +656,8 @@ export class LogManager {
         await writeHighWatermarks(directory)
       }
       await atMost(16, logs, (log) => log.abandon())
+      await directory.journal.drain()
+      if (directory.isOffline) throw new Error(directory.failure)
       await writeCleanShutdown(this.node.world.disk, directory.path, brokerEpoch)
     } catch (error) {
       this.node.world.logger.log('ERROR', LOGGER, `${directory.path} is not cleanly shut down`, error)
@@ -665,6 +667,7 @@ export class LogManager {
 
 async function abandonLogs(directory: LogDirectory): Promise<void> {
   await Promise.all([...directory.logs].map((log) => log.abandon()))
+  await directory.journal.drain()
   // Also close the files of a log that failed to load, which is not in the directory's list.
   directory.node.files.closeIdle()
 }

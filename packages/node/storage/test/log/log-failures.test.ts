@@ -119,7 +119,7 @@ replicaTest(
     assert.deepEqual(events, [3])
     assert.equal(await replica.read(), 'bc')
   },
-  { durability: 'sync' }
+  { flushMessages: 1 }
 )
 
 for (const offset of [0, 1, 2, 3, 4, 5, 6])

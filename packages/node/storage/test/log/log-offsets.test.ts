@@ -103,7 +103,7 @@ replicaTest(
     assert.deepEqual(acknowledged, [2])
     assert.deepEqual(offsets(replica), [2, 2, 1, 3, 3])
   },
-  { durability: 'sync' }
+  { flushMessages: 1 }
 )
 
 replicaTest(

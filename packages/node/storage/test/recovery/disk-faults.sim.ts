@@ -85,7 +85,7 @@ test('a failed sync is not retried, even if the next one would succeed', async (
     const config = logConfig({ durability: 'sync' })
     const manager = await sim.complete(openManager(node.world, { config }))
     const watched = watch(await sim.complete(createLog(manager, config)))
-    node.storage.failNext({ operation: 'sync', path: /\.log$/ })
+    node.storage.failNext({ operation: 'sync', path: /\.(log|journal)$/ })
     append(watched.log, batchOf(['lost']))
     await sim.run({ until: () => node.halts.length > 0 })
     assert.equal(watched.acked, 0)
