@@ -115,7 +115,7 @@ postgresTest('a job has one effect and keeps its result through retries and retr
   const results: Record<string, unknown> = { object: { sent: 1 }, null: null, nothing: undefined }
   const handler = store.once('mail', async (job: Job<string>, { tx }) => {
     await write(tx, job.value)
-    return results[job.value]
+    return job.value === 'unstorable' ? new Set([1]) : results[job.value]
   })
 
   // The first attempt of a submitted job fails after its commit, and so does every attempt of the others.
@@ -131,13 +131,14 @@ postgresTest('a job has one effect and keeps its result through retries and retr
   for (const [value, result] of Object.entries(results)) {
     assert.deepEqual(await queue.result(await queue.submit(value)), result)
   }
+  await assert.rejects(queue.result(await queue.submit('unstorable')), { code: 'RESULT_NOT_STORED', message: /a Set/ })
 
   await queue.addMany([{ value: 'plain' }, { value: 'delayed', delayMs: 50 }, { value: 'named', id: 'n' }])
   await soon(async () => assert.equal((await queue.counts()).failed, 3))
   isFailing = false
   await queue.retryFailed('all')
   await soon(async () => assert.partialDeepStrictEqual(await queue.counts(), { waiting: 0, active: 0, delayed: 0 }))
-  assert.deepEqual(await effects(), ['delayed', 'named', 'nothing', 'null', 'object', 'plain'])
+  assert.deepEqual(await effects(), ['delayed', 'named', 'nothing', 'null', 'object', 'plain', 'unstorable'])
 })
 
 postgresTest(

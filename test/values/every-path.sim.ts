@@ -5,7 +5,8 @@ import { test } from 'node:test'
 import { inspect, isDeepStrictEqual } from 'node:util'
 import { createPrng } from '@odradek/base'
 import { json, type Serde, string, topic } from '@odradek/client'
-import { Plugins } from '@odradek/connect'
+import { type Connector, type GivenRecord, Plugins, writeTo } from '@odradek/connect'
+import { fileSink } from '@odradek/connectors'
 import { listSchedules } from '@odradek/operations/queues'
 import { Kafka } from '@odradek/queue'
 import { StreamsBuilder, TopologyTestDriver } from '@odradek/streams'
@@ -141,23 +142,41 @@ function openPaths(cluster: SimulatedCluster): Record<string, Path> {
       return serde.deserialize(await readStored(), TOPIC)
     },
 
-    'HTTP sink': async (value, serde) =>
-      serde.deserialize(Buffer.from(await deliver(world, await write(value, serde))), TOPIC)
+    ...Object.fromEntries(
+      Object.entries(SINKS).map(([name, deliver]): [string, Path] => [
+        name,
+        async (value, serde) => serde.deserialize(Buffer.from(await deliver(world, await write(value, serde))), TOPIC)
+      ])
+    )
   }
 }
 
-/** Passes a record's value through a worker's JSON converter and the HTTP sink, and returns the request's body. */
-async function deliver(world: World, bytes: Buffer): Promise<string> {
-  const run = await openSink('HttpSink', { 'http.url': 'http://127.0.0.1:1/' }, () => ({ status: 200 }), { world })
+/** Returns a record as a worker with the JSON converter gives it to this sink. */
+async function convert(world: World, connector: Connector, bytes: Buffer): Promise<GivenRecord> {
   const worker = {
     'key.converter': 'StringConverter',
     'value.converter': 'JsonConverter',
     'value.converter.schemas.enable': 'false'
   }
-  const { converter } = taskConverters({ world, worker, plugins: new Plugins() }, {}, run.connector).value
+  const { converter } = taskConverters({ world, worker, plugins: new Plugins() }, {}, connector).value
   const { schema, value } = await converter.toConnect(bytes, TOPIC)
-  await run.write([{ valueSchema: schema, value }])
-  return run.bodies()[0]
+  return { valueSchema: schema, value }
+}
+
+/** Each returns the text that its sink delivers. */
+const SINKS: Record<string, (world: World, bytes: Buffer) => Promise<string>> = {
+  async 'HTTP sink'(world, bytes) {
+    const run = await openSink('HttpSink', { 'http.url': 'http://127.0.0.1:1/' }, () => ({ status: 200 }), { world })
+    await run.write([await convert(world, run.connector, bytes)])
+    return run.bodies()[0]
+  },
+
+  async 'file sink'(world, bytes) {
+    const lines: string[] = []
+    const sink = fileSink(world, '1', { read: assert.fail, write: (line) => void lines.push(line) })
+    await writeTo(sink, {}, [await convert(world, sink, bytes)])
+    return lines[0].trimEnd()
+  }
 }
 
 /** Creates the value inside a topology, and returns it from a store, or from behind a repartition topic. */
@@ -233,5 +252,6 @@ test('a sink delivers every digit of a number that another language has written'
   withCluster({}, async (cluster) => {
     const numbers =
       '[123456789012345678901234,-9223372036854775809,0.12345678901234567,1234567890.12345678901234567890]'
-    assert.equal(await deliver(cluster.machine('worker').world, Buffer.from(`{"n":${numbers}}`)), `{"n":${numbers}}`)
+    const [{ world }, text] = [cluster.machine('worker'), `{"n":${numbers}}`]
+    for (const deliver of Object.values(SINKS)) assert.equal(await deliver(world, Buffer.from(text)), text)
   }))

@@ -189,7 +189,7 @@ export const queueMutants: readonly Mutant[] = [
     ],
     killedBy: {
       file: 'packages/libraries/queue/test/results/results.sim.ts',
-      title: 'a result that is too large or cannot be serialized makes result() reject, and completes the job'
+      title: 'a job stays in its queue until its result is stored'
     }
   },
   {

@@ -21,6 +21,8 @@ export interface PartContext extends TransformContext, ConverterDefaults {
   readonly isKey: boolean
   /** True for the converters of a sink, which preserve or reject the values that Java's converters would change. */
   readonly keepsValues?: boolean
+  /** True if a JSON number keeps its digits even if it looks like a double that was printed with too many. */
+  readonly keepsEveryDigit?: boolean
 }
 
 export interface Part<T> {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { withCluster } from '@odradek/testkit/cluster'
 import { PermanentError, type SimulatedKafka, simulateKafka } from 'odradek'
 
 const DAY_MS = 24 * 3_600_000
@@ -90,6 +91,28 @@ scenario('a job is completed even if the results topic refuses every record', as
   await assert.rejects(queue.result(ticket), { reason: 'JOB_REMOVED' })
   await cluster.sleep(60_000)
   assert.deepEqual([runs, await queue.listFailed()], [1, []])
+})
+
+test('a job stays in its queue until its result is stored', () => {
+  const settings = {
+    'share.coordinator.state.topic.replication.factor': '1',
+    'share.coordinator.state.topic.min.isr': '1',
+    'share.coordinator.state.topic.num.partitions': '1'
+  }
+  return withCluster({ settings }, async (cluster) => {
+    const queue = cluster.kafka.queue('exports', { results: {} })
+    const ticket = await queue.submit(1)
+    const outage = cluster.inject('Produce', { error: 'NOT_ENOUGH_REPLICAS' })
+    void cluster
+      .connect(cluster.machine('worker').world)
+      .queue('exports', { results: {} })
+      .work(() => 'done')
+
+    await cluster.sleep(20_000)
+    assert.partialDeepStrictEqual(await queue.counts(), { active: 1 })
+    outage.remove()
+    assert.equal(await queue.result(ticket), 'done')
+  })
 })
 
 scenario('a failure is found even if the results topic rejects it', async (cluster) => {

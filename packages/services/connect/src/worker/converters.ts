@@ -45,7 +45,9 @@ export function taskConverters(
       connector &&
       setting !== 'header.converter' &&
       converterDefaults(connector, settings, { isKey, takesMicroseconds })
-    return { type: part.name, converter: part.create(own, { ...partContext(host), isKey, keepsValues, ...defaults }) }
+    const keepsEveryDigit = keepsValues && !isKey && connector.writesText === true
+    const context = { ...partContext(host), isKey, keepsValues, keepsEveryDigit, ...defaults }
+    return { type: part.name, converter: part.create(own, context) }
   })
   return { key, value, header: header as Named<Converter> }
 }

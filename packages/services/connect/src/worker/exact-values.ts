@@ -11,8 +11,6 @@ export interface ConverterDefaults {
   readonly isNew?: boolean
   /** The sink must receive the properties that a JSON Schema does not declare, or stop. */
   readonly checksUndeclared?: boolean
-  /** A JSON number keeps its digits even if it looks like a double that was printed with too many. */
-  readonly keepsEveryDigit?: boolean
   /** Protobuf times are read in microseconds. */
   readonly readsMicroseconds?: boolean
   /** A Protobuf `uint64` is read as a decimal, and a `Struct` as JSON. */
@@ -40,7 +38,6 @@ export function converterDefaults(
     isNew,
     keepsNulls: !isKey,
     checksUndeclared: !isKey,
-    keepsEveryDigit: !isKey && connector.writesText === true,
     readsMicroseconds: (table !== undefined || (takesMicroseconds && isNew)) && allowsMicroseconds,
     readsExactTypes: table !== undefined && isNew
   }
