@@ -173,7 +173,7 @@ const SINKS: Record<string, (world: World, bytes: Buffer) => Promise<string>> = 
 
   async 'file sink'(world, bytes) {
     const lines: string[] = []
-    const sink = fileSink(world, '1', { read: assert.fail, write: (line) => void lines.push(line) })
+    const sink = fileSink(world, '1', { read: () => assert.fail(), write: async (line) => void lines.push(line) })
     await writeTo(sink, {}, [await convert(world, sink, bytes)])
     return lines[0].trimEnd()
   }
