@@ -72,6 +72,15 @@ function framePositions(bytes: Buffer): number[] {
   return positions
 }
 
+/** Keeps a slow disk busy until rounds overlap. */
+async function contend(sim: Simulation, log: PartitionLog): Promise<void> {
+  sim.node('a').storage.conditions.syncLatencyMs = [2, 2]
+  for (let count = 0; count < 30; count++) {
+    append(log, batchOf(['load']))
+    await sim.advance(0.7)
+  }
+}
+
 /**
  * Leaves two running rounds, with one record of the second and third log. The sync of the earlier round takes
  * `firstMs`, and that of the later one `secondMs`.
@@ -80,11 +89,7 @@ async function overlappingRounds(sim: Simulation, { firstMs, secondMs }: { first
   const { node, logs } = await warmLogs(sim, 3)
   const [busy, first, second] = logs
   const { conditions } = node.storage
-  conditions.syncLatencyMs = [2, 2]
-  for (let count = 0; count < 30; count++) {
-    append(busy, batchOf(['load']))
-    await sim.advance(0.7)
-  }
+  await contend(sim, busy)
 
   // The request comes while a round is running, so the disk still counts as contended.
   append(first, batchOf(['first']))
@@ -203,17 +208,21 @@ test('each running round has its own descriptor, to which the kernel reports a f
 
 test('no round overlaps one that writes zeros beyond its frame', async () => {
   await simulate({ seed: 1 }, async (sim) => {
-    const { node, logs } = await warmLogs(sim, 4)
-    // A long write can take effect after a later short one.
-    Object.assign(node.storage.conditions, { immediateWriteChance: 0, latencyMs: [0.02, 5] })
-    for (let count = 0; count < 300; count++) {
-      append(logs[count % 4], batchOf(['x'.repeat(2000)]))
-      await sim.advance(1)
-    }
-    await sim.advance(100)
+    const { node, logs } = await warmLogs(sim, 7)
+    const [busy, last, ...large] = logs
+    await contend(sim, busy)
+
+    // These records make the file grow, with a write that would take effect after that of the next frame.
+    const { conditions } = node.storage
+    Object.assign(conditions, { immediateWriteChance: 0, latencyMs: [50, 50] })
+    for (const log of large) append(log, batchOf(['x'.repeat(60_000)]))
+    await sim.advance(10)
+    conditions.latencyMs = [0.1, 0.1]
+    append(last, batchOf(['last']))
+    await sim.run({ until: () => last.ackOffset === 3 })
+
     cutPower(node, logs)
-    const { found, warnings } = await restart(sim, logs)
-    assert.deepEqual([found.map(({ length }) => length), warnings], [[77, 77, 77, 77], []])
+    assert.deepEqual((await restart(sim, [last])).found, [['a', 'b', 'last']])
   })
 })
 
@@ -305,10 +314,11 @@ for (const [erasure, erase] of Object.entries(ERASURES)) {
         const [log, other] = logs
         append(log, batchOf([{ key: 'ann', value: 'secret' }]))
         await write('c', [other])
-        for (let count = place === 'a reused file' ? 25 : 0; count > 0; count--)
-          await write('x'.repeat(50_000), [other])
+        for (let count = place === 'a reused file' ? 55 : 0; count > 0; count--)
+          await write('x'.repeat(20_000), [other])
         await sim.advance(1000)
         assert.ok(isInJournal(node, 'secret'))
+        assert.equal(journals(node).length, place === 'a reused file' ? 2 : 1)
 
         log.updateHighWatermark(log.logEndOffset)
         await sim.complete(erase(log, manager))

@@ -259,7 +259,11 @@ async function change(run: Run, manager: LogManager, logs: PartitionLog[], parti
     expected.isBusy = true
     expected.leaderEpoch++
     expected.acked = Math.min(expected.acked, offset)
+    // The fence is needed only until the next drain, which a slow log holds up.
+    const other = random.pick(logs)
+    if (other !== log && random.chance(0.5)) run.node.storage.stall(random.between(20, 400), `${other.path}/`)
     await log.truncateTo(offset)
+    if (random.chance(0.2)) run.node.crashAtEffect(random.between(1, 30), 'power-loss')
     expected.values.length = log.logEndOffset
     expected.isBusy = log.status !== 'open'
   } else if (action === 'recreate') {
