@@ -330,9 +330,9 @@ describe('the other packages', () => {
     assert.equal(await runIn(process.execPath, [program]), 'function 1\n')
   })
 
-  test('@odradek/schema-registry has four libraries, which are linked here and installed by npm elsewhere', async () => {
+  test('@odradek/schema-registry has three libraries, which are linked here and installed by npm elsewhere', async () => {
     const folder = join(project, 'dist/schema-registry')
-    const libraries = ['ajv', 'ajv-formats', 'avsc', 'protobufjs']
+    const libraries = ['ajv', 'ajv-formats', 'protobufjs']
     const { dependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as Manifest
     assert.deepEqual(Object.keys(dependencies), libraries)
     mkdirSync(join(folder, 'node_modules'))

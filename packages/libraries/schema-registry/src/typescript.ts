@@ -1,10 +1,10 @@
 // Generates TypeScript types for the values that the serdes read. Strings from a schema appear in the generated source
 // only as quoted literals.
 
-import type avsc from 'avsc'
 import protobufjs from 'protobufjs'
-import { restoreFullName, restoreName } from './avro/names.ts'
+import { type AvroType, shortName, strings } from './avro/model.ts'
 import { parseAvro } from './avro/serde.ts'
+import { branchKey, isWrapped } from './avro/value-types.ts'
 import { JsonSchemaModel } from './json-schema/model.ts'
 import { CompiledFile } from './protobuf/serde.ts'
 import type { ResolvedSchema } from './types.ts'
@@ -27,7 +27,7 @@ export class TypeScriptFile {
   /** Declares the type of a schema under a name that is made from `subject`. */
   add(subject: string, schema: ResolvedSchema, message?: string): void {
     this.#declare(Symbol(), subject, () => {
-      if (schema.schemaType === 'AVRO') return this.#avro(parseAvro(schema, 'reader', 'number').type)
+      if (schema.schemaType === 'AVRO') return this.#avro(parseAvro(schema))
       if (schema.schemaType === 'PROTOBUF') return this.#message(new CompiledFile(schema).writer(message).type)
       const model = new JsonSchemaModel(schema)
       return this.#json(model.root, model)
@@ -57,39 +57,33 @@ export class TypeScriptFile {
     return isRepeated ? base : name
   }
 
-  #avro(type: avsc.Type): string {
-    const { fields, symbols, types, itemsType, valuesType } = type as avsc.types.RecordType &
-      avsc.types.EnumType &
-      avsc.types.WrappedUnionType &
-      avsc.types.ArrayType & { valuesType: avsc.Type }
-    const name = restoreName(type.name?.split('.').at(-1) ?? '')
-    switch (type.typeName) {
+  #avro(type: AvroType): string {
+    const { kind, fields, inner, properties } = type
+    const name = shortName(type.fullName ?? '')
+    switch (kind) {
       case 'record':
-      case 'error':
         return this.#declare(type, name, () =>
-          members(fields.map((field) => `${property(restoreName(field.name))}: ${this.#avro(field.type)}`))
+          members(fields.map((field) => `${property(field.name)}: ${this.#avro(field.type)}`))
         )
       case 'enum':
-        return this.#declare(type, name, () => union(symbols.map(restoreName).map(quoted)))
+        return this.#declare(type, name, () => union(strings(properties.symbols).map(quoted)))
       case 'array':
-        return list(this.#avro(itemsType))
+        return list(this.#avro(inner[0]))
       case 'map':
-        return `{ [key: string]: ${this.#avro(valuesType)} }`
-      case 'union:unwrapped':
-        return union(types.map((each) => this.#avro(each)))
-      case 'union:wrapped':
+        return `{ [key: string]: ${this.#avro(inner[0])} }`
+      case 'union': {
+        const hasKeys = isWrapped(type, 'number')
         return union(
-          types.map((each) =>
-            each.typeName === 'null'
-              ? 'null'
-              : `{ ${property(restoreFullName(String(each.branchName)))}: ${this.#avro(each)} }`
+          inner.map((each) =>
+            hasKeys && each.kind !== 'null' ? `{ ${property(branchKey(each))}: ${this.#avro(each)} }` : this.#avro(each)
           )
         )
+      }
       case 'bytes':
       case 'fixed':
         return 'Buffer'
       default:
-        return ['null', 'boolean', 'string'].includes(type.typeName) ? type.typeName : 'number'
+        return ['null', 'boolean', 'string'].includes(kind) ? kind : 'number'
     }
   }
 

@@ -260,7 +260,7 @@ test('large negative longs keep their sign, and a long with attributes may use a
     assert.equal(hex(bytes.subarray(5)), hex(written(optional, BigInt(id)).subarray(5)))
     assert.deepEqual(annotated.deserialize(bytes, 'orders'), { id })
   }
-  assert.throws(() => written(annotated, 2n ** 63n), /too large for a long/)
+  assert.throws(() => written(annotated, 2n ** 63n), /beyond the range/)
 })
 
 test('a Map or a promise is refused, and not written as an empty map or a record of defaults', async () => {
@@ -269,7 +269,7 @@ test('a Map or a promise is refused, and not written as an empty map or a record
   const schema = record({ name: 'tags', type: ['null', { type: 'map', values: 'int' }], default: null })
   const serde = await avro<unknown>({ registry, topic: 'orders', schema })
   for (const value of [{ tags: new Map([['a', 1]]) }, Promise.resolve({ tags: { a: 1 } }), '{"tags":{"a":1}}'])
-    assert.throws(() => serde.serialize(value, 'orders'), /must be an object with properties/)
+    assert.throws(() => serde.serialize(value, 'orders'), /expected an object/)
   class Order {
     tags = { a: 1 }
   }
@@ -280,8 +280,7 @@ test('a field that the schema lacks is rejected at any depth, instead of being d
   await using fake = await startFakeRegistry()
   const registry = new SchemaRegistry({ url: fake.url })
 
-  // The second name must be escaped for avsc.
-  for (const [topic, name] of Object.entries({ plain: 'lines', escaped: 'Größen' })) {
+  for (const [topic, name] of Object.entries({ plain: 'lines', foreign: 'Größen' })) {
     const line = { type: 'record', name: 'Line', fields: [{ name: 'discount_cents', type: 'int', default: 0 }] }
     const schema = record(total, { name, type: { type: 'array', items: ['null', line] }, default: [] })
     const serde = await avro<object>({ registry, schema, topic })

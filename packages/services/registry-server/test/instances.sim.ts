@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import type { Kafka } from '@odradek/client'
 import { testSeeds } from '@odradek/testkit'
 import { type SimulatedKafka, simulateKafka } from 'odradek'
-// avsc must not be loaded in virtual time.
+// A module cannot be loaded in virtual time.
 import '../src/formats/avro.ts'
 import { Registry, type RegistryOptions } from '../src/index.ts'
 import { call, int, record } from './support.ts'

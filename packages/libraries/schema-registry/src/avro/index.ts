@@ -1,6 +1,5 @@
-// Avro for the registry and for Connect. It loads no library.
-export { AvroInput, encodeFloat, encodeItems, encodeLong, encodeSized } from './binary.ts'
-export { LibrarySchema } from './library-schema.ts'
+// Avro for the registry and for Connect.
+export { AvroInput, AvroOutput, encodeFloat, encodeItems, encodeLong, encodeSized } from './binary.ts'
 export {
   AvroModel,
   type AvroType,
@@ -12,4 +11,4 @@ export {
   shortName,
   strings
 } from './model.ts'
-export { isAvroName } from './names.ts'
+export { isAvroName, validateAvro } from './validation.ts'

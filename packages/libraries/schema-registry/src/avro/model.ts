@@ -97,7 +97,7 @@ export class AvroModel {
   #hasConflict = false
   readonly #isLenient: boolean
 
-  /** `isLenient` accepts unnamed types, and 1.0 as an integer, as avsc does. */
+  /** `isLenient` accepts unnamed types, and 1.0 as an integer. */
   constructor({ schema, imports }: SchemaTexts, { isLenient = false } = {}) {
     this.#isLenient = isLenient
     for (const [text, name] of new Map(imports.map((each) => [each.schema, each.name])))

@@ -1,5 +1,5 @@
-// Encodes and decodes Avro directly from and to Connect values. A library would need an intermediate value tree, with
-// different representations of unions, longs and logical types.
+// Encodes and decodes Avro directly from and to Connect values. The serde's values have different representations of
+// unions, longs and logical types.
 
 import {
   type ConnectObject,
@@ -12,7 +12,7 @@ import {
   type Schema,
   toTicks
 } from '@odradek/connect'
-import { AvroInput, type AvroType, encodeFloat, encodeLong } from '@odradek/schema-registry/avro-model'
+import { AvroInput, AvroOutput, type AvroType } from '@odradek/schema-registry/avro-model'
 import { type AvroOptions, avroName } from './avro-from-connect.ts'
 import { defaultValue, logicalSchema, soleNonNullBranch } from './avro-to-connect.ts'
 import { branchName, isMapEntries } from './avro-types.ts'
@@ -35,19 +35,19 @@ export class AvroReader extends AvroInput {
       case 'null':
         return null
       case 'boolean':
-        return this.take(1)[0] !== 0
+        return this.boolean()
       case 'float':
-        return this.take(4).readFloatLE()
+        return this.float()
       case 'double':
-        return this.take(8).readDoubleLE()
+        return this.double()
       case 'string':
-        return this.take().toString()
+        return this.string()
       case 'enum':
         return this.choice(properties.symbols as string[])
       case 'record':
         return objectFromEntries(type.fields.map((field) => [field.name, this.read(field.type, depth + 1)]))
       case 'map':
-        return objectFromEntries(this.items(() => [this.take().toString(), this.read(inner[0], depth + 1)] as const))
+        return objectFromEntries(this.items(() => [this.string(), this.read(inner[0], depth + 1)] as const))
       case 'array': {
         const items = this.items(() => this.read(inner[0], depth + 1))
         return isMapEntries(type) ? new Map((items as ConnectObject[]).map(({ key, value }) => [key, value])) : items
@@ -80,16 +80,12 @@ export class AvroReader extends AvroInput {
   }
 }
 
-export class AvroWriter {
-  readonly #parts: Uint8Array[] = []
+export class AvroWriter extends AvroOutput {
   readonly #options: AvroOptions
 
   constructor(options: AvroOptions) {
+    super()
     this.#options = options
-  }
-
-  finish(): Buffer {
-    return Buffer.concat(this.#parts)
   }
 
   /** `schema` provides the field defaults, and the field names before scrubbing. */
@@ -101,7 +97,7 @@ export class AvroWriter {
     } else if (kind === 'record') this.#record(type, schema, isObject(value) ? value : invalid('STRUCT', value))
     else if (kind === 'map' || isMapEntries(type))
       this.#items(mapEntries(value), ([key, item]) => {
-        if (kind === 'map') this.#sized(typeof key === 'string' ? Buffer.from(key) : invalid('STRING', key))
+        if (kind === 'map') this.string(typeof key === 'string' ? key : invalid('STRING', key))
         else this.write(inner[0].fields[0].type, schema?.keys, key)
         this.write(kind === 'map' ? inner[0] : inner[0].fields[1].type, schema?.values, item)
       })
@@ -112,7 +108,7 @@ export class AvroWriter {
     else if (kind === 'enum') {
       const index = (properties.symbols as ConnectValue[]).indexOf(value)
       if (index < 0) throw new DataError(`A value is not a symbol of the enum ${type.fullName}`)
-      this.#long(index)
+      this.long(index)
     } else this.#primitive(type, value)
   }
 
@@ -124,15 +120,14 @@ export class AvroWriter {
       return
     }
     const value = logical === undefined ? given : toTicks(logical, given)
-    if (kind === 'string' && typeof value === 'string') this.#sized(Buffer.from(value))
-    else if (kind === 'boolean' && typeof value === 'boolean') this.#parts.push(Buffer.of(Number(value)))
-    else if ((kind === 'float' || kind === 'double') && typeof value === 'number')
-      this.#parts.push(encodeFloat(value, kind))
+    if (kind === 'string' && typeof value === 'string') this.string(value)
+    else if (kind === 'boolean' && typeof value === 'boolean') this.boolean(value)
+    else if ((kind === 'float' || kind === 'double') && typeof value === 'number') this[kind](value)
     else if ((kind === 'int' || kind === 'long') && (typeof value === 'bigint' || Number.isInteger(value))) {
       const whole = BigInt(value as number)
       if (BigInt.asIntN(kind === 'int' ? 32 : 64, whole) !== whole)
         throw new DataError(`${whole} is too large for Avro's ${kind}`)
-      this.#long(whole)
+      this.long(whole)
     } else invalid(kind, value)
   }
 
@@ -142,19 +137,20 @@ export class AvroWriter {
     const bytes =
       value instanceof Decimal ? value.toBytes() : value instanceof Uint8Array ? value : invalid('BYTES', value)
     if (kind === 'bytes') {
-      this.#sized(bytes)
+      this.sized(bytes)
       return
     }
     const missing = Number(properties.size) - bytes.length
     if (missing < 0 || (missing > 0 && logical === undefined))
       throw new DataError(`${bytes.length} bytes do not fit a fixed size of ${properties.size}`)
-    this.#parts.push(Buffer.alloc(missing, bytes[0] >= 0x80 ? 0xff : 0), bytes)
+    this.fixed(Buffer.alloc(missing, bytes[0] >= 0x80 ? 0xff : 0))
+    this.fixed(bytes)
   }
 
   #union(type: AvroType, schema: Schema | null | undefined, value: ConnectValue): void {
     const select = (branch: AvroType | undefined, itemSchema: Schema | null | undefined, item: ConnectValue): void => {
       if (branch === undefined) throw new DataError('A value matches no branch of its union')
-      this.#long(type.inner.indexOf(branch))
+      this.long(type.inner.indexOf(branch))
       this.write(branch, itemSchema, item)
     }
     const isUnion = soleNonNullBranch(type) === undefined && isObject(value)
@@ -200,17 +196,8 @@ export class AvroWriter {
   }
 
   #items<T>(items: readonly T[], write: (item: T) => void): void {
-    if (items.length > 0) this.#long(items.length)
+    if (items.length > 0) this.long(items.length)
     for (const item of items) write(item)
-    this.#long(0)
-  }
-
-  #sized(bytes: Uint8Array): void {
-    this.#long(bytes.length)
-    this.#parts.push(bytes)
-  }
-
-  #long(value: number | bigint): void {
-    this.#parts.push(encodeLong(value))
+    this.long(0)
   }
 }

@@ -49,13 +49,13 @@ export function readAvro(type: AvroType, input: AvroInput): unknown {
     case 'null':
       return null
     case 'boolean':
-      return input.take(1)[0] !== 0
+      return input.boolean()
     case 'float':
-      return input.take(4).readFloatLE()
+      return input.float()
     case 'double':
-      return input.take(8).readDoubleLE()
+      return input.double()
     case 'string':
-      return input.take().toString()
+      return input.string()
     case 'bytes':
       return input.take()
     case 'fixed':
@@ -65,7 +65,7 @@ export function readAvro(type: AvroType, input: AvroInput): unknown {
     case 'array':
       return input.items(() => readAvro(type.inner[0], input))
     case 'map':
-      return input.items(() => ({ key: input.take().toString(), value: readAvro(type.inner[0], input) }))
+      return input.items(() => ({ key: input.string(), value: readAvro(type.inner[0], input) }))
     case 'record':
       return Object.fromEntries(type.fields.map((field) => [field.name, readAvro(field.type, input)]))
     default:

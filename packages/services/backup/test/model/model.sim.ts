@@ -9,8 +9,6 @@ import { OdradekError } from '@odradek/base'
 import { Admin, Cluster } from '@odradek/client/internal'
 import { sweepSeeds } from '@odradek/testkit'
 import { CALM, type SimulatedCluster } from '@odradek/testkit/cluster'
-// avsc calls Math.random while it loads, which a running simulation forbids.
-import 'avsc'
 import { DAY_MS, RETENTION_MS, TOPICS } from './model.ts'
 import { registerSchema, schemaText, startCluster, Workload } from './workload.ts'
 

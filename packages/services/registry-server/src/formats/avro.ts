@@ -5,13 +5,12 @@ import {
   aliases,
   avroIdentity,
   isDefault,
-  LibrarySchema,
   printAvro,
   printConfluentAvro,
   shortName,
-  strings
+  strings,
+  validateAvro
 } from '@odradek/schema-registry/avro-model'
-import avsc from 'avsc'
 import { sortKeys } from '../json.ts'
 import { type Import, Pairs, type Parse, type Parsed, type Reason, type TextOptions } from './format.ts'
 
@@ -48,8 +47,7 @@ class AvroSchema extends AvroModel implements Parsed {
   }
 
   validate({ isLenient = false } = {}): void {
-    const { json } = new LibrarySchema(this.root, isLenient ? 'written' : 'checked')
-    avsc.Type.forSchema(json as avsc.Schema, { wrapUnions: true })
+    validateAvro(this.root, { isStrict: !isLenient })
     if (isLenient) return
     const budget = { steps: 0 }
     for (const { fullName, fields } of this.named.values()) {
