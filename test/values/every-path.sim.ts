@@ -9,6 +9,7 @@ import { type Connector, type GivenRecord, Plugins, writeTo } from '@odradek/con
 import { fileSink } from '@odradek/connectors'
 import { listSchedules } from '@odradek/operations/queues'
 import { Kafka } from '@odradek/queue'
+import { avro, jsonSchema, protobuf, SchemaRegistry } from '@odradek/schema-registry'
 import { StreamsBuilder, TopologyTestDriver } from '@odradek/streams'
 import { testSeeds } from '@odradek/testkit'
 import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
@@ -18,6 +19,7 @@ import { Tables } from '../../packages/libraries/outbox/src/tables.ts'
 import { openSink } from '../../packages/plugins/connectors/test/sinks.ts'
 import { taskConverters } from '../../packages/services/connect/src/worker/converters.ts'
 import { Instance } from '../../packages/services/rest-server/test/instance.ts'
+import { deriveAvro, deriveJsonSchema, deriveProtobuf } from './registry-schemas.ts'
 import { createSamples, REFUSED, type Sample } from './samples.ts'
 
 /** Resolves to what arrives, or to REFUSED. */
@@ -197,6 +199,28 @@ function throughState(value: unknown, serde: Serde<unknown> | undefined, part: '
   }
 }
 
+/** Returns a function that writes and reads a value with a serde of a registry that has only this schema. */
+async function openRegistrySerde(
+  create: typeof avro,
+  type: unknown,
+  options = {}
+): Promise<(value: unknown) => unknown> {
+  const schema = create === protobuf ? String(type) : JSON.stringify(type)
+  const schemaType = create === avro ? 'AVRO' : create === protobuf ? 'PROTOBUF' : 'JSON'
+  const stored = { subject: `${TOPIC}-value`, version: 1, id: 1, schemaType, schema }
+  const registry = new SchemaRegistry({ url: 'http://localhost', fetch: async () => Response.json(stored) })
+  const serde = await create({ registry, topic: TOPIC, schema, preloadVersions: 0, ...options })
+  return (value) => {
+    let bytes: Buffer
+    try {
+      bytes = Buffer.from(serde.serialize(value, TOPIC) as Uint8Array)
+    } catch (error) {
+      return asRefusal(error)
+    }
+    return serde.deserialize(bytes, TOPIC)
+  }
+}
+
 function assertArrival(arrived: unknown, expected: unknown, path: string, { value }: Sample): void {
   const show = (part: unknown) => inspect(part, { depth: null })
   const message = `${path}: ${show(value)} has arrived as ${show(arrived)}, not as ${show(expected)}`
@@ -218,6 +242,20 @@ for (const seed of testSeeds(1)) {
         }
       }
     }))
+
+  test(`a value arrives through the registry's serdes as their table says, or is refused (seed ${seed})`, async () => {
+    const withoutSchema = await openRegistrySerde(jsonSchema, {})
+    for (const sample of samples) {
+      const { value } = sample
+      assertArrival(withoutSchema(value), sample.plain, 'an open JSON Schema', sample)
+      for (const [create, { type, arrives }, options] of [
+        [avro, deriveAvro(value), { longs: 'bigint' }],
+        [protobuf, deriveProtobuf(value)],
+        [jsonSchema, deriveJsonSchema(value, withoutSchema)]
+      ] as const)
+        assertArrival((await openRegistrySerde(create, type, options))(value), arrives, create.name, sample)
+    }
+  })
 
   test(`a value comes back from state as the table says, or is refused (seed ${seed})`, () => {
     for (const part of ['store', 'repartition'] as const) {

@@ -5,8 +5,8 @@ export const schemaRegistryMutants: readonly Mutant[] = [
   {
     name: 'lossless: the Avro serde drops unknown fields',
     breaks: 'a value is written whole',
-    file: 'packages/libraries/schema-registry/src/avro/values.ts',
-    edits: [['if (names !== undefined) {', 'if (false) {']],
+    file: 'packages/libraries/schema-registry/src/avro/writer.ts',
+    edits: [['if (known.has(key) || value[key] === undefined', 'if (true || value[key] === undefined']],
     killedBy: {
       file: 'packages/libraries/schema-registry/test/avro.test.ts',
       title: 'a field that the schema lacks is rejected'
@@ -20,6 +20,26 @@ export const schemaRegistryMutants: readonly Mutant[] = [
     killedBy: {
       file: 'packages/services/registry-server/test/first-send.slow.test.ts',
       title: "a reader's schema does not become the latest version"
+    }
+  },
+  {
+    name: 'lossless: the Protobuf serde drops a getter that its message names',
+    breaks: 'a value is written whole',
+    file: 'packages/libraries/schema-registry/src/fields.ts',
+    edits: [['?.get !== undefined', '?.get === null']],
+    killedBy: {
+      file: 'packages/libraries/schema-registry/test/values.test.ts',
+      title: 'Protobuf: a value arrives in the type of its field'
+    }
+  },
+  {
+    name: 'lossless: a Temporal value is written as an empty record',
+    breaks: 'a value is written whole',
+    file: 'packages/libraries/schema-registry/src/fields.ts',
+    edits: [[' && Object.keys(value).length > 0', '']],
+    killedBy: {
+      file: 'packages/libraries/schema-registry/test/values.test.ts',
+      title: 'Avro: a value that its type would change'
     }
   },
   {

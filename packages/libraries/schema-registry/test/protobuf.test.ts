@@ -212,7 +212,7 @@ test('values that protobufjs would drop or change are refused', async () => {
       oneof payment { string card = 5; int32 cash = 6; } enum State { NEW = 0; } State state = 7; }`
   const serde = await protobuf<object>({ registry, schema, topic: 'orders' })
   const cases: [object, RegExp][] = [
-    [{ at: new Date(5_000) }, /at must be an object with the fields of Timestamp/],
+    [{ at: '1970-01-01T00:00:05Z' }, /at must be an object with the fields of Timestamp/],
     [{ ints: new Map([[1, true]]) }, /ints must be an object/],
     [{ ints: { 5000000000: true } }, /key 5000000000 of ints/],
     [{ longs: { '-1': true } }, /key -1 of longs/],

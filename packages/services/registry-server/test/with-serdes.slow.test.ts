@@ -136,7 +136,7 @@ test('a JSON Schema that is registered accepts what fits it, and nothing else', 
 test('the JSON Schema serde keeps the digits of an integer', async () => {
   const serde = await jsonSchema({ registry, topic: 'ids', schema: { items: { type: 'integer' } } })
   await serde.prepareWriting()
-  const value = [1234567890123456789n, 1e20, 7]
+  const value = [1234567890123456789n, 10n ** 20n, 7]
   assert.deepEqual(serde.deserialize(Buffer.from(serde.serialize(value, 'ids') ?? []), 'ids'), value)
 })
 

@@ -4,6 +4,7 @@ import { createSerde, type SchemaFormat, type SchemaSerde, type SerdeOptions } f
 import type { ResolvedSchema } from '../types.ts'
 import { JsonSchemaModel } from './model.ts'
 import { compileValidator } from './validator.ts'
+import { isOwnJson, Subschemas, toWritten, withDeclaredNumbers } from './values.ts'
 
 export interface JsonSchemaOptions extends SerdeOptions {
   /** False reads records that do not fit their schema, which Confluent's serializers write by default. Default true. */
@@ -11,8 +12,8 @@ export interface JsonSchemaOptions extends SerdeOptions {
 }
 
 /**
- * Values are JSON, with a bigint for every integer beyond 2^53. They are validated on write
- * and on read, against the given schema or else the writer's schema.
+ * Values are JSON, with a bigint for an integer beyond 2^53 that is not declared as a `number`. They are validated on
+ * write and on read, against the given schema or else the writer's schema.
  */
 export function jsonSchema<T, In = T>(options: JsonSchemaOptions): Promise<SchemaSerde<T, In>> {
   return createSerde(new JsonSchemaFormat<T, In>(options.validateOnRead ?? true, options.isKey), options)
@@ -37,11 +38,13 @@ export class JsonSchemaFormat<T, In> implements SchemaFormat<T, In> {
   createWriter(schema: ResolvedSchema): (value: In) => readonly Uint8Array[] {
     // Ajv's types for TypeScript demand `nullable` of each optional property.
     const validate = createValidator(schema, { followsNullable: true })
+    const subschemas = findSubschemas(schema)
     return (value) => {
-      const text = stringifyLossless(value, this.#isKey)
+      const isJson = isOwnJson(value)
+      const text = stringifyLossless(isJson ? value : toWritten(value, subschemas, this.#isKey), this.#isKey)
       if (text === undefined) throw new Error(`${typeof value} is not JSON`)
       // The serialized form is checked, in which a Date is already a string.
-      validate(JSON.parse(text))
+      validate(isJson ? value : JSON.parse(text))
       return [Buffer.from(text)]
     }
   }
@@ -51,19 +54,30 @@ export class JsonSchemaFormat<T, In> implements SchemaFormat<T, In> {
   }
 
   createOwnReader(own: ResolvedSchema): (payload: Buffer) => T {
-    return jsonReader(this.#validatesOnRead ? createValidator(own, { followsNullable: true }) : undefined)
+    return jsonReader(
+      this.#validatesOnRead ? createValidator(own, { followsNullable: true }) : undefined,
+      findSubschemas(own)
+    )
   }
 }
 
-export function jsonReader<T>(validate: ((value: unknown) => void) | undefined): (payload: Buffer) => T {
+export function jsonReader<T>(
+  validate: ((value: unknown) => void) | undefined,
+  subschemas?: Subschemas
+): (payload: Buffer) => T {
   return (payload) => {
     const text = payload.toString('utf8')
     // The validator knows no bigints, so it gets the rounded numbers.
     const rounded: unknown = JSON.parse(text)
     validate?.(rounded)
-    return (hasLongDigits(payload) || mayHoldBytes(text) ? parseLossless(text, rounded) : rounded) as T
+    if (!hasLongDigits(payload) && !mayHoldBytes(text)) return rounded as T
+    const exact = parseLossless(text, rounded)
+    return (exact === rounded ? exact : withDeclaredNumbers(exact, subschemas)) as T
   }
 }
+
+const findSubschemas = (schema: ResolvedSchema) =>
+  parsing('a JSON Schema', () => Subschemas.ofRoot(new JsonSchemaModel(schema)))
 
 export const createValidator = (schema: ResolvedSchema, options?: { followsNullable: boolean }) =>
   parsing('a JSON Schema', () => compileValidator(new JsonSchemaModel(schema), options))

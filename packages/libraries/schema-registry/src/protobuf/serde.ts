@@ -21,7 +21,7 @@ export interface ProtobufOptions extends SerdeOptions {
 export function protobuf<T, In = T>(options: ProtobufOptions): Promise<SchemaSerde<T, In>> {
   if (options.schema !== undefined && typeof options.schema !== 'string')
     throw configInvalid('The schema of a Protobuf serde must be the text of a .proto file')
-  return createSerde(new ProtobufFormat<T, In>(options.message), options)
+  return createSerde(new ProtobufFormat<T, In>(options.message, options.isKey), options)
 }
 
 const conversion: protobufjs.IConversionOptions = { longs: BigInt, enums: String, defaults: true, oneofs: true }
@@ -29,8 +29,10 @@ const conversion: protobufjs.IConversionOptions = { longs: BigInt, enums: String
 export class ProtobufFormat<T, In> implements SchemaFormat<T, In> {
   readonly schemaType = 'PROTOBUF'
   readonly #message: string | undefined
+  readonly #isKey: boolean
 
-  constructor(message: string | undefined) {
+  constructor(message: string | undefined, isKey = false) {
+    this.#isKey = isKey
     this.#message = message
   }
 
@@ -39,7 +41,7 @@ export class ProtobufFormat<T, In> implements SchemaFormat<T, In> {
   }
 
   createWriter(schema: ResolvedSchema): (value: In) => readonly Uint8Array[] {
-    return new CompiledFile(schema).writer(this.#message).write
+    return new CompiledFile(schema).writer(this.#message, this.#isKey).write
   }
 
   createReader(written: ResolvedSchema, own: ResolvedSchema | undefined): (payload: Buffer) => T {
@@ -120,14 +122,17 @@ export class CompiledFile implements ProtobufFile {
   }
 
   /** For the message with the name, or the first one. */
-  writer(name: string | undefined): { type: protobufjs.Type; write: (value: unknown) => readonly Uint8Array[] } {
+  writer(
+    name: string | undefined,
+    isKey = false
+  ): { type: protobufjs.Type; write: (value: unknown) => readonly Uint8Array[] } {
     const first = this.#types.get('0')
     const wanted = name === undefined ? first : first?.parent?.lookup(escapeDashes(name), [protobufjs.Type])
     const found = [...this.#types].find(([, type]) => type === wanted)
     if (found === undefined) throw schemaInvalid(`The Protobuf schema has no message ${name ?? ''}`.trim())
     const [path, type] = found
     const indexes = encodeMessageIndexes(path.split(',').map(Number))
-    return { type, write: (value) => [indexes, type.encode(encodableMessage(type, value)).finish()] }
+    return { type, write: (value) => [indexes, type.encode(encodableMessage(type, value, '', isKey)).finish()] }
   }
 
   #index(messages: readonly Message[], prefix: string, outer: readonly number[]): void {
