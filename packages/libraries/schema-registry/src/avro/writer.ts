@@ -215,7 +215,9 @@ class WriterCompiler {
       return (output, value) => {
         if (value?.constructor !== Object) checkInstance(value)
         let at = 0, field
-        for (const key in value) if (key !== names[at++]) checkField(value, key)
+        for (const key in value) {
+          if (key !== names[at++]) checkField(value, key)
+        }
         try { ${steps.join('\n')} } catch (error) { throw below(names[at], error) }
       }`
     const scope = { writers, names, defaults, below: Misfit.below, ...createRecordChecks(type, names) }
