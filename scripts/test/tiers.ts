@@ -266,6 +266,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'test/cluster/scrubbing.sim.ts',
   'test/cluster/shapes/shapes.sim.ts',
   'test/cluster/throttles.sim.ts',
+  'test/time/inputs.sim.ts',
   'test/tiered/tiered-damaged-epochs.sim.ts',
   'test/tiered/tiered-false-alarms.sim.ts',
   'test/tiered/tiered-guards.sim.ts',

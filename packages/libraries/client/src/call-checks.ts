@@ -1,7 +1,8 @@
 // Runtime argument checks for JavaScript callers, who have no compiler. An unknown option, or a non-array where an
 // array is expected, is rejected with a suggestion.
-import { closest } from '@odradek/base'
-import { describeType, invalidConfig, quoted } from './options.ts'
+import { closest, isDuration } from '@odradek/base'
+import { describeType, invalidConfig, quoted, withDurations } from './options.ts'
+import { builtInKind } from './serdes/json-values.ts'
 
 type Method = (...args: never[]) => unknown
 type ArgumentsOf<F> = F extends Method ? Required<Parameters<F>> : never
@@ -47,15 +48,12 @@ export function checkCalls<C extends object>(
           throw invalidConfig(
             `${method}(topic, handler) takes a function as its second argument, not ${describeType(args[1])}`
           )
+        if (method === 'poll' && (typeof args[0] === 'number' || isDuration(args[0]))) args[0] = { timeoutMs: args[0] }
         const last = args[count - 1]
-        // assign has no options, and poll also accepts a number.
-        if (
-          last !== undefined &&
-          lists?.[count - 1] === undefined &&
-          !(method === 'poll' && typeof last === 'number')
-        ) {
+        // assign has no options.
+        if (last !== undefined && lists?.[count - 1] === undefined) {
           requireNames(what, last, options)
-          args[count - 1] = withTimeouts(what, last as object)
+          args[count - 1] = withDurations(what, last)
           requireChoices(what, last as object)
         }
         return original.apply(this, args)
@@ -69,6 +67,11 @@ export function checkCalls<C extends object>(
   }
 }
 
+/** True for a built-in object such as a Date, which has no own keys and would be mistaken for empty options. */
+function hasNoOptions(given: object): boolean {
+  return !/^(Object|Array|Module)$/.test(builtInKind(given)) && Object.keys(given).length === 0
+}
+
 /** Throws INVALID_CONFIG for an unknown name. `hints` maps the names of other libraries to ours. */
 export function requireNames(
   what: string,
@@ -78,6 +81,10 @@ export function requireNames(
 ): void {
   if (typeof given !== 'object' || given === null)
     throw invalidConfig(`${what} takes an object of options, not ${describeType(given)}`)
+  // `addMany` checks every job, so plain objects skip the search.
+  if (given.constructor !== Object && hasNoOptions(given)) {
+    throw invalidConfig(`${what} takes an object of options, not an instance of ${given.constructor.name}`)
+  }
   for (const name of Object.keys(given)) {
     if (Object.hasOwn(known, name) || Reflect.get(given, name) === undefined) continue
     const names = Object.keys(known)
@@ -86,24 +93,6 @@ export function requireNames(
       `${what} has no "${name}": ${meant === undefined ? `it has ${names.join(', ')}` : `did you mean ${meant}?`}`
     )
   }
-}
-
-const timeouts = ['timeoutMs', 'idleTimeoutMs', 'endTimeoutMs']
-
-/**
- * Normalizes timeouts, which often come from environment variables: converts numeric strings, and treats null as unset.
- * A deadline computed from a string or NaN would expire immediately, so `close` would drop unsent records.
- */
-export function withTimeouts<O extends object>(what: string, options: O, names = timeouts): O {
-  for (const name of names) {
-    const value: unknown = Reflect.get(Object(options), name)
-    if (value === undefined || (typeof value === 'number' && !Number.isNaN(value))) continue
-    const isDigits = typeof value === 'string' && /^\s*\d+\s*$/.test(value)
-    if (!isDigits && value !== null)
-      throw invalidConfig(`${what}: ${name} must be a number of ms, not ${quoted(value)}`)
-    options = { ...options, [name]: isDigits ? Number(value) : undefined }
-  }
-  return options
 }
 
 /**

@@ -1,4 +1,4 @@
-export { type ErrorReason, type ErrorReasons, hasReason } from '@odradek/base'
+export { type DurationInput, type ErrorReason, type ErrorReasons, hasReason, type TimeInput } from '@odradek/base'
 export type { SaslConversation } from '@odradek/transport'
 export { type AclBinding, type AclBindingFilter, aclKey, type DeletedAcls } from './admin/acls.ts'
 export type { Admin } from './admin/admin.ts'

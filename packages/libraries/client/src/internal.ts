@@ -25,7 +25,7 @@ export { quotaEntityKey } from './admin/quotas.ts'
 export { replicaKey } from './admin/replicas.ts'
 export { listShareGroupOffsets } from './admin/share-groups.ts'
 export { describeTopics } from './admin/topics.ts'
-export { type NamesOf, readList, requireNames, withTimeouts } from './call-checks.ts'
+export { type NamesOf, readList, requireNames } from './call-checks.ts'
 export { WATCH_RESET } from './consumer/fetch/reset-warnings.ts'
 export { type FirstSeen, parseStartNote, START_OFFSETS } from './consumer/fetch/start-offsets.ts'
 export { RENEW_OFFSETS } from './consumer/group/commits.ts'
@@ -101,7 +101,16 @@ export { Cluster, type Target } from './network/cluster.ts'
 export { shareKnownBrokers } from './network/known-brokers.ts'
 export { backoffMs, endsWithin, linked, sleep, unlessAborted } from './network/retry.ts'
 export { SHUTDOWN_TIMEOUT_MS } from './network/shutdown-deadline.ts'
-export { describeType, invalidConfig, mergeOptions, quoted } from './options.ts'
+export {
+  describeType,
+  formatSetting,
+  invalidConfig,
+  mergeOptions,
+  quoted,
+  readDuration,
+  readTime,
+  withDurations
+} from './options.ts'
 export { listDeniedTopics, permissionDenied, requireTopicPermission } from './permissions.ts'
 export { type CallPart, measureRecord, PLAN_CALL, type RawRecord, singleBatchBytes } from './producer/call-plan.ts'
 export { createRecordPreparer } from './producer/create-record-preparer.ts'

@@ -1,7 +1,7 @@
 // The entry point. A `Kafka` object represents one cluster, and creates clients that share its settings. Clients
 // connect on first use. Applications get the subclass in the package `queue`, which adds `kafka.queue()`.
 
-import { randomUuid } from '@odradek/base'
+import { type DurationInput, randomUuid } from '@odradek/base'
 import {
   type AdminSettings,
   adminConfigDefinitions,
@@ -15,7 +15,7 @@ import {
 import { type Logger, rejectUnknownNames, type World } from '@odradek/world'
 import { type SocketFactory, withSocketFactory } from '@odradek/world/socket-factory'
 import { Admin } from './admin/admin.ts'
-import { type NamesOf, requireNames, withTimeouts } from './call-checks.ts'
+import { type NamesOf, requireNames } from './call-checks.ts'
 import { checkClients } from './checked-clients.ts'
 import { Consumer } from './consumer/consumer.ts'
 import { type ConsumerOptions, ownConsumerOptions } from './consumer/options.ts'
@@ -42,7 +42,8 @@ import {
   mergeOptions,
   pickOptions,
   type ResolvedOptions,
-  resolveOptions
+  resolveOptions,
+  withDurations
 } from './options.ts'
 import { Producer, type ProducerOptions } from './producer/producer.ts'
 import { UNTIL_IDLE } from './producer/transaction-runner.ts'
@@ -193,7 +194,7 @@ export class Kafka implements AsyncDisposable {
    */
   health(options: HealthOptions = {}): Health {
     requireNames('health()', options, { stalledAfterMs: true })
-    const { stalledAfterMs } = options
+    const { stalledAfterMs } = withDurations('health()', options)
     if (stalledAfterMs !== undefined && !(stalledAfterMs > 0))
       throw invalidConfig(`stalledAfterMs must be a positive number of milliseconds, but is ${stalledAfterMs}`)
 
@@ -201,7 +202,7 @@ export class Kafka implements AsyncDisposable {
       const { settings, given } = this.#resolve<AdminSettings>('health check', adminConfigDefinitions, {})
       return probeCluster(this.#clusterOptions(settings, { given, kind: 'admin-client', clientId: 'health' }), signal)
     }
-    return this.#health.health(options, this.#isClosed ? undefined : probe)
+    return this.#health.health({ stalledAfterMs }, this.#isClosed ? undefined : probe)
   }
 
   #cluster(settings: NetworkSettings & TelemetrySettings, identity: ClusterIdentity): Cluster {
@@ -250,7 +251,7 @@ export class Kafka implements AsyncDisposable {
       this.#works.set(consumer, made as unknown as TransactionalWork<unknown, unknown>)
       work = made
     }
-    return work.run(body, withTimeouts('transaction()', options))
+    return work.run(body, withDurations('transaction()', options))
   }
 
   /**
@@ -280,8 +281,8 @@ export class Kafka implements AsyncDisposable {
    * `timeoutMs` limits the total time (default 9,000, or a run's `endTimeoutMs`), of which up to 2 s are reserved for
    * the final commit. Without `timeoutMs`, producers keep flushing as long as brokers accept records.
    */
-  async close(options: { readonly timeoutMs?: number } = {}): Promise<void> {
-    const { timeoutMs } = withTimeouts('close()', options)
+  async close(options: { readonly timeoutMs?: DurationInput } = {}): Promise<void> {
+    const { timeoutMs } = withDurations('close()', options)
     const { clock } = this.#world
     const deadlineMs = clock.monotonicMs() + (timeoutMs ?? SHUTDOWN_TIMEOUT_MS)
     const workDeadlineMs = clock.monotonicMs() + workBudgetMs(timeoutMs ?? SHUTDOWN_TIMEOUT_MS)
@@ -365,7 +366,7 @@ export class Kafka implements AsyncDisposable {
     const close = client.close.bind(client)
     client.close = async (...args) => {
       const { clock } = this.#world
-      const { timeoutMs = SHUTDOWN_TIMEOUT_MS } = withTimeouts<CallOptions>('close()', args[0] ?? {})
+      const { timeoutMs = SHUTDOWN_TIMEOUT_MS } = withDurations<CallOptions>('close()', args[0] ?? {})
       const deadlineMs = clock.monotonicMs() + timeoutMs
       await close(...args).finally(() => {
         this.#clients.delete(client)

@@ -1,7 +1,20 @@
 // Resolves a client's settings. Every setting of the Java client is accepted under its dotted name
 // ('session.timeout.ms') or in camelCase (sessionTimeoutMs), with Java's defaults and validation. An unknown name is an
 // error with a suggestion.
-import { copyReason, editDistance, OdradekError, ownEntries, type ReasonOptions } from '@odradek/base'
+import {
+  copyReason,
+  type DurationInput,
+  editDistance,
+  type InMs,
+  OdradekError,
+  ownEntries,
+  type ReasonOptions,
+  readDuration as readAnyDuration,
+  readDurationSetting as readAnySetting,
+  readTime as readAnyTime,
+  type TimeInput,
+  withDurations as withAnyDurations
+} from '@odradek/base'
 import {
   type ConfigDefinition,
   type ConfigValue,
@@ -69,7 +82,7 @@ export function resolveOptions<S>(
     if (given.has(definition.name))
       throw invalidConfig(`${definition.name} is given twice, as ${optionNames(definition).join(' and as ')}`)
     given.add(definition.name)
-    settings[definition.name] = parsedValue(definition, value)
+    settings[definition.name] = parsedValue(definition, readAnySetting(definition.name, value, invalidConfig))
     rejectUnsupported(definition.name, settings[definition.name])
   }
   return { settings: settings as S, given }
@@ -194,4 +207,18 @@ export function quoted(value: unknown): string {
 
 export function invalidConfig(message: string, reason: ReasonOptions = {}): KafkaError {
   return new KafkaError(ErrorCode.INVALID_CONFIG, { ...reason, message })
+}
+
+// The readers of times and durations, with the client's error class.
+export const readTime = (name: string, value: TimeInput): number => readAnyTime(name, value, invalidConfig)
+export const readDuration = (name: string, value: DurationInput): number => readAnyDuration(name, value, invalidConfig)
+export const withDurations = <O>(what: string, options: O): InMs<O> => withAnyDurations(what, options, invalidConfig)
+
+export function readTimeout({ timeoutMs }: { readonly timeoutMs?: DurationInput }): number | undefined {
+  return timeoutMs === undefined || timeoutMs === null ? undefined : readDuration('timeoutMs', timeoutMs)
+}
+
+/** The value of a topic's or broker's setting, as a request has it. */
+export function formatSetting(name: string, value: unknown): string {
+  return String(readAnySetting(name, value, invalidConfig))
 }

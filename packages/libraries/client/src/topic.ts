@@ -1,7 +1,7 @@
 // Typed topics. A `Topic` holds everything that a topic's producers and consumers must agree on: its name, types,
 // serdes and settings.
 
-import { isIterable, ownEntries } from '@odradek/base'
+import { isDuration, isIterable, ownEntries, readDurationSetting } from '@odradek/base'
 import { rejectUnknownNames } from '@odradek/world'
 import { requireNames } from './call-checks.ts'
 import type { TopicConfigs } from './generated/options.ts'
@@ -96,7 +96,7 @@ function readCreation(config: TopicCreation & { readonly partitions?: number }):
   return {
     ...(partitions !== undefined && { numPartitions: partitions }),
     ...rest,
-    ...(settings.length > 0 && {
+    ...((settings.length > 0 || Object.values(given.configs ?? {}).some(isDuration)) && {
       configs: { ...(Object.fromEntries(settings) as TopicConfigs), ...flatten(given.configs ?? {}) }
     })
   }
@@ -106,5 +106,8 @@ function readCreation(config: TopicCreation & { readonly partitions?: number }):
 function flatten<T extends object>(given: T): T {
   const entries: [string, unknown][] = isIterable(given) ? ownEntries(given) : []
   for (const name in given) entries.push([name, given[name]])
-  return Object.fromEntries(entries.filter(([, value]) => value !== undefined)) as T
+  const defined = entries.filter(([, value]) => value !== undefined)
+  return Object.fromEntries(
+    defined.map(([name, value]) => [name, readDurationSetting(name, value, invalidConfig)])
+  ) as T
 }

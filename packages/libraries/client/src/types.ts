@@ -1,4 +1,5 @@
 // Common types of the client.
+import type { DurationInput } from '@odradek/base'
 
 export interface TopicPartition {
   readonly topic: string
@@ -39,5 +40,5 @@ export interface CallOptions {
    * The timeout of the whole call including retries, in ms. Numeric strings are accepted. Default:
    * `default.api.timeout.ms`.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: DurationInput
 }

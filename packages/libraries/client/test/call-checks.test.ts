@@ -135,7 +135,7 @@ describe('a call', () => {
   })
 
   test('is refused for a time limit that is not a number, an unknown choice, or a number that the protocol cannot hold', async () => {
-    const limit = 'timeoutMs must be a number of ms, not'
+    const limit = 'timeoutMs must be a number of ms or a Temporal.Duration, not'
     for (const [call, message] of [
       [() => admin.listTopics({ timeoutMs: '3s' }), `listTopics(): ${limit} "3s"`],
       [() => consumer.poll({ timeoutMs: Number.NaN }), `poll(): ${limit} NaN`],

@@ -3,17 +3,19 @@
 // Invariant: an attempt resolves only if the inbox row is committed, and the row commits only with all writes of one
 // successful handler. The primary key makes a concurrent duplicate wait for the outcome of the first.
 import { createHash } from 'node:crypto'
-import { errorText } from '@odradek/base'
+import { type DurationInput, errorText } from '@odradek/base'
 import {
   type Identity,
   identify,
   illegalState,
   invalidConfig,
+  readDuration,
+  requireNames,
   SerializedResult,
   trackJobs,
   UnstoredResult
 } from '@odradek/client/internal'
-import { type Message, requireOptions } from '@odradek/queue/internal'
+import type { Message } from '@odradek/queue/internal'
 import type { TimerHandle, World } from '@odradek/world'
 import {
   ISOLATION_LEVELS,
@@ -37,9 +39,9 @@ export interface OnceOptions<Tx> {
   /** Default: that of the database, or of the Prisma client. */
   readonly isolationLevel?: IsolationLevel | undefined
   /** How long a handled message is remembered. Keep it above the retention of dead letters. Default: 30 days. */
-  readonly retentionMs?: number | undefined
+  readonly retentionMs?: DurationInput | undefined
   /** PostgreSQL rolls the transaction back if this process is frozen for so long. Default 10,000. */
-  readonly freezeTimeoutMs?: number | undefined
+  readonly freezeTimeoutMs?: DurationInput | undefined
 }
 
 interface Context {
@@ -97,7 +99,7 @@ export class InboxReader {
       throw invalidConfig(`once() takes a name of 1 to ${NAME_LENGTH_MAX} characters, and then the handler`)
     }
     if (typeof handler !== 'function') throw invalidConfig('once() takes a name, and then a function')
-    requireOptions('once()', options, { db: true, isolationLevel: true, retentionMs: true, freezeTimeoutMs: true })
+    requireNames('once()', options, { db: true, isolationLevel: true, retentionMs: true, freezeTimeoutMs: true })
     const { db, isolationLevel } = options
     if (isolationLevel !== undefined && !Object.hasOwn(ISOLATION_LEVELS, isolationLevel)) {
       throw invalidConfig("isolationLevel of once() must be 'read committed', 'repeatable read' or 'serializable'")
@@ -300,7 +302,7 @@ class Rollback extends Error {
 }
 
 function readMs(options: OnceOptions<unknown>, name: keyof typeof DEFAULTS): number {
-  const ms = options[name] ?? DEFAULTS[name]
+  const ms = readDuration(`${name} of once()`, options[name] ?? DEFAULTS[name])
   const [min, max] = RANGES[name]
   if (Number.isInteger(ms) && ms >= min && ms <= max) return ms
   throw invalidConfig(`${name} of once() must be a whole number of ms from ${min} to ${max}, not ${String(ms)}`)

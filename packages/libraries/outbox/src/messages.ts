@@ -20,19 +20,12 @@ import {
   invalidConfig,
   type RecordPreparer,
   readList,
+  requireNames,
   toHeaders
 } from '@odradek/client/internal'
 import { JOB_COMMAND_HEADER } from '@odradek/protocol'
 import type { JobOptions, QueueOptions } from '@odradek/queue'
-import {
-  checkOrder,
-  isOrdered,
-  jobHints,
-  queueLayout,
-  requireOptions,
-  toDueTime,
-  toRecord
-} from '@odradek/queue/internal'
+import { checkOrder, isOrdered, jobHints, queueLayout, toDueTime, toRecord } from '@odradek/queue/internal'
 import type { World } from '@odradek/world'
 import { type Transaction, toQuery } from './adapters.ts'
 import { type Database, randomId } from './database.ts'
@@ -187,7 +180,7 @@ function checkJob(call: string, job: OutboxJobOptions, names: Record<string, tru
   if (id !== undefined || ifPending !== undefined) {
     throw invalidConfig('A job with an id cannot be added through the outbox, because the relay uses transactions')
   }
-  requireOptions(call, job, names, jobHints)
+  requireNames(call, job, names, jobHints)
   checkOrder(job)
 }
 

@@ -11,6 +11,7 @@ import {
   type JoinedProducer,
   quoted,
   raw,
+  withDurations,
   withOutcome
 } from '@odradek/client/internal'
 import {
@@ -90,7 +91,8 @@ export function toAddCommand(job: JobOptions, createToken: () => string): Comman
   }
 }
 
-export function toScheduleCommand(id: string, { cron, timeZone, everyMs, strict }: ScheduleOptions): Command {
+export function toScheduleCommand(id: string, options: ScheduleOptions): Command {
+  const { cron, timeZone, everyMs, strict } = withDurations('schedule()', options)
   nameJob(checkId(id), {})
   if (strict !== undefined && strict !== true) {
     throw invalidConfig(

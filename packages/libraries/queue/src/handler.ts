@@ -10,18 +10,25 @@ import {
   linkJob,
   QUEUE_STORE,
   type QueueStore,
-  type WorkerRunOptions
+  type WorkerRunOptions,
+  withDurations
 } from '@odradek/client/internal'
 import { type Job, jobId, readTimestamp, toKeyText, withCustomId, withTicket } from './jobs.ts'
 import { readMessageId } from './lineage.ts'
 import { callerHeaders, readRetryState } from './retry-header.ts'
-import { checkAttempts, checkBackoff, type JobHandler, type WorkOptions } from './work-options.ts'
+import {
+  type BackoffOptions,
+  type CheckedWorkOptions,
+  checkAttempts,
+  checkBackoff,
+  type JobHandler
+} from './work-options.ts'
 
 const DEFAULT_ATTEMPTS = 5
 const DEFAULT_BACKOFF = { initialMs: 1000, maxMs: 60_000 }
 
 export function toRunOptions<V>(
-  options: WorkOptions<V>,
+  options: CheckedWorkOptions<V>,
   failedTopic: string,
   store: QueueStore,
   reading: Reading & { readonly warn: (message: string) => void }
@@ -73,8 +80,11 @@ export function toRunOptions<V>(
   }
 }
 
-function toRetryPolicy(attempts = DEFAULT_ATTEMPTS, delays: Partial<typeof DEFAULT_BACKOFF> = {}): RetryPolicy {
-  const { initialMs = DEFAULT_BACKOFF.initialMs, maxMs = Math.max(DEFAULT_BACKOFF.maxMs, initialMs) } = delays
+function toRetryPolicy(attempts = DEFAULT_ATTEMPTS, delays: BackoffOptions = {}): RetryPolicy {
+  const { initialMs = DEFAULT_BACKOFF.initialMs, maxMs = Math.max(DEFAULT_BACKOFF.maxMs, initialMs) } = withDurations(
+    'backoff',
+    delays
+  )
   return backoff(attempts - 1, { initialMs, maxMs })
 }
 

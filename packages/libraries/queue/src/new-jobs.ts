@@ -8,6 +8,8 @@ import {
   invalidConfig,
   jsonDetails,
   quoted,
+  readDuration,
+  readTime,
   serializeValue,
   toHeaders
 } from '@odradek/client/internal'
@@ -87,13 +89,14 @@ function readDueMs({ delayMs, at }: JobOptions, nowMs: number): number {
   if (delayMs !== undefined && at !== undefined) throw invalidConfig('A job has delayMs or at, not both')
 
   if (delayMs !== undefined) {
-    if (typeof delayMs === 'number' && isTime(nowMs + delayMs)) return Math.ceil(nowMs + delayMs)
+    const dueMs = nowMs + readDuration('delayMs', delayMs)
+    if (isTime(dueMs)) return Math.ceil(dueMs)
     throw invalidConfig(`delayMs must be a number of ms, not ${quoted(delayMs)}`)
   }
   if (at === undefined) return nowMs
 
-  const atMs = typeof at === 'object' ? at?.getTime?.() : at
-  if (typeof atMs === 'number' && isTime(atMs)) return Math.ceil(atMs)
+  const atMs = readTime('at', at)
+  if (isTime(atMs)) return Math.ceil(atMs)
   throw invalidConfig(`at must be a valid Date or milliseconds since 1970, not ${quoted(atMs)}`)
 }
 

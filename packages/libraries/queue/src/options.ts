@@ -1,8 +1,9 @@
 // The options of a queue and of its methods, with their checks.
 
+import type { DurationInput, InMs, TimeInput } from '@odradek/base'
 import type { CallOptions, Headers, ProducerInterceptor, Serde, Transaction } from '@odradek/client'
-import { invalidConfig, type NamesOf, quoted, requireNames, withTimeouts } from '@odradek/client/internal'
-import { BACKLOG_LIMIT_MAX, type QueueRate } from '@odradek/protocol'
+import { invalidConfig, type NamesOf, quoted, requireNames, withDurations } from '@odradek/client/internal'
+import { BACKLOG_LIMIT_MAX } from '@odradek/protocol'
 
 /** Null removes a limit, and an omitted limit stays as it is. */
 export interface LimitChanges {
@@ -11,7 +12,7 @@ export interface LimitChanges {
   /** The most jobs of one `group` that run at once, over all workers. */
   readonly concurrencyPerGroup?: number | null | undefined
   /** At most `jobs` start in any window of `perMs`, over all workers. */
-  readonly rate?: QueueRate | null | undefined
+  readonly rate?: { readonly jobs: number; readonly perMs: DurationInput } | null | undefined
 }
 
 export interface QueueOptions<V = unknown, In = V> {
@@ -27,7 +28,7 @@ export interface QueueOptions<V = unknown, In = V> {
    * The minimum time in ms for which failed jobs are kept, or `Infinity`. Default: the topic's current setting, which
    * is initially unlimited.
    */
-  readonly failedRetentionMs?: number
+  readonly failedRetentionMs?: DurationInput
   /**
    * The queue's limits, as for `setLimits()`. `work()` applies them unless an operator has changed them, and
    * `setUp()` and `odradek apply` always do. Default: the queue's current limits.
@@ -43,12 +44,12 @@ export interface JobOptions {
   /** The headers of the job's record. */
   readonly headers?: Headers
   /** Delays the job by this many ms. Not supported on Apache Kafka, where the call rejects. */
-  readonly delayMs?: number
+  readonly delayMs?: DurationInput
   /**
    * Delays the job until this time: a Date, or ms since the epoch. Not supported on Apache Kafka, where the call
    * rejects.
    */
-  readonly at?: Date | number
+  readonly at?: TimeInput
   /**
    * Names the job, in up to 128 bytes. An id has at most one pending job and one running job. Not supported in a
    * transaction or on Apache Kafka, where the call rejects.
@@ -79,7 +80,7 @@ export interface ScheduleOptions extends Pick<JobOptions, 'key' | 'headers'>, Ca
   /** The IANA time zone of `cron`, such as 'Europe/Berlin'. Default 'UTC'. */
   readonly timeZone?: string
   /** The interval in ms, instead of `cron`. The first run is one interval after the schedule is created. */
-  readonly everyMs?: number
+  readonly everyMs?: DurationInput
   /** Has no effect: an ambiguous `cron` or `timeZone` is always rejected. */
   readonly strict?: true
 }
@@ -94,7 +95,7 @@ export interface AddManyOptions {
   /** Aborting this signal rejects the call. The jobs may still be added. */
   readonly signal?: AbortSignal
   /** The timeout of the call in ms. In addition, the queue's setup times out after 60 s, and the write after 120 s. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: DurationInput
 }
 
 export interface AddOptions extends JobOptions, AddManyOptions {}
@@ -176,17 +177,6 @@ export const jobHints = {
   backoff: 'backoff of work()'
 }
 
-/** Instances of these classes have no own keys, so they would be mistaken for empty options. */
-const NO_OPTIONS = [Date, Map, Promise, AbortSignal, AbortController]
-
-export const requireOptions: typeof requireNames = (what, given, known, hints) => {
-  // `addMany` checks every job, so plain objects skip the search.
-  const isPlain = given != null && Object.getPrototypeOf(given) === Object.prototype
-  const kind = isPlain ? undefined : NO_OPTIONS.find((each) => given instanceof each)
-  if (kind !== undefined) throw invalidConfig(`${what} takes an object of options, not an instance of ${kind.name}`)
-  requireNames(what, given, known, hints)
-}
-
 /** Rejects a third argument, which is where BullMQ takes its options. */
 export function requireNoThird(what: string, further: readonly unknown[]): void {
   if (further.some((each) => each !== undefined)) {
@@ -198,13 +188,19 @@ function hasLimit(limits: LimitChanges | undefined): boolean {
   return limits?.concurrency != null || limits?.rate != null
 }
 
-export function checkQueueOptions<V, In>(options: QueueOptions<V, In>): void {
-  requireOptions('queue()', options, queueNames, {
+/** Returns the options with their durations as numbers, which the outbox and `odradek apply` serialize. */
+export function checkQueueOptions<V, In>(given: QueueOptions<V, In>): InMs<QueueOptions<V, In>> {
+  requireNames('queue()', given, queueNames, {
     numPartitions: 'partitions',
     removeOnComplete: 'retentionMs of results',
     removeOnFail: 'failedRetentionMs',
     interceptors: 'interceptorClasses'
   })
+  let options: InMs<QueueOptions<V, In>> & { results?: unknown } = withDurations('queue()', given)
+  const { limits, results } = options
+  if (limits?.rate) options = { ...options, limits: { ...limits, rate: withDurations('rate', limits.rate) } }
+  if (results) options = { ...options, results: withDurations('results of queue()', results) }
+
   requireCount('partitions', options.partitions)
   requireCount('replicationFactor', options.replicationFactor)
   if (options.failedRetentionMs !== Infinity) requireCount('failedRetentionMs', options.failedRetentionMs)
@@ -215,7 +211,7 @@ export function checkQueueOptions<V, In>(options: QueueOptions<V, In>): void {
     throw invalidConfig('queue(): interceptorClasses must be an array')
 
   const { value } = options
-  if (value == null || typeof value.serialize === 'function' || typeof value.deserialize === 'function') return
+  if (value == null || typeof value.serialize === 'function' || typeof value.deserialize === 'function') return options
   throw invalidConfig(
     '~standard' in Object(value)
       ? 'queue(): value is a schema, but must be a serde. Use { value: json(schema) }'
@@ -223,18 +219,18 @@ export function checkQueueOptions<V, In>(options: QueueOptions<V, In>): void {
   )
 }
 
-export function checkCallOptions(what: string, options: CallOptions): CallOptions {
-  requireOptions(what, options, callNames)
-  return withTimeouts(what, options)
+export function checkCallOptions(what: string, options: CallOptions): InMs<CallOptions> {
+  requireNames(what, options, callNames)
+  return withDurations(what, options)
 }
 
 export function checkJobIdOptions(what: string, options: JobIdOptions): JobIdOptions {
-  requireOptions(what, options, { ...callNames, group: true })
+  requireNames(what, options, { ...callNames, group: true })
   return options
 }
 
 export function checkCountsOptions(options: CountsOptions): CountsOptions {
-  requireOptions('counts()', options, { ...callNames, retrying: true, group: true, breakdown: true })
+  requireNames('counts()', options, { ...callNames, retrying: true, group: true, breakdown: true })
   const { retrying = false, breakdown = false } = options
   for (const [name, value] of Object.entries({ retrying, breakdown })) {
     if (typeof value !== 'boolean') throw invalidConfig(`${name} must be true or false, not ${quoted(value)}`)
@@ -246,15 +242,15 @@ export function checkCountsOptions(options: CountsOptions): CountsOptions {
 }
 
 export function checkListOptions(what: string, options: ListJobsOptions): CallOptions & { readonly limit: number } {
-  requireOptions(what, options, { ...callNames, limit: true })
+  requireNames(what, options, { ...callNames, limit: true })
   const { limit = 100 } = options
   requireCount('limit', limit)
   if (limit > BACKLOG_LIMIT_MAX) throw invalidConfig(`limit must be at most ${BACKLOG_LIMIT_MAX}, not ${limit}`)
-  return { ...withTimeouts(what, options), limit }
+  return { ...withDurations(what, options), limit }
 }
 
 export function checkListSchedulesOptions(options: ListSchedulesOptions) {
-  requireOptions('listSchedules()', options, { ...callNames, limit: true, after: true }, { offset: 'after' })
+  requireNames('listSchedules()', options, { ...callNames, limit: true, after: true }, { offset: 'after' })
   const { after, ...rest } = options
   if (after !== undefined && typeof after !== 'string')
     throw invalidConfig(`after must be the id of a schedule, or '' for the first page, not ${quoted(after)}`)
@@ -262,7 +258,7 @@ export function checkListSchedulesOptions(options: ListSchedulesOptions) {
 }
 
 export function checkListFailedOptions(options: ListFailedOptions) {
-  requireOptions('listFailed()', options, { ...callNames, limit: true, offset: true, order: true })
+  requireNames('listFailed()', options, { ...callNames, limit: true, offset: true, order: true })
   const { offset = 0, order = 'oldest', ...rest } = options
   if (!Number.isInteger(offset) || offset < 0)
     throw invalidConfig(`offset must be a non-negative integer, not ${quoted(offset)}`)

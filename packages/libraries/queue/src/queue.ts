@@ -1,7 +1,7 @@
 // A job queue, which consists of a jobs topic, a share group of workers, and a failed-jobs topic (layout.ts). `add` and
 // `work` create these on first use, but counting and listing create nothing. The queue connects on its first call.
 
-import { QUEUE_OPTIONS } from '@odradek/base'
+import { type InMs, QUEUE_OPTIONS } from '@odradek/base'
 import {
   type Backlog,
   type CallOptions,
@@ -25,9 +25,10 @@ import {
   type Joinable,
   linked,
   readList,
+  requireNames,
   SHUTDOWN_TIMEOUT_MS,
   unlessAborted,
-  withTimeouts,
+  withDurations,
   writeError
 } from '@odradek/client/internal'
 import { BACKLOG_LIMIT_MAX, ErrorCode } from '@odradek/protocol'
@@ -92,7 +93,6 @@ import {
   newJobNames,
   type QueueOptions,
   requireNoThird,
-  requireOptions,
   type ScheduleOptions,
   scheduleHints,
   scheduleNames
@@ -140,8 +140,8 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   #closed: Promise<void> | undefined
 
   /** Created by `kafka.queue()`. */
-  constructor(layout: QueueLayout, pool: QueuePool, options: QueueOptions<V, In>) {
-    checkQueueOptions(options)
+  constructor(layout: QueueLayout, pool: QueuePool, given: QueueOptions<V, In>) {
+    const options = checkQueueOptions(given)
     const { clients, world } = pool.options
     const connections = () => this.#connections
     const context: QueueContext = {
@@ -171,7 +171,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   add(value: In, options: AddOptions = {}, ...further: never[]): Promise<void> {
     return this.#add(options, () => {
       requireNoThird('add()', further)
-      requireOptions('add()', options, addNames, jobHints)
+      requireNames('add()', options, addNames, jobHints)
       return [{ ...options, value }]
     })
   }
@@ -183,9 +183,9 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   addMany(jobs: Iterable<NewJob<In>>, options: AddManyOptions = {}, ...further: never[]): Promise<void> {
     return this.#add(options, () => {
       requireNoThird('addMany()', further)
-      requireOptions('addMany()', options, addManyNames)
+      requireNames('addMany()', options, addManyNames)
       const list = readList('addMany', jobs)
-      for (const job of list) requireOptions('A job of addMany()', job, newJobNames, jobHints)
+      for (const job of list) requireNames('A job of addMany()', job, newJobNames, jobHints)
       return list
     })
   }
@@ -196,7 +196,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
    */
   async schedule(id: string, value: In, options: ScheduleOptions): Promise<void> {
     const readJobs = () => {
-      requireOptions('schedule()', options, scheduleNames, scheduleHints)
+      requireNames('schedule()', options, scheduleNames, scheduleHints)
       return [{ value, key: options.key, headers: options.headers }]
     }
     const call = { signal: options?.signal, timeoutMs: options?.timeoutMs }
@@ -442,7 +442,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     }
   }
 
-  async #close({ timeoutMs }: CallOptions): Promise<void> {
+  async #close({ timeoutMs }: InMs<CallOptions>): Promise<void> {
     const { world } = this.#pool.options
     const { clock } = world
     const deadlineMs = clock.monotonicMs() + (timeoutMs ?? SHUTDOWN_TIMEOUT_MS)
@@ -498,7 +498,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
       return transaction[JOIN]((producer) => {
         this.#throwIfClosed()
         const jobs = readJobs()
-        const { signal, timeoutMs } = withTimeouts('add()', options)
+        const { signal, timeoutMs } = withDurations('add()', options)
         const isOwnProducer = options.transaction === undefined
         const command = readCommand?.()
         const sending = addJobs(this.#addHost, jobs, { producer, isOwnProducer, signal, timeoutMs, command, ticketing })

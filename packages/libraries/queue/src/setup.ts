@@ -1,6 +1,6 @@
 // Creates the topics and the group of a queue, and corrects settings that would lose jobs. It reads before it writes,
 // so a correctly configured queue needs no Create or AlterConfigs permission. Calls may overlap or be interrupted.
-import { setAsideTopic } from '@odradek/base'
+import { type InMs, setAsideTopic } from '@odradek/base'
 import { type ConfigEntry, type ConfigResource, KafkaError } from '@odradek/client'
 import {
   ACCEPT_EXISTING,
@@ -30,7 +30,7 @@ import { failedTopicSettings, IS_OPERATOR, KEEP_RECORDS, READ_ALL_JOBS, resultsT
 type Settings = Readonly<Record<string, string>>
 type Entries = ReadonlyMap<string, ConfigEntry>
 type JobKind = 'immediate' | 'delayed' | 'identified' | 'ordered' | 'retried' | 'failed' | 'submitted'
-type Shape = Pick<QueueOptions, 'partitions' | 'replicationFactor' | 'failedRetentionMs' | 'limits'> & {
+type Shape = Pick<InMs<QueueOptions>, 'partitions' | 'replicationFactor' | 'failedRetentionMs' | 'limits'> & {
   readonly results?: { readonly retentionMs?: number }
   readonly [IS_OPERATOR]?: boolean
 }

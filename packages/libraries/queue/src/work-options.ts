@@ -1,7 +1,8 @@
 // The handler and the options of `queue.work()`, with their validation.
-import { invalidConfig, type NamesOf, quoted, withTimeouts } from '@odradek/client/internal'
+import type { DurationInput, InMs } from '@odradek/base'
+import { invalidConfig, type NamesOf, quoted, requireNames, withDurations } from '@odradek/client/internal'
 import type { Job } from './jobs.ts'
-import { requireCount, requireOptions } from './options.ts'
+import { requireCount } from './options.ts'
 
 export interface JobContext {
   /**
@@ -23,9 +24,9 @@ export interface JobFailure {
   readonly isFinal: boolean
 }
 
-interface BackoffOptions {
-  readonly initialMs?: number
-  readonly maxMs?: number
+export interface BackoffOptions {
+  readonly initialMs?: DurationInput
+  readonly maxMs?: DurationInput
 }
 
 export interface WorkOptions<V = unknown> {
@@ -52,7 +53,7 @@ export interface WorkOptions<V = unknown> {
    * The timeout of one attempt, in ms. When it expires, the attempt's signal aborts, and the attempt fails with a
    * TimeoutError. Default: none.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: DurationInput
   /** Has no effect: a job with an id is always retried, and a newer job of the id waits for it. */
   readonly keepRetries?: true
   /** Called after each failed attempt with `(error, { id, key, attempt, isFinal })`. */
@@ -60,12 +61,12 @@ export interface WorkOptions<V = unknown> {
   /** Aborting this signal stops the worker without an error. */
   readonly signal?: AbortSignal
   /** The graceful shutdown timeout in ms. If handlers take longer, `work` rejects. Default 9,000. */
-  readonly endTimeoutMs?: number
+  readonly endTimeoutMs?: DurationInput
   /**
    * The time in ms from the start of a shutdown until the signals of running jobs abort. With 0, they abort
    * immediately. Default and maximum: until shortly before the shutdown times out.
    */
-  readonly graceMs?: number
+  readonly graceMs?: DurationInput
 }
 
 const workNames: NamesOf<WorkOptions> = {
@@ -81,9 +82,11 @@ const workNames: NamesOf<WorkOptions> = {
   graceMs: true
 }
 
-export function checkWorkOptions<V>(given: WorkOptions<V>): WorkOptions<V> {
-  requireOptions('work()', given, workNames, { retry: 'attempts', retries: 'attempts', timeout: 'timeoutMs' })
-  const options = withTimeouts('work()', withTimeouts('work()', given), ['graceMs'])
+export type CheckedWorkOptions<V> = InMs<WorkOptions<V>>
+
+export function checkWorkOptions<V>(given: WorkOptions<V>): CheckedWorkOptions<V> {
+  requireNames('work()', given, workNames, { retry: 'attempts', retries: 'attempts', timeout: 'timeoutMs' })
+  const options = withDurations('work()', given)
   const { concurrency, attempts, timeoutMs, onFailure, isOutage, graceMs = 0, keepRetries = true } = options
 
   const backoff = typeof options.backoff === 'function' ? options.backoff : checkBackoff(options.backoff ?? {})
@@ -106,9 +109,9 @@ export function checkAttempts(attempts: number | undefined): number | undefined 
   return attempts
 }
 
-export function checkBackoff(given: BackoffOptions): BackoffOptions {
-  requireOptions('The backoff of work()', given, { initialMs: true, maxMs: true }, { delay: 'initialMs' })
-  const backoff = withTimeouts('The backoff of work()', given, ['initialMs', 'maxMs'])
+export function checkBackoff(given: BackoffOptions): InMs<BackoffOptions> {
+  requireNames('The backoff of work()', given, { initialMs: true, maxMs: true }, { delay: 'initialMs' })
+  const backoff = withDurations('The backoff of work()', given)
   for (const [name, ms = 0] of Object.entries(backoff)) {
     if (!(ms >= 0)) throw invalidConfig(`${name} of backoff must be a number of ms of at least 0, not ${quoted(ms)}`)
   }

@@ -1,7 +1,7 @@
 // Sends requests to a registry with one or more addresses. A request goes to the address that responded last, then to
 // the others, and after a backoff to all of them again. A non-retriable error response fails it immediately. Each
 // attempt and the whole request have a timeout, and the response size is limited.
-import { ownEntries, tryParseJson } from '@odradek/base'
+import { type DurationInput, ownEntries, readDuration, tryParseJson } from '@odradek/base'
 import {
   backoffMs,
   type HttpRequest,
@@ -31,13 +31,13 @@ export interface ConnectionOptions {
   /** Sent with each request. */
   readonly headers?: Readonly<Record<string, string>>
   /** The timeout of one attempt, ms. Default 10 000. */
-  readonly requestTimeoutMs?: number
+  readonly requestTimeoutMs?: DurationInput
   /** The timeout of a call with all its attempts, ms. Default 30 000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: DurationInput
   /** The number of additional rounds over all addresses. Default 3. */
   readonly retries?: number
   /** The initial backoff between rounds, ms. It doubles up to 1 000. Default 100. */
-  readonly retryBackoffMs?: number
+  readonly retryBackoffMs?: DurationInput
   /** Private certificate authorities and a client certificate, as PEM. */
   readonly tls?: Pick<TlsOptions, 'cert' | 'key' | 'servername' | 'rejectUnauthorized'> & {
     readonly ca?: string | Buffer | TlsOptions['ca']
@@ -86,10 +86,14 @@ export class RegistryConnection {
     if (this.#urls.length === 0) throw configInvalid('A schema registry needs at least one url')
     this.#auths = urls.map((url) => options.auth ?? credentialsIn(url))
     this.#headers = options.headers ?? {}
-    this.#requestTimeoutMs = atLeast('requestTimeoutMs', 1, options.requestTimeoutMs ?? 10_000)
-    this.#timeoutMs = atLeast('timeoutMs', 1, options.timeoutMs ?? 30_000)
+    this.#requestTimeoutMs = atLeast(
+      'requestTimeoutMs',
+      1,
+      readDuration('requestTimeoutMs', options.requestTimeoutMs ?? 10_000)
+    )
+    this.#timeoutMs = atLeast('timeoutMs', 1, readDuration('timeoutMs', options.timeoutMs ?? 30_000))
     this.#retries = atLeast('retries', 0, options.retries ?? 3)
-    this.#retryBackoffMs = atLeast('retryBackoffMs', 0, options.retryBackoffMs ?? 100)
+    this.#retryBackoffMs = atLeast('retryBackoffMs', 0, readDuration('retryBackoffMs', options.retryBackoffMs ?? 100))
     const { fetch } = options
     const tls = options.tls && {
       ...options.tls,

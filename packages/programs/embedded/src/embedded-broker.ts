@@ -1,6 +1,14 @@
 // One in-process broker, with its data in memory or in a directory. It can be restarted with the same port and data.
 
-import { OdradekError, randomUuid, SerialQueue } from '@odradek/base'
+import {
+  type DurationInput,
+  type DurationLike,
+  OdradekError,
+  randomUuid,
+  readDuration,
+  readDurationSetting,
+  SerialQueue
+} from '@odradek/base'
 import { BrokerServer } from '@odradek/broker'
 import type { LogMethods } from '@odradek/client'
 import { type BrokerConfig, loadBrokerConfig } from '@odradek/config'
@@ -60,7 +68,8 @@ export interface EmbeddedBroker {
    * Delays metadata changes, such as new topics, by this many ms, to simulate propagation in a real cluster. `stop`
    * resets it to 0.
    */
-  metadataDelayMs: number
+  get metadataDelayMs(): number
+  set metadataDelayMs(delay: DurationInput)
 }
 
 export interface EmbeddedBrokerOptions {
@@ -76,7 +85,7 @@ export interface EmbeddedBrokerOptions {
   readonly propertiesFor: (place: { port: number; dataDir: string }) => Record<string, string>
   readonly schemaRegistry?: boolean
   /** Settings that override the defaults. */
-  readonly config?: Readonly<Record<string, string | number | boolean>>
+  readonly config?: Readonly<Record<string, string | number | boolean | DurationLike>>
   readonly readDeclared: (config: BrokerConfig) => Promise<Declared | undefined>
   /** Undefined without the option `secure`. */
   readonly loadSecurity: (() => Promise<TestSecurity>) | undefined
@@ -156,7 +165,8 @@ export class BrokerInProcess implements EmbeddedBroker {
     return this.faults.metadata.delayMs
   }
 
-  set metadataDelayMs(delayMs: number) {
+  set metadataDelayMs(delay: DurationInput) {
+    const delayMs = readDuration('metadataDelayMs', delay, (message) => new OdradekError('CONFIG_INVALID', message))
     // A broker cannot start without its metadata.
     if (this.#server === undefined && delayMs !== 0)
       throw new OdradekError('BROKER_NOT_RUNNING', 'The broker is stopped: start() it first')
@@ -217,7 +227,9 @@ export class BrokerInProcess implements EmbeddedBroker {
         onFault(new OdradekError('BROKER_HALTED', `The embedded broker stopped: ${reason}`, { cause: error }))
     })
     if (dataDir !== undefined) makeDataDir(dataDir)
-    const overrides = new Map(Object.entries(this.#options.config ?? {}).map(([key, value]) => [key, String(value)]))
+    const overrides = new Map(
+      Object.entries(this.#options.config ?? {}).map(([key, value]) => [key, String(readDurationSetting(key, value))])
+    )
     if (this.#listeners !== undefined) overrides.set('listeners', this.#listeners)
     const security = await this.#options.loadSecurity?.()
     for (const [key, value] of Object.entries(security?.settings(overrides) ?? {})) overrides.set(key, value)

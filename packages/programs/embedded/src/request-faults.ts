@@ -1,6 +1,6 @@
 // The faults that a test injects into an embedded broker: requests that fail, are delayed or lose their response, and a
 // broker that hangs.
-import { closest, OdradekError } from '@odradek/base'
+import { closest, type DurationInput, OdradekError, readDuration, withDurations } from '@odradek/base'
 import { type InterceptedRequest, isNodeClientId, type RequestInterceptor } from '@odradek/broker'
 import { ApiKey, apiKeys, ErrorCode, type ErrorName } from '@odradek/protocol'
 import type { TimerHandle, Timers } from '@odradek/world'
@@ -22,7 +22,7 @@ export interface RequestFault {
    */
   readonly error?: ErrorName
   /** Delays the request by this many ms on the broker's clock. Later requests on the same connection wait too. */
-  readonly delayMs?: number
+  readonly delayMs?: DurationInput
   /**
    * Closes the connection `before` the request is handled, or `after` it is handled, so that only the response is lost.
    */
@@ -149,7 +149,7 @@ export class RequestFaults implements RequestInterceptor {
 
   intercept(request: InterceptedRequest): FrameResult | Promise<FrameResult> {
     const rule = this.#take(request)
-    const delayMs = rule?.delayMs ?? 0
+    const delayMs = readDuration('delayMs', rule?.delayMs ?? 0)
     // Hold share fetches while the clock is being advanced. Otherwise their locks would expire immediately, and each
     // job would run many times.
     const racing = request.apiKey === ApiKey.SHARE_FETCH ? this.#timers.racing : undefined
@@ -235,7 +235,13 @@ function findApiKey(api: ApiName): number {
 
 /** Validates a fault, because plain JavaScript can pass any value. */
 function checkFault(fault: RequestFault): void {
-  const { error, delayMs = 0, close = 'after', times = 1, excludeServices = false } = fault
+  const {
+    error,
+    delayMs = 0,
+    close = 'after',
+    times = 1,
+    excludeServices = false
+  } = withDurations('A fault', fault, invalidFaultError)
   checkNames('A fault', fault, faultNames)
   if (error !== undefined && !(error in ErrorCode))
     throw invalidFaultError(`Kafka has no error ${error}`, closest(error, Object.keys(ErrorCode)))

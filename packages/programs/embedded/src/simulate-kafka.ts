@@ -1,7 +1,17 @@
 // Runs a cluster in virtual time. The real brokers and the real client each run on a simulated machine, with optional
 // fault injection. A simulated minute takes a fraction of a second, and the same seed reproduces the same run.
 import { inspect } from 'node:util'
-import { createPrng, errorText, OdradekError, toPlainObject } from '@odradek/base'
+import {
+  createPrng,
+  type DurationInput,
+  type DurationLike,
+  errorText,
+  OdradekError,
+  readDuration,
+  readDurationSetting,
+  toPlainObject,
+  withDurations
+} from '@odradek/base'
 import { BrokerServer } from '@odradek/broker'
 import type { KafkaOptions } from '@odradek/client'
 import { worldOf } from '@odradek/client/internal'
@@ -13,7 +23,7 @@ import { sleep } from '@odradek/world'
 import { createSimulation, type SimNode, type Simulation } from '@odradek/world/sim'
 import { checkNames } from './check-names.ts'
 import { createTopics, type WantedTopic } from './start-kafka.ts'
-import { useVirtualDate } from './virtual-date.ts'
+import { useVirtualDate, useVirtualTemporal } from './virtual-date.ts'
 
 export type SimulatedFault =
   /** The broker is killed, as by `kill -9`, and is later restarted automatically. */
@@ -32,7 +42,7 @@ export interface SimulateKafkaOptions {
   readonly brokers?: number
   readonly topics?: readonly WantedTopic[]
   /** Kafka settings by name, for all brokers. */
-  readonly config?: Readonly<Record<string, string | number | boolean>>
+  readonly config?: Readonly<Record<string, string | number | boolean | DurationLike>>
   /**
    * The number of runs, each with different delays and faults, or a list of seeds. For example, `[17]` reproduces run
    * 17. Default 1.
@@ -41,7 +51,7 @@ export interface SimulateKafkaOptions {
   /** The kinds of fault to inject at random while the scenario runs, into one broker at a time. Default: none. */
   readonly faults?: readonly SimulatedFault[]
   /** The virtual time in ms after which a run fails. Skipped time does not count. Default: one hour. */
-  readonly maxVirtualMs?: number
+  readonly maxVirtualMs?: DurationInput
   /**
    * Replaces the global `Date`, so that `new Date()` shows the virtual time. Set it to false for a library that compares
    * a date's `constructor` with a `Date` that it saved before the scenario. `Date.now()` stays virtual. Default true.
@@ -61,7 +71,7 @@ export interface SimulatedProcess {
    */
   readonly streams: (topology: Topology, options: ApplicationOptions) => KafkaStreams
   /** Sleeps in virtual time, and never resolves once the process is killed. */
-  readonly sleep: (ms: number) => Promise<void>
+  readonly sleep: (ms: DurationInput) => Promise<void>
   /**
    * Ends the process, as `kill -9` does. Its connections close, it commits and sends nothing more, and its pending
    * calls never settle. Idempotent.
@@ -91,14 +101,14 @@ export interface SimulatedKafka {
   /** Like `kafka`, but returns a process that the scenario can kill. */
   readonly spawn: (options?: ClientOptions) => SimulatedProcess
   /** Sleeps in virtual time, while all machines run. */
-  readonly sleep: (ms: number) => Promise<void>
+  readonly sleep: (ms: DurationInput) => Promise<void>
   /**
    * Moves all clocks and timers forward by `ms`, at a cost that does not depend on `ms`. All machines are frozen until
    * the last second, in which overdue timers fire once. Sessions, locks and pending calls can therefore time out.
    */
-  readonly skip: (ms: number) => Promise<void>
+  readonly skip: (ms: DurationInput) => Promise<void>
   /**
-   * Returns the clients' virtual time, in ms since the epoch. `Date.now()` and `new Date()` show the same time.
+   * Returns the clients' virtual time, in ms since the epoch. `Date` and `Temporal.Now` show the same time.
    * Using real timers during a scenario is an error.
    */
   readonly now: () => number
@@ -137,13 +147,14 @@ export async function simulateKafka(
   scenario: (cluster: SimulatedKafka) => Promise<void>
 ): Promise<void> {
   checkOptions(options)
-  const { seeds = 1, topics = [], faults = [], maxVirtualMs = HOUR_MS } = options
+  const { seeds = 1, topics = [], faults = [], maxVirtualMs = HOUR_MS } = withDurations('simulateKafka', options)
   const maxEvents = EVENTS_PER_HOUR_MAX * Math.ceil(maxVirtualMs / HOUR_MS)
   for (const seed of typeof seeds === 'number' ? Array.from({ length: seeds }, (_, index) => index + 1) : seeds) {
     const sim = createSimulation({ seed, logLevel: 'ERROR', allowsDateNow: true })
     try {
       const cluster = new Cluster(sim, seed, options)
       using _date = useVirtualDate(cluster.now, options)
+      using _temporal = useVirtualTemporal(cluster.now)
       await cluster.start(topics)
       const done = scenario(cluster)
       if (faults.length > 0) cluster.injectRandomFaults(faults)
@@ -159,7 +170,13 @@ export async function simulateKafka(
 /** A scenario that never runs, or runs without its faults, would pass without having tested anything. */
 function checkOptions(options: SimulateKafkaOptions): void {
   checkNames('simulateKafka', options, optionNames)
-  const { brokers = 3, seeds = 1, faults = [], maxVirtualMs = HOUR_MS, replaceDate = true } = options
+  const {
+    brokers = 3,
+    seeds = 1,
+    faults = [],
+    maxVirtualMs = HOUR_MS,
+    replaceDate = true
+  } = withDurations('simulateKafka', options, configInvalid)
   const refuse = (name: keyof SimulateKafkaOptions, wanted: string): never => {
     throw new OdradekError(
       'CONFIG_INVALID',
@@ -188,7 +205,7 @@ class Cluster implements SimulatedKafka {
     const ids = Array.from({ length: brokers }, (_, index) => index + 1)
     const voters = ids.slice(0, CONTROLLERS_MAX)
     const given = Object.fromEntries(
-      Object.entries(toPlainObject(config)).map(([name, value]) => [name, String(value)])
+      Object.entries(toPlainObject(config)).map(([name, value]) => [name, String(readDurationSetting(name, value))])
     )
     this.brokers = ids.map((id) => {
       const isController = voters.includes(id)
@@ -240,16 +257,18 @@ class Cluster implements SimulatedKafka {
         const logged = own === undefined ? world : { ...world, logger: worldOf({ logger: own }).logger }
         return new KafkaStreams(topology, { ...options, ...rest, brokers, world: logged })
       },
-      sleep: (ms) => sleep(world, ms),
+      sleep: (ms) => sleep(world, readDuration('sleep()', ms, configInvalid)),
       kill: () => node.kill()
     }
   }
 
-  readonly sleep = (ms: number): Promise<void> => new Promise((resolve) => void this.#sim.at(ms, 'sleep', resolve))
+  readonly sleep = (ms: DurationInput): Promise<void> =>
+    new Promise((resolve) => void this.#sim.at(readDuration('sleep()', ms, configInvalid), 'sleep', resolve))
 
   /** Not async, so that an invalid call fails the scenario even without `await`. */
-  readonly skip = (ms: number): Promise<void> => {
-    if (!(typeof ms === 'number' && ms >= 0 && this.#sim.nowMs + ms <= ELAPSED_MAX_MS)) {
+  readonly skip = (duration: DurationInput): Promise<void> => {
+    const ms = readDuration('skip()', duration, configInvalid)
+    if (!(ms >= 0 && this.#sim.nowMs + ms <= ELAPSED_MAX_MS)) {
       const wanted = `a number of ms from 0 up to a total of ${YEARS_MAX} years`
       throw new OdradekError('CONFIG_INVALID', `simulateKafka: skip takes ${wanted}, not ${inspect(ms)}`)
     }
@@ -363,4 +382,8 @@ class Broker implements SimulatedBroker {
 
 function brokerHost(id: number): string {
   return `broker-${id}`
+}
+
+function configInvalid(message: string): Error {
+  return new OdradekError('CONFIG_INVALID', message)
 }

@@ -2,7 +2,17 @@
 // Many instances can run concurrently, because each has a separate `World`.
 import { randomBytes } from 'node:crypto'
 import { join, resolve } from 'node:path'
-import { isWildcard, OdradekError, ownEntries, randomUuid, SerialQueue, toPlainObject } from '@odradek/base'
+import {
+  type DurationInput,
+  type DurationLike,
+  isWildcard,
+  OdradekError,
+  ownEntries,
+  randomUuid,
+  readDurationSetting,
+  SerialQueue,
+  toPlainObject
+} from '@odradek/base'
 import type { BrokerServer } from '@odradek/broker'
 import type { LogMethods, TopicConfigs, TopicCreation } from '@odradek/client'
 import {
@@ -78,7 +88,7 @@ export interface StartKafkaOptions {
   /** Serves topics over HTTP on a free port, at `httpUrl`. Pass an object to configure that service. */
   readonly http?: boolean | Readonly<Record<string, string | number | boolean>>
   /** Kafka settings by name, which override the development defaults. */
-  readonly config?: Readonly<Record<string, string | number | boolean>>
+  readonly config?: Readonly<Record<string, string | number | boolean | DurationLike>>
   /**
    * Where the brokers log, from `INFO` up unless `logLevel` is set: `console`, a pino or winston logger, or any object
    * with some of the methods `debug`, `info`, `warn` and `error`. Default: warnings and errors go to standard error.
@@ -145,7 +155,8 @@ export interface EmbeddedKafka extends AsyncDisposable {
    * Delays metadata changes, such as new topics, by this many ms, to simulate propagation in a real cluster. `stop`
    * resets it to 0.
    */
-  metadataDelayMs: number
+  get metadataDelayMs(): number
+  set metadataDelayMs(delay: DurationInput)
   /** Shuts down the brokers and their services permanently. Safe to call more than once. */
   close(): Promise<void>
 }
@@ -438,7 +449,7 @@ class Embedded implements EmbeddedKafka {
     return Math.max(...this.brokers.map(({ metadataDelayMs }) => metadataDelayMs))
   }
 
-  set metadataDelayMs(delayMs: number) {
+  set metadataDelayMs(delayMs: DurationInput) {
     for (const broker of this.brokers) broker.metadataDelayMs = delayMs
   }
 
@@ -530,7 +541,7 @@ export async function createTopics(servers: readonly BrokerServer[], topics: rea
 function newTopic(wanted: WantedTopic) {
   const { name, partitions = -1, config = {} } = topicOptions(wanted)
   const given = ownEntries(config).filter(([, value]) => value !== undefined && value !== null)
-  const configs = given.map(([key, value]) => ({ name: key, value: String(value) }))
+  const configs = given.map(([key, value]) => ({ name: key, value: String(readDurationSetting(key, value)) }))
   return { name, numPartitions: partitions, replicationFactor: -1, assignments: [], configs }
 }
 

@@ -1,5 +1,5 @@
-// Makes the global `Date` show a scenario's virtual time. The replacement is a proxy with the real prototype, so dates
-// are real dates, and `instanceof` and subclasses work across the start and the end of the scenario.
+// Makes the global `Date` and `Temporal.Now` show a scenario's virtual time. `Date` becomes a proxy with the real
+// prototype, so dates are real dates, and `instanceof` and subclasses work across the start and the end of the scenario.
 
 /**
  * Disposing restores the real `Date`. A `Date` that the test has already faked is left alone.
@@ -34,6 +34,34 @@ export function useVirtualDate(now: () => number, { replaceDate = true }: { repl
       real.now = realNow
       real.prototype.constructor = real
       globalThis.Date = real
+    }
+  }
+}
+
+/** Disposing restores the real functions. A `Temporal.Now` that the test has already faked is left alone. */
+export function useVirtualTemporal(now: () => number): Disposable {
+  // Node can be built without Temporal.
+  const Now = globalThis.Temporal?.Now
+  // Foreign text: this is how JavaScript prints a built-in function.
+  if (!String(Now?.instant).includes('[native code]')) return { [Symbol.dispose]() {} }
+
+  // A reference to one of the functions can outlive the scenario.
+  let readMs = now
+  const real = Object.getOwnPropertyDescriptors(Now)
+  const instant = () => Temporal.Instant.fromEpochMilliseconds(Math.floor(readMs()))
+  const zoned = (zone: Temporal.TimeZoneLike = Now.timeZoneId()) => instant().toZonedDateTimeISO(zone)
+  Object.assign(Now, {
+    instant,
+    zonedDateTimeISO: zoned,
+    plainDateTimeISO: (zone?: Temporal.TimeZoneLike) => zoned(zone).toPlainDateTime(),
+    plainDateISO: (zone?: Temporal.TimeZoneLike) => zoned(zone).toPlainDate(),
+    plainTimeISO: (zone?: Temporal.TimeZoneLike) => zoned(zone).toPlainTime()
+  })
+
+  return {
+    [Symbol.dispose]() {
+      readMs = () => Date.now()
+      Object.defineProperties(Now, real)
     }
   }
 }

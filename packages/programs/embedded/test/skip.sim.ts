@@ -173,15 +173,15 @@ test('maxVirtualMs limits the time that is not skipped', async () => {
 })
 
 test('invalid times are refused', async () => {
-  for (const maxVirtualMs of [0, -1, Number.NaN, Infinity, '5' as never])
+  for (const maxVirtualMs of [0, -1, Number.NaN, Infinity, '5s' as never])
     await assert.rejects(
       simulate({ maxVirtualMs }, async () => {}),
-      /maxVirtualMs must be a positive integer/
+      /maxVirtualMs must be a (positive integer|number of ms)/
     )
   await simulate({ brokers: 1 }, async ({ skip, now }) => {
     const startMs = now()
-    for (const ms of [-1, Number.NaN, Infinity, 1e15, '5', undefined, null, 5n])
-      assert.throws(() => skip(ms as never), /skip takes a number of ms from 0/)
+    for (const ms of [-1, Number.NaN, Infinity, 1e15, '5s', undefined, null, 5n])
+      assert.throws(() => skip(ms as never), /skip(\(\) must be| takes) a number of ms/)
     await skip(0)
     assert.equal(now(), startMs)
   })

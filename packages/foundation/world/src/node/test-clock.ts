@@ -2,7 +2,7 @@
 //
 // An idle broker fires half a million timers a day. A long advance therefore moves in large steps (strides), and a
 // repeating timer fires only once per stride. Timers that were set before the advance always fire on time.
-import { SerialQueue } from '@odradek/base'
+import { type DurationInput, readDuration, SerialQueue } from '@odradek/base'
 import type { Clock, TimerHandle, Timers } from '../ports.ts'
 import { nodeClock, nodeTimers, realClock, realTimers } from './clock.ts'
 
@@ -78,9 +78,9 @@ export class TestClock implements Clock, Timers {
    * Moves the wall clock and the monotonic clock forward by `ms`, and fires the timers in between in order. Beyond 15
    * minutes, those that repeat fire less often. Resolves after their work. Concurrent calls run one after the other.
    */
-  advance(ms: number): Promise<void> {
-    if (!(ms >= 0 && ms < Infinity))
-      return Promise.reject(new RangeError(`the time can be moved forward only, by ms: ${ms}`))
+  async advance(duration: DurationInput): Promise<void> {
+    const ms = readDuration('advance()', duration, (message) => new RangeError(message))
+    if (!(ms >= 0 && ms < Infinity)) throw new RangeError(`the time can be moved forward only, by ms: ${ms}`)
     return this.#advances.run(() => this.#advance(ms))
   }
 

@@ -3,7 +3,11 @@
 
 type Member = readonly [target: object, name: string]
 
-const DATE_NOW: Member = [Date, 'now']
+/** Node can be built without Temporal. */
+const TEMPORAL_CLOCKS = globalThis.Temporal
+  ? ['instant', 'zonedDateTimeISO', 'plainDateTimeISO', 'plainDateISO', 'plainTimeISO']
+  : []
+const WALL_CLOCKS: readonly Member[] = [[Date, 'now'], ...TEMPORAL_CLOCKS.map((name): Member => [Temporal.Now, name])]
 const GUARDED: readonly Member[] = [
   [Math, 'random'],
   [performance, 'now'],
@@ -14,7 +18,7 @@ const GUARDED: readonly Member[] = [
 
 /** Returns the function that restores everything. */
 export function forbidRealWorld({ allowsDateNow = false } = {}): () => void {
-  const guarded = allowsDateNow ? GUARDED : [DATE_NOW, ...GUARDED]
+  const guarded = allowsDateNow ? GUARDED : [...WALL_CLOCKS, ...GUARDED]
   const undo = guarded.map(([target, name]) => {
     const before = Object.getOwnPropertyDescriptor(target, name)
     const real = Reflect.get(target, name)

@@ -1,3 +1,4 @@
+import type { DurationLike } from '@odradek/base'
 import {
   DescribeConfigsRequest,
   DescribeConfigsResponse,
@@ -11,6 +12,7 @@ import {
 import { rejectUnknownNames } from '@odradek/world'
 import { errorForCode, KafkaError } from '../errors.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
+import { formatSetting } from '../options.ts'
 import type { CallOptions } from '../types.ts'
 import { controllerRetries, drive, type Router, toAnyNode } from './driver.ts'
 import type { KeyedResult } from './keyed-result.ts'
@@ -57,7 +59,7 @@ export interface AlterConfigs extends ConfigResource {
   /** A null value, or `DELETE`, restores the default. */
   readonly ops: readonly {
     readonly name: string
-    readonly value?: string | number | boolean | null
+    readonly value?: string | number | boolean | DurationLike | null
     readonly op?: AlterConfigOpName
   }[]
 }
@@ -228,7 +230,11 @@ function alterResource(changes: readonly AlterConfigs[]) {
   const configs = ops.map((each) => {
     const value = each.value ?? null
     const op = each.op ?? (value === null ? 'DELETE' : 'SET')
-    return { name: each.name, configOperation: alterConfigOps.number(op), value: value === null ? null : String(value) }
+    return {
+      name: each.name,
+      configOperation: alterConfigOps.number(op),
+      value: value === null ? null : formatSetting(each.name, value)
+    }
   })
   return { resourceType: configResourceTypes.number(type), resourceName: name, configs }
 }

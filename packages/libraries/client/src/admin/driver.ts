@@ -2,12 +2,13 @@
 // broker, splits the responses by item, and retries transient errors (a coordinator or leader change, an exceeded
 // quota) until the deadline.
 
-import { OdradekError } from '@odradek/base'
+import { type InMs, OdradekError } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { nameAdminPermission } from '../denials.ts'
 import { KafkaError, timedOut, toKafkaError } from '../errors.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
 import type { CoordinatorKind } from '../network/coordinators.ts'
+import { readDuration } from '../options.ts'
 import type { CallOptions, TopicPartition } from '../types.ts'
 import { KeyedResult, type Outcomes } from './keyed-result.ts'
 import { failWrite, isRefusal, notifyOnSend, toWriteError } from './writes.ts'
@@ -48,9 +49,9 @@ export function drive<V>(cluster: Cluster, plan: Plan<V>, options: CallOptions =
 }
 
 /** Shares one deadline between the steps of a call. The returned function gives options with the remaining time. */
-export function sharedDeadline(cluster: Cluster, { signal, timeoutMs }: CallOptions): () => CallOptions {
+export function sharedDeadline(cluster: Cluster, { signal, timeoutMs }: CallOptions): () => InMs<CallOptions> {
   const { clock } = cluster.world
-  const deadlineMs = clock.monotonicMs() + (timeoutMs ?? cluster.apiTimeoutMs)
+  const deadlineMs = clock.monotonicMs() + readDuration('timeoutMs', timeoutMs ?? cluster.apiTimeoutMs)
   return () => ({ signal, timeoutMs: Math.max(0, deadlineMs - clock.monotonicMs()) })
 }
 
@@ -95,7 +96,7 @@ class Driver<V> {
   }
 
   #final(error: KafkaError, last: KafkaError | undefined): KafkaError {
-    const timeoutMs = this.#options.timeoutMs ?? this.#cluster.apiTimeoutMs
+    const timeoutMs = readDuration('timeoutMs', this.#options.timeoutMs ?? this.#cluster.apiTimeoutMs)
     const isDeadline = this.#cluster.world.clock.monotonicMs() - this.#startMs >= timeoutMs
     return isDeadline ? timedOut(this.#plan.what, timeoutMs, last ?? error.cause) : (last ?? error)
   }

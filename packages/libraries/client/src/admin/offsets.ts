@@ -1,3 +1,4 @@
+import type { TimeInput } from '@odradek/base'
 import {
   DeleteRecordsRequest,
   DeleteRecordsResponse,
@@ -19,7 +20,7 @@ import {
 } from '@odradek/protocol'
 import { errorForCode, illegalState, type KafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { invalidConfig } from '../options.ts'
+import { invalidConfig, readTime } from '../options.ts'
 import { type CallOptions, type Named, partitionKey, type TopicPartition } from '../types.ts'
 import { drive, leaderRetries, type Router, toLeaders, UNKNOWN_TOPIC_MS } from './driver.ts'
 import type { KeyedResult } from './keyed-result.ts'
@@ -34,7 +35,7 @@ export type OffsetSpec =
   | 'earliestLocal'
   | 'latestTiered'
   | 'earliestPendingUpload'
-  | { readonly timestamp: number }
+  | { readonly timestamp: TimeInput }
 
 export interface OffsetQuery extends TopicPartition {
   readonly spec: OffsetSpec
@@ -70,9 +71,10 @@ const specs = {
 
 function encodeOffsetSpec(spec: OffsetSpec): { timestamp: number; minVersion: number } {
   if (typeof spec !== 'string') {
-    if (!Number.isSafeInteger(spec.timestamp))
-      throw invalidConfig(`An offset lookup by time needs { timestamp } in ms, not ${String(spec.timestamp)}`)
-    return { timestamp: spec.timestamp, minVersion: 1 }
+    const timestamp = readTime('The timestamp of an offset lookup', spec.timestamp)
+    if (!Number.isSafeInteger(timestamp))
+      throw invalidConfig(`An offset lookup by time needs { timestamp } in ms, not ${timestamp}`)
+    return { timestamp, minVersion: 1 }
   }
   if (Object.hasOwn(specs, spec)) return specs[spec]
   throw unknownName('offset specification', spec, Object.keys(specs))

@@ -1,5 +1,6 @@
 // Waits for a change to propagate from the controller to the brokers. The controller responds first, so a client that
 // queried a broker immediately could not distinguish a new topic from a missing one.
+
 import { OdradekError, type Uuid, ZERO_UUID } from '@odradek/base'
 import {
   DescribeConfigsRequest,
@@ -11,6 +12,7 @@ import {
 } from '@odradek/protocol'
 import type { Cluster } from '../network/cluster.ts'
 import { backoffMs, sleep } from '../network/retry.ts'
+import { readDuration } from '../options.ts'
 import type { CallOptions } from '../types.ts'
 import type { ConfigResource } from './configs.ts'
 import { configResourceTypes } from './names.ts'
@@ -51,8 +53,11 @@ export async function awaitTopicPropagation(
     }
   }
   await cluster
-    .within('Waiting for the metadata of brokers', { timeoutMs: Math.min(timeoutMs, WAIT_MAX_MS), signal }, (waiting) =>
-      Promise.all([...cluster.current.nodes.keys()].map((node) => follow(node, waiting).catch(unlessOperational)))
+    .within(
+      'Waiting for the metadata of brokers',
+      { timeoutMs: Math.min(readDuration('timeoutMs', timeoutMs), WAIT_MAX_MS), signal },
+      (waiting) =>
+        Promise.all([...cluster.current.nodes.keys()].map((node) => follow(node, waiting).catch(unlessOperational)))
     )
     .catch(unlessOperational)
   signal?.throwIfAborted()

@@ -1,4 +1,5 @@
 // Delegation tokens (KIP-48). Brokers reject these requests on unauthenticated connections.
+import type { DurationInput } from '@odradek/base'
 import {
   CreateDelegationTokenRequest,
   CreateDelegationTokenResponse,
@@ -11,6 +12,7 @@ import {
 } from '@odradek/protocol'
 import { errorForCode } from '../errors.ts'
 import type { Cluster, Target } from '../network/cluster.ts'
+import { readDuration } from '../options.ts'
 import type { CallOptions } from '../types.ts'
 import { SingleWrite } from './writes.ts'
 
@@ -42,7 +44,7 @@ export async function createDelegationToken(
   options: CallOptions & {
     readonly owner?: string
     readonly renewers?: readonly string[]
-    readonly maxLifetimeMs?: number
+    readonly maxLifetimeMs?: DurationInput
   } = {}
 ): Promise<DelegationToken> {
   const { owner, renewers = [], maxLifetimeMs = -1 } = options
@@ -52,7 +54,7 @@ export async function createDelegationToken(
       ? { ownerPrincipalType: parts?.principalType ?? null, ownerPrincipalName: parts?.principalName ?? null }
       : {}),
     renewers: renewers.map(principalParts),
-    maxLifetimeMs
+    maxLifetimeMs: readDuration('maxLifetimeMs', maxLifetimeMs)
   })
   const minVersion = owner === undefined ? undefined : 3
   const token = await new SingleWrite(cluster).call(
@@ -83,9 +85,9 @@ export async function createDelegationToken(
 export async function renewDelegationToken(
   cluster: Cluster,
   hmac: Buffer,
-  options: CallOptions & { readonly renewPeriodMs?: number } = {}
+  options: CallOptions & { readonly renewPeriodMs?: DurationInput } = {}
 ): Promise<number> {
-  const body = { hmac, renewPeriodMs: options.renewPeriodMs ?? -1 }
+  const body = { hmac, renewPeriodMs: readDuration('renewPeriodMs', options.renewPeriodMs ?? -1) }
   const response = await new SingleWrite(cluster).call(
     any,
     RenewDelegationTokenRequest,
@@ -103,9 +105,9 @@ export async function renewDelegationToken(
 export async function expireDelegationToken(
   cluster: Cluster,
   hmac: Buffer,
-  options: CallOptions & { readonly expiryPeriodMs?: number } = {}
+  options: CallOptions & { readonly expiryPeriodMs?: DurationInput } = {}
 ): Promise<number> {
-  const body = { hmac, expiryTimePeriodMs: options.expiryPeriodMs ?? -1 }
+  const body = { hmac, expiryTimePeriodMs: readDuration('expiryPeriodMs', options.expiryPeriodMs ?? -1) }
   const response = await new SingleWrite(cluster).call(
     any,
     ExpireDelegationTokenRequest,

@@ -18,7 +18,7 @@ import { errorForCode, KafkaError } from '../errors.ts'
 import type { TopicConfigs } from '../generated/options.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { Node } from '../network/metadata.ts'
-import { describeType, invalidConfig } from '../options.ts'
+import { describeType, formatSetting, invalidConfig } from '../options.ts'
 import { creationNames, type TopicCreation } from '../topic.ts'
 import { type CallOptions, type NamedTopic, type TopicName, toTopicName } from '../types.ts'
 import { describeConfigs } from './configs.ts'
@@ -271,7 +271,7 @@ function creatable(topic: NewTopic & { readonly [TAGGED_FIELDS]?: CreateTopicsRe
     replicationFactor: assignments.length > 0 ? -1 : (topic.replicationFactor ?? -1),
     assignments: assignments.map(([partition, brokerIds]) => ({ partitionIndex: Number(partition), brokerIds })),
     configs: ownEntries(topic.configs ?? {}).flatMap(([name, value]) =>
-      value === undefined || value === null ? [] : [{ name, value: String(value) }]
+      value === undefined || value === null ? [] : [{ name, value: formatSetting(name, value) }]
     )
   }
 }

@@ -1,3 +1,4 @@
+import type { DurationInput } from '@odradek/base'
 import {
   DescribeProducersRequest,
   DescribeProducersResponse,
@@ -13,6 +14,7 @@ import {
 } from '@odradek/protocol'
 import { errorForCode, KafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
+import { readDuration, withDurations } from '../options.ts'
 import { type CallOptions, type Named, partitionKey, type TopicPartition } from '../types.ts'
 import { coordinatorRetries, drive, leaderRetries, toCoordinators, toLeaders, UNKNOWN_TOPIC_MS } from './driver.ts'
 import type { KeyedResult } from './keyed-result.ts'
@@ -31,7 +33,7 @@ export interface ListTransactionsOptions extends CallOptions {
   readonly states?: readonly string[]
   readonly producerIds?: readonly number[]
   /** Lists only transactions that have been open for longer than this many ms. */
-  readonly durationMs?: number
+  readonly durationMs?: DurationInput
   /** An RE2 pattern, which the broker matches against the entire transactional id. */
   readonly transactionalIdPattern?: string
   /** Queries only these brokers, so that the call succeeds while others are down. Default: all brokers. */
@@ -64,7 +66,12 @@ export function listTransactions(
   cluster: Cluster,
   options: ListTransactionsOptions = {}
 ): Promise<readonly TransactionListing[]> {
-  const { states = [], producerIds = [], durationMs = -1, transactionalIdPattern } = options
+  const {
+    states = [],
+    producerIds = [],
+    durationMs = -1,
+    transactionalIdPattern
+  } = withDurations('listTransactions()', options)
   return cluster.retry('listTransactions', options, async (signal) => {
     const { nodes } = await cluster.metadata([], { signal })
     const minVersion = transactionalIdPattern !== undefined ? 2 : durationMs >= 0 ? 1 : undefined
@@ -237,7 +244,8 @@ export function fenceProducers(
       isWrite: true,
       async send({ target, keys }, signal, write) {
         const fence = async (transactionalId: string): Promise<[string, FencedProducer | KafkaError]> => {
-          const body = { transactionalId, transactionTimeoutMs: options.timeoutMs ?? cluster.apiTimeoutMs }
+          const transactionTimeoutMs = readDuration('timeoutMs', options.timeoutMs ?? cluster.apiTimeoutMs)
+          const body = { transactionalId, transactionTimeoutMs }
           const response = await write(target, InitProducerIdRequest, InitProducerIdResponse, body, {
             signal
           })

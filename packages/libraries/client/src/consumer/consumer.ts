@@ -3,6 +3,7 @@
 // Records are delivered and listeners are called only inside `poll`, and only one poll runs at a time. A commit never
 // skips an unfinished record, which each partition tracks in `unfinished`.
 
+import type { DurationInput, InMs, TimeInput } from '@odradek/base'
 import type { ConsumerSettings } from '@odradek/config'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
@@ -18,7 +19,7 @@ import type { Cluster } from '../network/cluster.ts'
 import { fetchPartitionInfos, type PartitionInfo } from '../network/partition-info.ts'
 import { endsWithin, linked, unlessAborted } from '../network/retry.ts'
 import { SHUTDOWN_TIMEOUT_MS, ShutdownDeadline } from '../network/shutdown-deadline.ts'
-import { invalidConfig } from '../options.ts'
+import { invalidConfig, readDuration, readTimeout, withDurations } from '../options.ts'
 import { requireOffset } from '../partition-checks.ts'
 import type { Topic } from '../topic.ts'
 import { type CallOptions, type Named, type TopicName, type TopicPartition, toTopicName, withNames } from '../types.ts'
@@ -248,7 +249,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
    * and leaves the group. Await this call before you subscribe again.
    */
   async unsubscribe({ timeoutMs = SHUTDOWN_TIMEOUT_MS, signal }: CallOptions = {}): Promise<void> {
-    const shutdown = new ShutdownDeadline(this.#cluster, 'Leaving the group', timeoutMs)
+    const shutdown = new ShutdownDeadline(this.#cluster, 'Leaving the group', readDuration('timeoutMs', timeoutMs))
     await this.#unsubscribe(shutdown, signal).finally(() => shutdown.done(LEAVE_UNCONFIRMED))
   }
 
@@ -273,8 +274,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   /**
    * Returns up to `max.poll.records` records. If none are buffered, waits up to `timeoutMs` for the first to arrive.
    */
-  async poll(options: PollOptions | number = {}): Promise<ConsumerRecords<K, V>> {
-    const { timeoutMs = POLL_TIMEOUT_MS, signal } = typeof options === 'number' ? { timeoutMs: options } : options
+  async poll(options: PollOptions | DurationInput = {}): Promise<ConsumerRecords<K, V>> {
+    const { timeoutMs = POLL_TIMEOUT_MS, signal } = options as InMs<PollOptions>
     this.#slot.requireFree()
     const kept = this.#slot.holder?.admitPoll(this.paused().length > 0)
     this.#beginPoll()
@@ -504,7 +505,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
    * `orders-0`.
    */
   offsetsForTimes(
-    times: readonly Named<TopicPartition & { readonly timestamp: number }>[],
+    times: readonly Named<TopicPartition & { readonly timestamp: TimeInput }>[],
     options: CallOptions = {}
   ): Promise<Map<string, OffsetAndTimestamp | undefined>> {
     return this.#wakeable(options, (own) =>
@@ -829,7 +830,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       maxPollIntervalMs: this.#settings['max.poll.interval.ms'],
       commitFinished: (options, only) => {
         const commit = () => this.#commits.finished(options, only)
-        const resets = this.#starts.isAutomatic ? this.#positions.awaitPendingResets(options.timeoutMs) : undefined
+        const resets = this.#starts.isAutomatic ? this.#positions.awaitPendingResets(readTimeout(options)) : undefined
         return resets?.then(commit) ?? commit()
       },
       onRemoved: () => this.#fetcher.sweep(),
@@ -878,7 +879,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#handover.release()
   }
 
-  async #close({ timeoutMs, leaveGroup, signal }: CloseOptions): Promise<void> {
+  async #close(options: CloseOptions): Promise<void> {
+    const { timeoutMs, leaveGroup, signal } = withDurations('close()', options)
     // Such a caller does not wait for the listeners that this call starts, so they are not reported as abandoned.
     const isAbortedAlready = signal?.aborted === true
     const shutdown = this.#closing.begin('Closing the consumer', timeoutMs)

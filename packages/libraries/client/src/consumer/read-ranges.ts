@@ -6,6 +6,7 @@
 
 import { assert } from '@odradek/base'
 import { timedOut } from '../errors.ts'
+import { readDuration } from '../options.ts'
 import { type CallOptions, partitionKey, type TopicPartition } from '../types.ts'
 import type { Consumer } from './consumer.ts'
 import type { ConsumerRecord } from './record.ts'
@@ -51,7 +52,7 @@ export async function* readRanges(
   const open = new Map(wanted.map((range) => [range.partition, range]))
   assert(open.size === wanted.length, 'each range has its own partition number')
   const isInRange = ({ partition, offset }: ConsumerRecord): boolean => offset < (open.get(partition)?.end ?? 0)
-  const deadline = new ReadDeadline(timeoutMs)
+  const deadline = new ReadDeadline(readDuration('timeoutMs', timeoutMs))
   for (;;) {
     const unread: UnreadRange[] = []
     for (const { topic, partition, end } of open.values()) {

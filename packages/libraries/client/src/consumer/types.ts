@@ -1,4 +1,5 @@
 // The public types of the consumer.
+import type { DurationInput } from '@odradek/base'
 import type { CallOptions, TopicPartition } from '../types.ts'
 
 export interface OffsetAndMetadata {
@@ -49,7 +50,7 @@ export interface ConsumerGroupMetadata {
 
 export interface PollOptions {
   /** The maximum wait for records, in ms. Default 1000. With 0, only buffered records are returned. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: DurationInput
   readonly signal?: AbortSignal
 }
 

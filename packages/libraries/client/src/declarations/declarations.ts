@@ -2,10 +2,12 @@
 //
 // A declaration never fails its program. What cannot be applied causes one warning, and an outage only a later attempt.
 // The controller decides, so repeating a declaration is always safe.
+
 import { Lru, randomUuid } from '@odradek/base'
 import { DECLARATION_TIMES, type Obstacle, type TopicDeclaration } from '@odradek/protocol'
 import { endsWithin, onAbort, type TimerHandle, type World } from '@odradek/world'
 import type { Cluster } from '../network/cluster.ts'
+import { withDurations } from '../options.ts'
 import type { CallOptions } from '../types.ts'
 import { type Advice, describeObstacles } from './obstacles.ts'
 import { DeclarationSender } from './sender.ts'
@@ -68,7 +70,7 @@ export class Declarations {
     const isRepeated = options.isOfRecord && JSON.stringify(known?.declaration) === JSON.stringify(declaration)
     const { first } = known !== undefined && isRepeated ? known : this.#replace(topic, declaration, options)
 
-    const { timeoutMs = apiTimeoutMs, signal } = options
+    const { timeoutMs = apiTimeoutMs, signal } = withDurations('A declaration', options)
     const ended = Promise.withResolvers<void>()
     const unlisten = onAbort(signal, ended.resolve)
     if (timeoutMs > 0) await endsWithin(world, Promise.race([first.promise, ended.promise]), timeoutMs)

@@ -1,5 +1,6 @@
 // The one function through which writers and `admin.createTopics` create topics. It creates a topic as declared, leaves
 // out the optional settings that the brokers refuse, and applies the declaration to a topic that exists.
+
 import { ownEntries } from '@odradek/base'
 import { DEAD_LETTER_SETTINGS, type DeclaredSettings, declarationField, ErrorCode } from '@odradek/protocol'
 import { sharedDeadline } from '../admin/driver.ts'
@@ -17,6 +18,7 @@ import {
 } from '../admin/topics.ts'
 import type { KafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
+import { formatSetting } from '../options.ts'
 import { raw, type Topic, type TopicCreation } from '../topic.ts'
 import { type TopicName, toTopicName } from '../types.ts'
 import { type Declaration, type DeclareOptions, declarationsOf } from './declarations.ts'
@@ -112,7 +114,7 @@ export function toDeclaration(topic: WithTraits<TopicCreation>): Declaration | u
   if (traits === undefined && Object.keys(topic).every((key) => key === 'name')) return undefined
 
   const given = ownEntries(configs ?? {}).filter(([, value]) => value !== undefined && value !== null)
-  const settings = Object.fromEntries(given.map(([name, value]) => [name, String(value)]))
+  const settings = Object.fromEntries(given.map(([name, value]) => [name, formatSetting(name, value)]))
   return { settings, numPartitions, hasDeadLetters: traits?.hasDeadLetters }
 }
 

@@ -4,7 +4,7 @@ import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { isRetryTopics, type RetryTopicsRun } from '../consumer/run/retry-topics.ts'
-import type { HandlerFailure, RunOptions } from '../consumer/run/run-options.ts'
+import { type HandlerFailure, type RunOptions, readRetryDelay } from '../consumer/run/run-options.ts'
 import { deadLetterTopic } from '../declarations/ensure-topics.ts'
 import { KafkaError } from '../errors.ts'
 import { invalidConfig } from '../options.ts'
@@ -130,7 +130,7 @@ export class Failures {
     const { record, error, attempt } = failed
     if (retry === undefined || error instanceof PermanentError) return undefined
     if (!isRetryTopics(retry)) {
-      return attempt > retry.retries ? undefined : this.#retryInPlace(failed, retry.delayMs(attempt + 1))
+      return attempt > retry.retries ? undefined : this.#retryInPlace(failed, readRetryDelay(retry, attempt + 1))
     }
 
     const copy = await retries?.createCopy(record, error, attempt)

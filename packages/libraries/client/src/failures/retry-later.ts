@@ -1,9 +1,10 @@
 // The error by which a queue's handler postpones its job.
-import { describeType, invalidConfig, quoted } from '../options.ts'
+import type { DurationInput, InMs } from '@odradek/base'
+import { describeType, invalidConfig, quoted, readDuration } from '../options.ts'
 
 export interface RetryLaterOptions {
   /** The time in ms until the job runs again: above 0, and at most a year. */
-  readonly afterMs: number
+  readonly afterMs: DurationInput
   /** If true, no other job of the queue starts during that time either. Default false. */
   readonly pauseQueue?: boolean | undefined
 }
@@ -26,12 +27,14 @@ export class RetryLater extends Error {
   }
 }
 
-function checkOptions(options: RetryLaterOptions): RetryLaterOptions {
+function checkOptions(options: RetryLaterOptions): InMs<RetryLaterOptions> {
   if (typeof options !== 'object' || options === null) {
     throw invalidConfig(`RetryLater takes { afterMs, pauseQueue }, not ${describeType(options)}`)
   }
 
-  const { afterMs, pauseQueue = false, ...others } = options
+  const { afterMs: given, pauseQueue = false, ...others } = options
+  // A wrong header value is not an object, and gets its own advice below.
+  const afterMs = typeof given === 'object' && given !== null ? readDuration('afterMs of RetryLater', given) : given
   const unknown = Object.keys(others).at(0)
   if (unknown !== undefined) throw invalidConfig(`RetryLater has no option ${unknown}: use afterMs and pauseQueue`)
 
@@ -42,5 +45,5 @@ function checkOptions(options: RetryLaterOptions): RetryLaterOptions {
     )
   }
   if (typeof pauseQueue !== 'boolean') throw invalidConfig(`pauseQueue must be a boolean, not ${quoted(pauseQueue)}`)
-  return options
+  return { afterMs, pauseQueue }
 }

@@ -3,13 +3,14 @@
 // Time counts against the application only while the cluster is serving its calls, because a restart cannot help a
 // handler that waits for Kafka. The check sends nothing, runs only while work is watched, and does not keep the
 // process alive.
+import type { DurationInput, InMs } from '@odradek/base'
 import type { TimerHandle, World } from '@odradek/world'
 import type { Wait } from './waits.ts'
 import type { ClusterState, Sampler, UnfinishedWork, WorkTracker } from './work-tracker.ts'
 
 export interface HealthOptions {
   /** The `stalledMs` at which work counts as stalled. Default: its client's `max.poll.interval.ms`, or 300,000. */
-  readonly stalledAfterMs?: number
+  readonly stalledAfterMs?: DurationInput
 }
 
 export interface Health {
@@ -96,7 +97,7 @@ export class HealthMonitor implements Sampler {
   }
 
   /** `fallback` probes the cluster if no client is open. */
-  health({ stalledAfterMs }: HealthOptions, fallback: MonitoredClient['probe'] | undefined): Health {
+  health({ stalledAfterMs }: InMs<HealthOptions>, fallback: MonitoredClient['probe'] | undefined): Health {
     const [client] = this.#clients
     const probe = client === undefined ? fallback : (signal: AbortSignal) => client.probe(signal)
     // An application that is not ready gets no requests, so its own calls would never find that the cluster is back.

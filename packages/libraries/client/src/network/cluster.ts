@@ -18,6 +18,7 @@ import { toLogger } from '../logging.ts'
 import { ClientMetrics } from '../metrics/client-metrics.ts'
 import { NetworkMetrics } from '../metrics/network-metrics.ts'
 import type { SensorOptions } from '../metrics/sensor.ts'
+import { readDuration, readTimeout } from '../options.ts'
 import type { CallOptions } from '../types.ts'
 import { type Endpoint, type FindBrokers, parseBrokers } from './bootstrap.ts'
 import { BrokerDiscovery } from './broker-discovery.ts'
@@ -354,7 +355,7 @@ export class Cluster {
     if (this.isClosed) throw closedError()
     for (const name of wants.names) this.#tracked.set(name, this.world.clock.monotonicMs())
     if (wants.isAll && !options.isOnce) this.#tracksAll = true
-    if (refresh || !this.#isFresh(wants)) await this.#load(wants, signal, options.timeoutMs)
+    if (refresh || !this.#isFresh(wants)) await this.#load(wants, signal, readTimeout(options))
     return this.#metadata
   }
 
@@ -368,7 +369,7 @@ export class Cluster {
         ids: new Set(unknown),
         allowAutoTopicCreation: false
       }
-      await this.#load(wants, options.signal, options.timeoutMs)
+      await this.#load(wants, options.signal, readTimeout(options))
     }
     return this.#metadata
   }
@@ -620,7 +621,7 @@ export class Cluster {
     const obstacle = (): KafkaError | undefined => this.obstacle
     // A call without a timeout runs in the background, or is a step of a call that has its own budget.
     const budgetMs = timeoutMs === Infinity ? Infinity : this.retryBudgetMs
-    const limits = { timeoutMs: timeoutMs ?? this.apiTimeoutMs, retries, budgetMs }
+    const limits = { timeoutMs: readDuration('timeoutMs', timeoutMs ?? this.apiTimeoutMs), retries, budgetMs }
     const onObstacle = (listener: () => void) => this.onSilence(listener)
     const call = { startMs: world.clock.monotonicMs() }
     if (needsCluster) this.#calls.add(call)

@@ -1,10 +1,11 @@
 // The result of one send, as a thenable that creates a real promise only on demand. An application that sends a million
 // records and awaits only `flush` allocates one small object per record. With `await` there is one promise per record,
 // and all promises of a batch resolve together.
+
 import { unlessAborted, type World } from '@odradek/world'
-import { withTimeouts } from '../call-checks.ts'
 import { KafkaError, timedOut, withOutcome } from '../errors.ts'
 import { linked } from '../network/retry.ts'
+import { withDurations } from '../options.ts'
 import type { BatchWait, ProducerBatch } from './producer-batch.ts'
 import type { RecordMetadata, SendCallback, SendOptions } from './types.ts'
 
@@ -190,7 +191,7 @@ export async function sendWithin<O extends SendOptions, T>(
   options: O,
   send: (options: O) => Promise<T>
 ): Promise<T> {
-  const { timeoutMs = Infinity, signal } = withTimeouts('send()', options)
+  const { timeoutMs = Infinity, signal } = withDurations('send()', options)
   const { controller, unlink } = linked(signal)
   // A retry by the caller could store the record twice.
   const expire = () => controller.abort(withOutcome(timedOut('The send', timeoutMs), 'unknown', false))

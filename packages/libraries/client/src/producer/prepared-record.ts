@@ -6,7 +6,7 @@ import { ErrorCode, MAX_RECORD_OVERHEAD, RECORD_BATCH_OVERHEAD, type RecordInput
 import type { World } from '@odradek/world'
 import { KafkaError } from '../errors.ts'
 import { isPromiseLike } from '../logging.ts'
-import { describeType, invalidConfig, quoted } from '../options.ts'
+import { describeType, invalidConfig, quoted, readTime } from '../options.ts'
 import { serializeValue } from '../serdes/json.ts'
 import type { Draft, Serialized, Serializer } from '../serdes/serde.ts'
 import { raw, type Topic, type TopicCreation } from '../topic.ts'
@@ -76,7 +76,8 @@ export class RecordPreparer {
     const valueSerializer = (isNamed ? this.#valueSerializer : target.value) as Serializer<unknown>
 
     if (record === undefined || record === null) throw missingValueError(record)
-    const { key: givenKey, value: givenValue, partition, timestamp } = record
+    const { key: givenKey, value: givenValue, partition } = record
+    const timestamp = record.timestamp === undefined ? undefined : readTime('timestamp', record.timestamp)
     if (givenValue === undefined) throw missingValueError(record)
     this.#checkFields(record)
     if (partition !== undefined && !(Number.isInteger(partition) && partition >= 0))

@@ -6,6 +6,7 @@
 // max.block.ms + delivery.timeout.ms. The producer delegates to accumulator.ts (batching), sender.ts (requests),
 // identity.ts (idempotence) and transaction-runner.ts.
 
+import type { DurationInput } from '@odradek/base'
 import type { ProducerSettings } from '@odradek/config'
 import { type CompressionType, ErrorCode, InitProducerIdRequest, InitProducerIdResponse } from '@odradek/protocol'
 import { rejectUnknownNames, type World } from '@odradek/world'
@@ -21,7 +22,7 @@ import type { TopicMetadata } from '../network/metadata.ts'
 import { type PartitionInfo, partitionInfos } from '../network/partition-info.ts'
 import { endsWithin, retrying, unlessAborted } from '../network/retry.ts'
 import { SHUTDOWN_TIMEOUT_MS } from '../network/shutdown-deadline.ts'
-import { type ClientOptions, invalidConfig, type ResolvedOptions } from '../options.ts'
+import { type ClientOptions, invalidConfig, type ResolvedOptions, readDuration, withDurations } from '../options.ts'
 import { requireOffsets } from '../partition-checks.ts'
 import type { Serializer } from '../serdes/serde.ts'
 import type { Topic } from '../topic.ts'
@@ -99,8 +100,8 @@ export interface ProducerOptions
 }
 
 export interface ProducerCloseOptions {
-  readonly timeoutMs?: number
-  readonly idleTimeoutMs?: number
+  readonly timeoutMs?: DurationInput
+  readonly idleTimeoutMs?: DurationInput
 }
 
 export type Acks = NonNullable<ProducerOptions['acks']>
@@ -385,7 +386,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
    * Flushes all records, then closes the connections. Waits up to `timeoutMs`. Without that option, it waits as long as
    * brokers acknowledge a batch every `idleTimeoutMs` (default 9,000). Safe to call more than once.
    */
-  close({ timeoutMs = Infinity, idleTimeoutMs = SHUTDOWN_TIMEOUT_MS }: ProducerCloseOptions = {}): Promise<void> {
+  close(options: ProducerCloseOptions = {}): Promise<void> {
+    const { timeoutMs = Infinity, idleTimeoutMs = SHUTDOWN_TIMEOUT_MS } = withDurations('close()', options)
     this.#lists.drain()
     this.#closing ??= this.#close(timeoutMs, timeoutMs === Infinity ? idleTimeoutMs : timeoutMs)
     return this.#closing
@@ -712,7 +714,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     const options = {
       world,
       what: partition === 0 ? `Finding topic ${name}` : `Finding partition ${partition} of topic ${name}`,
-      timeoutMs: timeoutMs ?? this.#settings['max.block.ms'],
+      timeoutMs: readDuration('timeoutMs', timeoutMs ?? this.#settings['max.block.ms']),
       signal,
       backoff: this.#cluster.backoff,
       budgetMs: this.#cluster.retryBudgetMs,

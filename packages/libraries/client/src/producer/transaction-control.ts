@@ -4,10 +4,12 @@
 // `settle` is the only way back from a failure. It repeats a commit that may have taken effect, and aborts any other
 // transaction that was left behind. It runs once at a time and without a caller's signal, so that one cancelled call
 // cannot fail another.
+
 import { ErrorCode } from '@odradek/protocol'
 import { KafkaError, toKafkaError, writeError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { unlessAborted } from '../network/retry.ts'
+import { readTimeout } from '../options.ts'
 import type { CallOptions } from '../types.ts'
 import { stateError, type TransactionManager } from './transactions.ts'
 
@@ -47,7 +49,7 @@ export class TransactionControl {
     const what = this.#isOrphaned ? 'Ending the previous transaction' : 'Initializing transactions'
     return this.#cluster.within(what, options, async (signal) => {
       while (this.#settling !== undefined) await unlessAborted(this.#settling.ended, signal)
-      await unlessAborted(this.#startSettling(options.timeoutMs), signal)
+      await unlessAborted(this.#startSettling(readTimeout(options)), signal)
     })
   }
 

@@ -11,6 +11,7 @@ import { closedError, KafkaError, withOutcome, writeError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { endsWithin } from '../network/retry.ts'
 import { SHUTDOWN_TIMEOUT_MS, workBudgetMs } from '../network/shutdown-deadline.ts'
+import { readTimeout } from '../options.ts'
 import type { CallOptions } from '../types.ts'
 import { acceptsWrites, type CallEvent, type CallState, nextCallState } from './call-state.ts'
 import type { TransactionControl } from './transaction-control.ts'
@@ -181,7 +182,7 @@ export class TransactionRunner {
       advance(call, 'failed')
       const hasFailedWrite = control.manager.isAbortable || control.manager.fatalError !== undefined
       // The signal does not cancel the abort, but limits how long the caller waits for it.
-      const aborting = control.orphan(options.timeoutMs)
+      const aborting = control.orphan(readTimeout(options))
       await unlessAborted(aborting, options.signal).catch(() => endsWithin(this.#cluster.world, aborting, GRACE_MS))
       advance(call, 'released')
       if (error === options.signal?.reason) throw error

@@ -1,4 +1,5 @@
 // The public types of the producer.
+import type { DurationInput, TimeInput } from '@odradek/base'
 import type { Serializer } from '../serdes/serde.ts'
 import type { Topic } from '../topic.ts'
 import type { CallOptions } from '../types.ts'
@@ -35,8 +36,8 @@ export interface ProducerRecord<K, V> {
    * matters. A `Map`, the `Headers` of `fetch` and other iterables of `[name, value]` work too.
    */
   readonly headers?: Headers
-  /** The timestamp in ms since the epoch. Default: now. */
-  readonly timestamp?: number
+  /** Default: now. */
+  readonly timestamp?: TimeInput
 }
 
 export interface RecordMetadata {
@@ -55,7 +56,7 @@ export interface SendOptions extends Pick<CallOptions, 'signal'> {
    * The longest wait for the acknowledgement, in ms. The call then rejects with REQUEST_TIMED_OUT, but the record may
    * still be stored. Default: `max.block.ms` and `delivery.timeout.ms` apply.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: DurationInput
   /** Ignored, so that a handler can pass its context as the options. */
   readonly attempt?: number
 }

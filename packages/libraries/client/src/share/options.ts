@@ -1,4 +1,5 @@
 // The options of a share consumer and its public types.
+import type { DurationInput } from '@odradek/base'
 import type { ShareConsumerSettings } from '@odradek/config'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import type { RunOptions } from '../consumer/run/run-options.ts'
@@ -83,5 +84,5 @@ export interface ShareRunOptions<K = Buffer, V = Buffer> {
    * The graceful shutdown timeout in ms, which starts when the signal aborts. If handlers take longer, `run` rejects.
    * Default 9,000.
    */
-  readonly endTimeoutMs?: number
+  readonly endTimeoutMs?: DurationInput
 }

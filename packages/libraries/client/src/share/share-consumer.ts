@@ -6,6 +6,7 @@
 // acknowledgement, the next poll, commit or close accepts the records of the previous poll. `run` and `stream` use a
 // ShareWorker instead.
 
+import type { DurationInput, InMs } from '@odradek/base'
 import type { ShareConsumerSettings } from '@odradek/config'
 import { failWrite } from '../admin/writes.ts'
 import type { PollMetrics } from '../consumer/consumer-metrics.ts'
@@ -30,7 +31,7 @@ import { CloseCoordinator } from '../network/close-coordinator.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { endsWithin, unlessAborted } from '../network/retry.ts'
 import { SHUTDOWN_TIMEOUT_MS, ShutdownDeadline, workBudgetMs } from '../network/shutdown-deadline.ts'
-import { invalidConfig } from '../options.ts'
+import { invalidConfig, readDuration, withDurations } from '../options.ts'
 import type { Topic } from '../topic.ts'
 import { type CallOptions, partitionKey, type TopicPartition } from '../types.ts'
 import type { Acknowledgement } from './acknowledgements.ts'
@@ -175,7 +176,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   /** Sends acknowledgements, releases all other records, and leaves the group. */
   async unsubscribe({ timeoutMs = SHUTDOWN_TIMEOUT_MS, signal }: CallOptions = {}): Promise<void> {
     this.#ensureOpen()
-    const shutdown = new ShutdownDeadline(this.#cluster, 'Leaving the group', timeoutMs)
+    const shutdown = new ShutdownDeadline(this.#cluster, 'Leaving the group', readDuration('timeoutMs', timeoutMs))
     const work = this.#work
     const left =
       work === undefined
@@ -204,8 +205,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
    * explicit acknowledgement, it throws ILLEGAL_STATE if any record of the previous poll is unacknowledged, and it
    * returns renewed records again.
    */
-  async poll(options: PollOptions | number = {}): Promise<ConsumerRecords<K, V>> {
-    const { timeoutMs = POLL_TIMEOUT_MS, signal } = typeof options === 'number' ? { timeoutMs: options } : options
+  async poll(options: PollOptions | DurationInput = {}): Promise<ConsumerRecords<K, V>> {
+    const { timeoutMs = POLL_TIMEOUT_MS, signal } = options as InMs<PollOptions>
     this.#requireReadable()
     this.#slot.requireFree()
     this.#isPolling = true
@@ -366,13 +367,14 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     retries: RetryTopicsRun | undefined,
     ownsSubscription: boolean
   ): Promise<void> {
-    const { endTimeoutMs = SHUTDOWN_TIMEOUT_MS } = options
+    const { endTimeoutMs: givenEndMs } = withDurations('run()', options)
+    const endTimeoutMs = givenEndMs ?? SHUTDOWN_TIMEOUT_MS
     const closing = this.#closing
     const store = this.#createStore(options, retries)
     const runner = new HandlerRunner({ cluster: this.#cluster, closing, handler, options, store })
     const work = this.#beginWork(runner, store, options)
     const { worker } = work
-    closing.runTimeoutMs = options.endTimeoutMs
+    closing.runTimeoutMs = givenEndMs
 
     await worker.drain.stopped
     const deadlineMs = this.#deadline(endTimeoutMs)
@@ -709,7 +711,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     what: string,
     { timeoutMs = this.#cluster.apiTimeoutMs, signal }: CallOptions
   ): Promise<Map<string, KafkaError | undefined>> {
-    const responses = this.#fetcher.flush(this.#deadline(timeoutMs))
+    const responses = this.#fetcher.flush(this.#deadline(readDuration('timeoutMs', timeoutMs)))
     return this.#cluster.retry(what, { timeoutMs, signal }, (own) => unlessAborted(responses, own))
   }
 
@@ -723,7 +725,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       .catch((error) => this.#log('The coordinator could not be notified that this member left', error))
   }
 
-  async #close({ timeoutMs, signal }: CallOptions): Promise<void> {
+  async #close(options: CallOptions): Promise<void> {
+    const { timeoutMs, signal } = withDurations('close()', options)
     const shutdown = this.#closing.begin('Closing the share consumer', timeoutMs)
     this.#acceptImplicitly()
     this.#pollTimer.cancel()

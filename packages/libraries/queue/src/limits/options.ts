@@ -1,7 +1,8 @@
 // The arguments and results of a queue's calls for pauses and limits, and their translation into topic settings.
 
+import type { DurationInput } from '@odradek/base'
 import type { CallOptions } from '@odradek/client'
-import { invalidConfig, quoted } from '@odradek/client/internal'
+import { invalidConfig, quoted, readDuration, requireNames, withDurations } from '@odradek/client/internal'
 import {
   formatPauseRequest,
   formatRate,
@@ -10,11 +11,11 @@ import {
   type QueueRate,
   QueueSetting
 } from '@odradek/protocol'
-import { type LimitChanges, requireOptions } from '../options.ts'
+import type { LimitChanges } from '../options.ts'
 
 export interface PauseOptions extends CallOptions {
   /** Ends the pause after this time. Default: the pause lasts until `resume()`. */
-  readonly forMs?: number | undefined
+  readonly forMs?: DurationInput | undefined
 }
 
 export interface QueuePause {
@@ -45,7 +46,7 @@ export function setsLimit(changes: SettingChanges): boolean {
 }
 
 export function toLimitSettings(limits: LimitChanges, what = 'setLimits()'): SettingChanges {
-  requireOptions(what, limits, { concurrency: true, concurrencyPerGroup: true, rate: true }, { limiter: 'rate' })
+  requireNames(what, limits, { concurrency: true, concurrencyPerGroup: true, rate: true }, { limiter: 'rate' })
   const { concurrency, concurrencyPerGroup: perGroup, rate } = limits ?? {}
   const changes: Record<string, string | null> = {}
 
@@ -57,17 +58,20 @@ export function toLimitSettings(limits: LimitChanges, what = 'setLimits()'): Set
 
   if (rate != null) {
     if (typeof rate !== 'object') throw invalidConfig(`rate must be { jobs, perMs } or null, not ${quoted(rate)}`)
-    requireOptions(`rate of ${what}`, rate, { jobs: true, perMs: true }, { max: 'jobs', duration: 'perMs' })
+    requireNames(`rate of ${what}`, rate, { jobs: true, perMs: true }, { max: 'jobs', duration: 'perMs' })
     requireWithin('rate.jobs', rate.jobs, QUEUE_LIMITS_MAX.jobs)
-    requireWithin('rate.perMs', rate.perMs, QUEUE_LIMITS_MAX.perMs)
+    const perMs = readDuration('rate.perMs', rate.perMs)
+    requireWithin('rate.perMs', perMs, QUEUE_LIMITS_MAX.perMs)
+    changes[QueueSetting.RATE] = formatRate({ jobs: rate.jobs, perMs })
   }
-  if (rate !== undefined) changes[QueueSetting.RATE] = rate === null ? null : formatRate(rate)
+  if (rate === null) changes[QueueSetting.RATE] = null
   return changes
 }
 
 export function toPauseSettings(options: PauseOptions): { changes: SettingChanges; call: CallOptions } {
-  requireOptions('pause()', options, { forMs: true, signal: true, timeoutMs: true })
-  const { forMs, ...call } = options
+  requireNames('pause()', options, { forMs: true, signal: true, timeoutMs: true })
+  const { forMs, ...call } = withDurations('pause()', options)
+  if (options.forMs === null) throw invalidConfig('pause(): forMs is null. Omit it to pause until resume()')
   if (forMs !== undefined) requireWithin('forMs', forMs, QUEUE_LIMITS_MAX.pauseMs)
   return { changes: { [QueueSetting.PAUSE]: formatPauseRequest(forMs ?? Infinity) }, call }
 }

@@ -1,9 +1,10 @@
 // The public types of a queue with results, and the checks of their options.
 
+import type { DurationInput, InMs } from '@odradek/base'
 import type { Serde } from '@odradek/client'
-import { invalidConfig, withTimeouts } from '@odradek/client/internal'
+import { invalidConfig, requireNames, withDurations } from '@odradek/client/internal'
 import type { Job } from '../jobs.ts'
-import { type QueueOptions, requireCount, requireOptions } from '../options.ts'
+import { type QueueOptions, requireCount } from '../options.ts'
 import type { JobContext } from '../work-options.ts'
 
 export interface ResultsOptions<R = unknown, Out = R> {
@@ -13,7 +14,7 @@ export interface ResultsOptions<R = unknown, Out = R> {
    * The minimum time in ms for which results are kept, or `Infinity`. Default: the topic's current setting, which is
    * initially one day.
    */
-  readonly retentionMs?: number
+  readonly retentionMs?: DurationInput
 }
 
 export interface ResultQueueOptions<V = unknown, R = unknown, In = V, Out = R> extends QueueOptions<V, In> {
@@ -42,7 +43,7 @@ export type TicketStatus<R> =
 
 export interface WaitOptions {
   /** The longest wait in ms. The job continues after a timeout. Default: none. */
-  readonly timeoutMs?: number | undefined
+  readonly timeoutMs?: DurationInput | undefined
   /** Aborting this signal rejects the call. The job continues. */
   readonly signal?: AbortSignal | undefined
   /** Called with the job's latest progress whenever it changes. If it throws, the call rejects. */
@@ -50,17 +51,17 @@ export interface WaitOptions {
 }
 
 export function checkResultsOptions<R, Out>(options: ResultsOptions<R, Out>): void {
-  requireOptions('results of queue()', options, { value: true, retentionMs: true }, { type: 'value' })
-  const { value, retentionMs } = options
+  requireNames('results of queue()', options, { value: true, retentionMs: true }, { type: 'value' })
+  const { value, retentionMs } = withDurations('results of queue()', options)
   if (retentionMs !== Infinity) requireCount('retentionMs of results', retentionMs)
   if (value == null || typeof value.serialize === 'function' || typeof value.deserialize === 'function') return
   throw invalidConfig('queue(): value of results must be a serde, such as string() or json(schema)')
 }
 
-export function checkWaitOptions(options: WaitOptions): WaitOptions {
-  requireOptions('result()', options, { timeoutMs: true, signal: true, onProgress: true }, { timeout: 'timeoutMs' })
+export function checkWaitOptions(options: WaitOptions): InMs<WaitOptions> {
+  requireNames('result()', options, { timeoutMs: true, signal: true, onProgress: true }, { timeout: 'timeoutMs' })
   if (options.onProgress != null && typeof options.onProgress !== 'function') {
     throw invalidConfig('onProgress must be a function')
   }
-  return withTimeouts('result()', options)
+  return withDurations('result()', options)
 }

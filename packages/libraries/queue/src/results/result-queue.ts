@@ -1,10 +1,12 @@
 // A queue that stores the outcomes of its jobs (docs/internals/queue.md).
+
 import { parseLossless } from '@odradek/base'
 import { type CallOptions, json, KafkaError, type Serde } from '@odradek/client'
+import { requireNames } from '@odradek/client/internal'
 import { ErrorCode, resultsTopic } from '@odradek/protocol'
 import type { Ticketing } from '../add.ts'
 import type { QueueLayout } from '../layout.ts'
-import { type AddOptions, addNames, jobHints, requireNoThird, requireOptions } from '../options.ts'
+import { type AddOptions, addNames, jobHints, requireNoThird } from '../options.ts'
 import type { QueuePool } from '../pool.ts'
 import { INTERNALS, Queue } from '../queue.ts'
 import type { JobHandler, WorkOptions } from '../work-options.ts'
@@ -46,7 +48,7 @@ export class ResultQueue<V = unknown, R = unknown, In = V, Out = R> extends Queu
     let ticket = ''
     const readJobs = () => {
       requireNoThird('submit()', further)
-      requireOptions('submit()', options, addNames, jobHints)
+      requireNames('submit()', options, addNames, jobHints)
       return [{ ...options, value }]
     }
     const ticketing: Ticketing = {

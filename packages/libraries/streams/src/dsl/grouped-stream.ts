@@ -1,5 +1,6 @@
 // Streams grouped by key, and their aggregations: tables of counts, sums and other values, with or without windows.
 
+import { readDuration } from '@odradek/base'
 import { number } from '@odradek/client'
 import { requireSynchronous, topologyInvalid } from '../errors.ts'
 import { type Aggregation, StreamAggregate } from '../processor/aggregate.ts'
@@ -193,7 +194,7 @@ export function materializeWindows<K, VOut>(
   { neededMs, value }: { readonly neededMs: number; readonly value: SerdeSource<VOut> }
 ): WindowMaterialization<K, VOut> {
   const name = options.store ?? own.graph.nextStoreName(prefix)
-  const retentionMs = options.retentionMs ?? neededMs
+  const retentionMs = readDuration('retentionMs', options.retentionMs ?? neededMs)
   if (retentionMs < neededMs)
     throw topologyInvalid(
       `Store ${name} keeps its windows for ${retentionMs} ms, but they can change for ${neededMs} ms`

@@ -1,8 +1,11 @@
 // The option classes of Java's DSL, for code that is ported line by line: `Consumed.with(string(),
 // json<Order>()).withName('orders')`. Each instance is a valid options object (options.ts), and its methods return
 // modified copies.
+
+import { type DurationInput, readDuration } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import type { StreamPartitioner, TimestampExtractor } from '../processor/types.ts'
+import type { LoggingSettings } from '../state/state-store.ts'
 import {
   type BytesStoreSupplier,
   chooseStore,
@@ -183,7 +186,7 @@ export class Materialized<K, V> extends SerdesOptions<K, V> implements Materiali
     return this.with(chooseStore(choice))
   }
 
-  withLoggingEnabled(logging: Readonly<Record<string, string>> = {}): this {
+  withLoggingEnabled(logging: LoggingSettings = {}): this {
     return this.with({ logging })
   }
 
@@ -199,7 +202,7 @@ export class Materialized<K, V> extends SerdesOptions<K, V> implements Materiali
     return this.with({ caching: false })
   }
 
-  withRetention(retentionMs: number): this {
+  withRetention(retentionMs: DurationInput): this {
     return this.with({ retentionMs })
   }
 }
@@ -214,7 +217,7 @@ export class Joined<K, V, VOther> extends SerdesOptions<K, V> implements JoinedO
     value: Given<V>,
     otherValue: Given<VOther>,
     name?: string | null,
-    graceMs?: number
+    graceMs?: DurationInput
   ): Joined<K, V, VOther> {
     return new Joined<K, V, VOther>().with({ key, value, otherValue, name, graceMs })
   }
@@ -235,7 +238,7 @@ export class Joined<K, V, VOther> extends SerdesOptions<K, V> implements JoinedO
     return this.with({ otherValue })
   }
 
-  withGracePeriod(graceMs: number): this {
+  withGracePeriod(graceMs: DurationInput): this {
     return this.with({ graceMs })
   }
 }
@@ -279,7 +282,7 @@ export class StreamJoined<K, V, VOther> extends SerdesOptions<K, V> implements S
     return this.with({ otherValue })
   }
 
-  withLoggingEnabled(logging: Readonly<Record<string, string>> = {}): this {
+  withLoggingEnabled(logging: LoggingSettings = {}): this {
     return this.with({ logging })
   }
 
@@ -346,7 +349,7 @@ export class BufferConfig extends Options implements Bounds {
     return this.with({ whenFull: 'emit' })
   }
 
-  withLoggingEnabled(logging: Readonly<Record<string, string>> = {}): this {
+  withLoggingEnabled(logging: LoggingSettings = {}): this {
     return this.with({ logging })
   }
 
@@ -362,7 +365,7 @@ export class Suppressed extends Options implements SuppressedOptions {
     return new Suppressed().with({ ...bounds, untilWindowCloses: true })
   }
 
-  static untilTimeLimit(untilTimeLimitMs: number, bounds: Bounds = {}): Suppressed {
+  static untilTimeLimit(untilTimeLimitMs: DurationInput, bounds: Bounds = {}): Suppressed {
     return new Suppressed().with({ ...bounds, untilTimeLimitMs })
   }
 }
@@ -400,7 +403,9 @@ export const AutoOffsetReset = {
   earliest: (): OffsetReset => 'earliest',
   latest: (): OffsetReset => 'latest',
   none: (): OffsetReset => 'none',
-  byDuration: (byDurationMs: number): OffsetReset => ({ byDurationMs })
+  byDuration: (byDurationMs: DurationInput): OffsetReset => ({
+    byDurationMs: readDuration('byDurationMs', byDurationMs)
+  })
 }
 
 /** Java's class for a pair. */

@@ -2,6 +2,7 @@
 // be async, which does not change the results or their order.
 
 import { inspect } from 'node:util'
+import { withDurations } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import { requireSynchronous, topologyInvalid } from '../errors.ts'
 import {
@@ -485,7 +486,7 @@ export class KStream<K, V> {
     isLeft: boolean
   ): KStream<K, VOut> {
     const own = this[part]
-    const { graceMs } = options
+    const { graceMs } = withDurations('A join', options)
     if (graceMs !== undefined && !isVersioned(table[part].node))
       throw topologyInvalid('A join with graceMs needs a versioned table: give the table historyMs, or remove graceMs')
     const sources = copartition(own, table[part])

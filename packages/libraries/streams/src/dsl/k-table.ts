@@ -1,5 +1,6 @@
 // A table: the latest value of each key. Its changes can be processed like the records of a stream, and its values can
 // be queried.
+import { withDurations } from '@odradek/base'
 import { requireSynchronous, topologyInvalid } from '../errors.ts'
 import { changesToValues } from '../processor/stream-functions.ts'
 import type { Joiner } from '../processor/stream-join.ts'
@@ -192,7 +193,7 @@ export class KTable<K, V> {
       logging
     } = options
     const name = options.name ?? own.graph.nextName('KTABLE-SUPPRESS-')
-    const waitMs = untilWindowCloses ? findGraceMs(own.node) : options.untilTimeLimitMs
+    const waitMs = untilWindowCloses ? findGraceMs(own.node) : withDurations('suppress()', options).untilTimeLimitMs
     if (waitMs === undefined)
       throw topologyInvalid(
         'suppress() waits for a window to close (untilWindowCloses) or for a time (untilTimeLimitMs)'

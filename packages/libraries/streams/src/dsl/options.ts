@@ -1,11 +1,13 @@
 // The options of the DSL's methods, as plain objects. Java's Consumed, Produced, Named, … (java-names.ts) create such
 // objects too, for code that is ported line by line. A method that takes two such objects in Java also accepts two
 // here.
+
+import type { DurationInput } from '@odradek/base'
 import type { Deserializer, Serde, Serializer, TopicCreation } from '@odradek/client'
 import type { StreamPartitioner, TimestampExtractor } from '../processor/types.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'
 import { createStore, type TableStore } from '../state/create-store.ts'
-import type { OpenBytesStore, StoreBuilder } from '../state/state-store.ts'
+import type { LoggingSettings, OpenBytesStore, StoreBuilder } from '../state/state-store.ts'
 import type { BytesStoreSupplier, StoreSupplier } from '../state/stores.ts'
 import type { OffsetReset } from '../topology/topology-builder.ts'
 import type { LogicalGraph } from './graph.ts'
@@ -48,7 +50,7 @@ export interface StoreOptions {
    * `false` disables the changelog, so the store cannot be restored when its task moves. An object sets the changelog
    * topic's configuration.
    */
-  readonly logging?: boolean | Readonly<Record<string, string>>
+  readonly logging?: boolean | LoggingSettings
   /**
    * Caches changes until the next commit, or until `statestore.cache.max.bytes` is reached, and forwards only the
    * latest change of each key. Default true for tables that are not versioned and for windows that emit on every
@@ -59,9 +61,9 @@ export interface StoreOptions {
 
 export interface MaterializedOptions<K, V> extends StoreOptions, SerdeOptions<K, V> {
   /** The retention of windows and sessions, in ms. Other tables ignore it. Default: until they close. */
-  readonly retentionMs?: number
+  readonly retentionMs?: DurationInput
   /** Creates a versioned store with this history retention, in ms. */
-  readonly historyMs?: number
+  readonly historyMs?: DurationInput
   /** Creates an in-memory LRU store with at most this many keys. */
   readonly entriesMax?: number
   /**
@@ -87,7 +89,7 @@ export interface JoinedOptions<K, V, VOther> extends NamedOptions, SerdeOptions<
    * The grace period: stream records are buffered this long, so that out-of-order table updates are applied first. The
    * table needs `historyMs`.
    */
-  readonly graceMs?: number
+  readonly graceMs?: DurationInput
 }
 
 export interface TableJoinedOptions<K, KOther> extends NamedOptions {
@@ -99,12 +101,12 @@ export interface SuppressedOptions extends NamedOptions {
   /** Buffers changes until their window closes, and emits only the final result. */
   readonly untilWindowCloses?: boolean
   /** Buffers each key's changes for this many ms, and emits only the latest one. */
-  readonly untilTimeLimitMs?: number
+  readonly untilTimeLimitMs?: DurationInput
   readonly maxRecords?: number
   readonly maxBytes?: number
   /** What to do when the buffer is full. Default: `emit`, and `shutDown` with untilWindowCloses. */
   readonly whenFull?: 'emit' | 'shutDown'
-  readonly logging?: boolean | Readonly<Record<string, string>>
+  readonly logging?: boolean | LoggingSettings
 }
 
 /** The members of a typed topic that are needed to read it. */

@@ -2,7 +2,7 @@
 // windows include both. `new TimeWindows(60_000, { graceMs: 5_000 })` is equivalent to Java's
 // `TimeWindows.ofSizeAndGrace(60_000, 5_000)`.
 
-import { LONG_MAX } from '@odradek/base'
+import { type DurationInput, LONG_MAX, readDuration, readTime, type TimeInput, withDurations } from '@odradek/base'
 import { rejectUnknownNames } from '@odradek/world'
 import { topologyInvalid } from '../errors.ts'
 
@@ -28,7 +28,7 @@ export class Windowed<K = unknown> {
 
 export interface GraceOptions {
   /** The grace period: how long after its end a window accepts late records. Default 0. */
-  readonly graceMs?: number
+  readonly graceMs?: DurationInput
 }
 
 /** Windows whose bounds do not depend on the records. */
@@ -45,9 +45,10 @@ export class TimeWindows implements FixedWindows {
   readonly advanceMs: number
   readonly graceMs: number
 
-  constructor(sizeMs: number, options: GraceOptions & { readonly advanceMs?: number } = {}) {
+  constructor(size: DurationInput, options: GraceOptions & { readonly advanceMs?: DurationInput } = {}) {
     rejectUnknownNames('TimeWindows', options, ['advanceMs', 'graceMs'])
-    const { advanceMs = sizeMs, graceMs = 0 } = options
+    const sizeMs = readDuration('sizeMs', size)
+    const { advanceMs = sizeMs, graceMs = 0 } = withDurations('TimeWindows', options)
     requirePositive('sizeMs', sizeMs)
     requirePositive('advanceMs', advanceMs)
     if (advanceMs > sizeMs)
@@ -57,15 +58,15 @@ export class TimeWindows implements FixedWindows {
     this.graceMs = checkGrace(graceMs)
   }
 
-  static ofSizeWithNoGrace(sizeMs: number): TimeWindows {
+  static ofSizeWithNoGrace(sizeMs: DurationInput): TimeWindows {
     return new TimeWindows(sizeMs)
   }
 
-  static ofSizeAndGrace(sizeMs: number, graceMs: number): TimeWindows {
+  static ofSizeAndGrace(sizeMs: DurationInput, graceMs: DurationInput): TimeWindows {
     return new TimeWindows(sizeMs, { graceMs })
   }
 
-  advanceBy(advanceMs: number): TimeWindows {
+  advanceBy(advanceMs: DurationInput): TimeWindows {
     return new TimeWindows(this.sizeMs, { advanceMs, graceMs: this.graceMs })
   }
 
@@ -84,15 +85,15 @@ export class UnlimitedWindows implements FixedWindows {
   readonly graceMs = 0
   readonly startMs: number
 
-  constructor(startMs = 0) {
-    this.startMs = startMs
+  constructor(startMs: TimeInput = 0) {
+    this.startMs = readTime('startMs', startMs)
   }
 
   static of(): UnlimitedWindows {
     return new UnlimitedWindows()
   }
 
-  startOn(startMs: number): UnlimitedWindows {
+  startOn(startMs: TimeInput): UnlimitedWindows {
     return new UnlimitedWindows(startMs)
   }
 
@@ -106,20 +107,21 @@ export class SlidingWindows {
   readonly timeDifferenceMs: number
   readonly graceMs: number
 
-  constructor(timeDifferenceMs: number, options: GraceOptions = {}) {
+  constructor(timeDifference: DurationInput, options: GraceOptions = {}) {
     rejectUnknownNames('SlidingWindows', options, ['graceMs'])
-    const { graceMs = 0 } = options
+    const timeDifferenceMs = readDuration('timeDifferenceMs', timeDifference)
+    const { graceMs = 0 } = withDurations('SlidingWindows', options)
     if (!(timeDifferenceMs >= 0))
       throw topologyInvalid(`timeDifferenceMs is ${timeDifferenceMs}: it must not be negative`)
     this.timeDifferenceMs = timeDifferenceMs
     this.graceMs = checkGrace(graceMs)
   }
 
-  static ofTimeDifferenceWithNoGrace(timeDifferenceMs: number): SlidingWindows {
+  static ofTimeDifferenceWithNoGrace(timeDifferenceMs: DurationInput): SlidingWindows {
     return new SlidingWindows(timeDifferenceMs)
   }
 
-  static ofTimeDifferenceAndGrace(timeDifferenceMs: number, graceMs: number): SlidingWindows {
+  static ofTimeDifferenceAndGrace(timeDifferenceMs: DurationInput, graceMs: DurationInput): SlidingWindows {
     return new SlidingWindows(timeDifferenceMs, { graceMs })
   }
 }
@@ -129,28 +131,29 @@ export class SessionWindows {
   readonly inactivityGapMs: number
   readonly graceMs: number
 
-  constructor(inactivityGapMs: number, options: GraceOptions = {}) {
+  constructor(inactivityGap: DurationInput, options: GraceOptions = {}) {
     rejectUnknownNames('SessionWindows', options, ['graceMs'])
-    const { graceMs = 0 } = options
+    const inactivityGapMs = readDuration('inactivityGapMs', inactivityGap)
+    const { graceMs = 0 } = withDurations('SessionWindows', options)
     if (!(inactivityGapMs >= 0)) throw topologyInvalid(`inactivityGapMs is ${inactivityGapMs}: it must not be negative`)
     this.inactivityGapMs = inactivityGapMs
     this.graceMs = checkGrace(graceMs)
   }
 
-  static ofInactivityGapWithNoGrace(inactivityGapMs: number): SessionWindows {
+  static ofInactivityGapWithNoGrace(inactivityGapMs: DurationInput): SessionWindows {
     return new SessionWindows(inactivityGapMs)
   }
 
-  static ofInactivityGapAndGrace(inactivityGapMs: number, graceMs: number): SessionWindows {
+  static ofInactivityGapAndGrace(inactivityGapMs: DurationInput, graceMs: DurationInput): SessionWindows {
     return new SessionWindows(inactivityGapMs, { graceMs })
   }
 }
 
 export interface JoinWindowsOptions extends GraceOptions {
   /** How much earlier a matching record of the other stream may be, in ms. Default: `timeDifferenceMs`. */
-  readonly beforeMs?: number
+  readonly beforeMs?: DurationInput
   /** How much later a matching record of the other stream may be, in ms. Default: `timeDifferenceMs`. */
-  readonly afterMs?: number
+  readonly afterMs?: DurationInput
   /** Makes left and outer joins emit an unmatched record immediately, and again when a match arrives. Default false. */
   readonly isEager?: boolean
 }
@@ -162,9 +165,15 @@ export class JoinWindows {
   readonly graceMs: number
   readonly isEager: boolean
 
-  constructor(timeDifferenceMs: number, options: JoinWindowsOptions = {}) {
+  constructor(timeDifference: DurationInput, options: JoinWindowsOptions = {}) {
     rejectUnknownNames('JoinWindows', options, ['beforeMs', 'afterMs', 'graceMs', 'isEager'])
-    const { beforeMs = timeDifferenceMs, afterMs = timeDifferenceMs, graceMs = 0, isEager = false } = options
+    const timeDifferenceMs = readDuration('timeDifferenceMs', timeDifference)
+    const {
+      beforeMs = timeDifferenceMs,
+      afterMs = timeDifferenceMs,
+      graceMs = 0,
+      isEager = false
+    } = withDurations('JoinWindows', options)
     this.isEager = isEager
     if (!(beforeMs + afterMs >= 0))
       throw topologyInvalid(`A join window from -${beforeMs} to ${afterMs} ms has no records`)
@@ -173,30 +182,31 @@ export class JoinWindows {
     this.graceMs = checkGrace(graceMs)
   }
 
-  static ofTimeDifferenceWithNoGrace(timeDifferenceMs: number): JoinWindows {
+  static ofTimeDifferenceWithNoGrace(timeDifferenceMs: DurationInput): JoinWindows {
     return new JoinWindows(timeDifferenceMs)
   }
 
-  static ofTimeDifferenceAndGrace(timeDifferenceMs: number, graceMs: number): JoinWindows {
+  static ofTimeDifferenceAndGrace(timeDifferenceMs: DurationInput, graceMs: DurationInput): JoinWindows {
     return new JoinWindows(timeDifferenceMs, { graceMs })
   }
 
   /**
    * Java's deprecated factory, for applications that already use it. It sets `isEager`, and retains records for a day.
    */
-  static of(timeDifferenceMs: number): JoinWindows {
-    return new JoinWindows(timeDifferenceMs, { graceMs: Math.max(0, 86_400_000 - 2 * timeDifferenceMs), isEager: true })
+  static of(timeDifferenceMs: DurationInput): JoinWindows {
+    const graceMs = Math.max(0, 86_400_000 - 2 * readDuration('timeDifferenceMs', timeDifferenceMs))
+    return new JoinWindows(timeDifferenceMs, { graceMs, isEager: true })
   }
 
-  grace(graceMs: number): JoinWindows {
+  grace(graceMs: DurationInput): JoinWindows {
     return new JoinWindows(0, { ...this, graceMs })
   }
 
-  before(beforeMs: number): JoinWindows {
+  before(beforeMs: DurationInput): JoinWindows {
     return new JoinWindows(0, { ...this, beforeMs })
   }
 
-  after(afterMs: number): JoinWindows {
+  after(afterMs: DurationInput): JoinWindows {
     return new JoinWindows(0, { ...this, afterMs })
   }
 

@@ -10,7 +10,7 @@ export interface QueueSource {
   readonly node: RunningNode
   readonly key: Serde<unknown>
   readonly value: Serde<unknown>
-  readonly extract: TimestampExtractor
+  readonly extract: (...args: Parameters<TimestampExtractor>) => number
 }
 
 export interface QueuedRecord {

@@ -1,4 +1,5 @@
 // One record in a topology. It is immutable: processors forward changed copies.
+import { readTime, type TimeInput } from '@odradek/base'
 import type { Headers } from '@odradek/client'
 import { toHeaders } from '@odradek/client/internal'
 import type { RecordHeader } from '@odradek/protocol'
@@ -22,11 +23,11 @@ export class StreamRecord<K = unknown, V = unknown> {
   readonly timestamp: number
   readonly headers: readonly RecordHeader[]
 
-  constructor(key: K, value: V, timestamp: number, headers: readonly RecordHeader[] = noHeaders) {
+  constructor(key: K, value: V, timestamp: TimeInput, headers: readonly RecordHeader[] = noHeaders) {
     // JavaScript yields undefined for a missing property, but operators check for null, as in Java.
     this.key = key ?? (null as K)
     this.value = value ?? (null as V)
-    this.timestamp = timestamp
+    this.timestamp = typeof timestamp === 'object' ? readTime('timestamp', timestamp) : timestamp
     this.headers = toRecordHeaders(headers)
   }
 
@@ -38,7 +39,7 @@ export class StreamRecord<K = unknown, V = unknown> {
     return new StreamRecord(this.key, value, this.timestamp, this.headers)
   }
 
-  withTimestamp(timestamp: number): StreamRecord<K, V> {
+  withTimestamp(timestamp: TimeInput): StreamRecord<K, V> {
     return new StreamRecord(this.key, this.value, timestamp, this.headers)
   }
 
@@ -54,7 +55,7 @@ export interface FixedKeyRecord<K, V> {
   readonly timestamp: number
   readonly headers: readonly RecordHeader[]
   withValue<W>(value: W): FixedKeyRecord<K, W>
-  withTimestamp(timestamp: number): FixedKeyRecord<K, V>
+  withTimestamp(timestamp: TimeInput): FixedKeyRecord<K, V>
   withHeaders(headers: readonly RecordHeader[]): FixedKeyRecord<K, V>
 }
 

@@ -1,7 +1,7 @@
 // The running nodes of one task. Each has its own context, so that records forwarded by a processor always go to its
 // own children.
 
-import { LONG_MAX } from '@odradek/base'
+import { type DurationInput, LONG_MAX, readDuration, readTime, type TimeInput } from '@odradek/base'
 import type { Serde, Serializer } from '@odradek/client'
 import {
   isThenable,
@@ -334,14 +334,16 @@ export class RunningProcessor implements RunningNode, TaskContext {
   }
 
   schedule(
-    intervalMs: number,
+    interval: DurationInput,
     type: PunctuationType,
     callback: (timestamp: number) => void,
-    options?: { readonly startMs?: number }
+    options?: { readonly startMs?: TimeInput }
   ): Cancellable {
+    const intervalMs = readDuration('intervalMs', interval)
+    const startMs = options?.startMs == null ? undefined : readTime('startMs', options.startMs)
     if (!(intervalMs >= 1))
       throw topologyInvalid(`${this.name} schedules a punctuation every ${intervalMs} ms: the minimum is 1`)
-    return this.#task.schedule(this, { intervalMs, type, startMs: options?.startMs }, (timestamp) => {
+    return this.#task.schedule(this, { intervalMs, type, startMs }, (timestamp) => {
       this.#agenda.processorDepth++
       try {
         this.#awaitProcessor(callback(timestamp), NO_KEY)

@@ -5,7 +5,7 @@
 // thread or the test driver) calls `runDueSteps`. A failure that is not skipped cancels all pending work.
 // docs/internals/streams.md defines agenda, gate and origin.
 
-import { assert, LONG_MAX, OdradekError } from '@odradek/base'
+import { assert, LONG_MAX, OdradekError, readTime } from '@odradek/base'
 import { describeRecord, failOnInvalidTimestamp } from '../dsl/repartition.ts'
 import { messageOf, processingFailed, requireSynchronous, topologyInvalid } from '../errors.ts'
 import { loadSchemas } from '../serdes/load-schemas.ts'
@@ -531,11 +531,15 @@ export class StreamTask implements NodeHost {
 }
 
 /** Makes the extractor return whole milliseconds. As in Java, its failure always stops the application. */
-function inWholeMs(extract: TimestampExtractor): TimestampExtractor {
-  if (extract === failOnInvalidTimestamp) return extract
+function inWholeMs(extract: TimestampExtractor): (...args: Parameters<TimestampExtractor>) => number {
+  if (extract === failOnInvalidTimestamp) return extract as () => number
   return (record, partitionTime) => {
     try {
-      const ms = Math.floor(Number(requireSynchronous(extract(record, partitionTime), 'it') ?? -1))
+      const time = requireSynchronous(extract(record, partitionTime), 'it') ?? -1
+      // An invalid Date, like NaN, drops the record.
+      const ms = Math.floor(
+        typeof time === 'object' && !(time instanceof Date) ? readTime('Its result', time) : Number(time)
+      )
       return ms < LONG_MAX ? ms : -1
     } catch (error) {
       const message = `The timestampExtractor failed on ${describeRecord(record)}: ${messageOf(error)}`

@@ -1,5 +1,6 @@
 // The Processor API: the interfaces for users to implement, and those that Kafka Streams provides.
 
+import type { DurationInput, TimeInput } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import type { DefaultSerdes } from '../serdes/serde-source.ts'
 import type { StateStore, StoreBuilder } from '../state/state-store.ts'
@@ -78,10 +79,10 @@ interface ProcessingContext {
    * of the interval (KIP-1146).
    */
   schedule(
-    intervalMs: number,
+    intervalMs: DurationInput,
     type: PunctuationType,
     callback: (timestamp: number) => void,
-    options?: { readonly startMs?: number }
+    options?: { readonly startMs?: TimeInput }
   ): Cancellable
   /** Requests a commit soon; it does not happen in this call. */
   commit(): void
@@ -124,7 +125,7 @@ export interface FixedKeyProcessorContext<K = unknown, VOut = unknown> extends P
 export type TimestampExtractor<K = unknown, V = unknown> = {
   // Declared as a method, whose parameters are bivariant, so that typed options stay assignable to options for
   // `unknown`.
-  extract(record: ExtractedRecord<K, V>, partitionTime: number): number
+  extract(record: ExtractedRecord<K, V>, partitionTime: number): TimeInput
 }['extract']
 
 export interface ExtractedRecord<K = unknown, V = unknown> extends RecordContext {

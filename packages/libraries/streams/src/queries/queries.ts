@@ -1,7 +1,7 @@
 // Interactive queries v2 (KIP-796): a query goes to all local partitions of a store. Each partition responds
 // separately, with the input offsets that it has processed.
 
-import { LONG_MAX } from '@odradek/base'
+import { LONG_MAX, type TimeInput } from '@odradek/base'
 import type { Windowed } from '../dsl/windows.ts'
 import { KeyValueStoreWithHeaders } from '../state/headers-store.ts'
 import {
@@ -165,16 +165,16 @@ function queryRange<K, V>(
 /** The windows of a key that start within a time range. */
 export class WindowKeyQuery<K, V> implements StoreQuery<IterableIterator<[start: number, value: V]>> {
   readonly #key: K
-  readonly #from: number
-  readonly #to: number
+  readonly #from: TimeInput
+  readonly #to: TimeInput
 
-  constructor(key: K, from: number, to: number) {
+  constructor(key: K, from: TimeInput, to: TimeInput) {
     this.#key = key
     this.#from = from
     this.#to = to
   }
 
-  static withKeyAndWindowStartRange<K, V = unknown>(key: K, from: number, to: number): WindowKeyQuery<K, V> {
+  static withKeyAndWindowStartRange<K, V = unknown>(key: K, from: TimeInput, to: TimeInput): WindowKeyQuery<K, V> {
     return new WindowKeyQuery(key, from, to)
   }
 
@@ -187,10 +187,10 @@ export class WindowKeyQuery<K, V> implements StoreQuery<IterableIterator<[start:
 /** The sessions of a key, or the windows of all keys that start within a time range. */
 export class WindowRangeQuery<K, V> implements StoreQuery<Entries<Windowed<K>, V>> {
   readonly #key: K | undefined
-  readonly #from: number
-  readonly #to: number
+  readonly #from: TimeInput
+  readonly #to: TimeInput
 
-  constructor(key: K | undefined, from: number, to: number) {
+  constructor(key: K | undefined, from: TimeInput, to: TimeInput) {
     this.#key = key
     this.#from = from
     this.#to = to
@@ -200,7 +200,7 @@ export class WindowRangeQuery<K, V> implements StoreQuery<Entries<Windowed<K>, V
     return new WindowRangeQuery<K, V>(key, 0, LONG_MAX)
   }
 
-  static withWindowStartRange<K, V = unknown>(from: number, to: number): WindowRangeQuery<K, V> {
+  static withWindowStartRange<K, V = unknown>(from: TimeInput, to: TimeInput): WindowRangeQuery<K, V> {
     return new WindowRangeQuery<K, V>(undefined, from, to)
   }
 
@@ -220,9 +220,9 @@ function hasTimestamps(store: StateStore): boolean {
 /** The latest version of a key, or the one that was valid at a time. */
 export class VersionedKeyQuery<K, V> implements StoreQuery<VersionedRecord<V> | undefined> {
   readonly #key: K
-  readonly #asOf: number | undefined
+  readonly #asOf: TimeInput | undefined
 
-  constructor(key: K, asOf?: number) {
+  constructor(key: K, asOf?: TimeInput) {
     this.#key = key
     this.#asOf = asOf
   }
@@ -231,7 +231,7 @@ export class VersionedKeyQuery<K, V> implements StoreQuery<VersionedRecord<V> | 
     return new VersionedKeyQuery(key)
   }
 
-  asOf(timestamp: number): VersionedKeyQuery<K, V> {
+  asOf(timestamp: TimeInput): VersionedKeyQuery<K, V> {
     return new VersionedKeyQuery(this.#key, timestamp)
   }
 
@@ -245,9 +245,9 @@ export class VersionedKeyQuery<K, V> implements StoreQuery<VersionedRecord<V> | 
 /** The versions of a key that were valid within a time range, the latest first. */
 export class MultiVersionedKeyQuery<K, V> implements StoreQuery<IterableIterator<VersionedRecord<V>>> {
   readonly #key: K
-  readonly #range: { readonly from: number; readonly to: number; readonly isAscending: boolean }
+  readonly #range: VersionRange
 
-  constructor(key: K, range = { from: 0, to: Number.MAX_SAFE_INTEGER, isAscending: false }) {
+  constructor(key: K, range: VersionRange = { from: 0, to: Number.MAX_SAFE_INTEGER, isAscending: false }) {
     this.#key = key
     this.#range = range
   }
@@ -256,11 +256,11 @@ export class MultiVersionedKeyQuery<K, V> implements StoreQuery<IterableIterator
     return new MultiVersionedKeyQuery(key)
   }
 
-  fromTime(from: number): MultiVersionedKeyQuery<K, V> {
+  fromTime(from: TimeInput): MultiVersionedKeyQuery<K, V> {
     return new MultiVersionedKeyQuery(this.#key, { ...this.#range, from })
   }
 
-  toTime(to: number): MultiVersionedKeyQuery<K, V> {
+  toTime(to: TimeInput): MultiVersionedKeyQuery<K, V> {
     return new MultiVersionedKeyQuery(this.#key, { ...this.#range, to })
   }
 
@@ -348,3 +348,5 @@ export interface StateQueryResult<R> {
   /** Pass this position to later queries that must reflect at least the same records. */
   readonly position: Position
 }
+
+type VersionRange = Parameters<VersionedKeyValueStore<unknown, unknown>['versions']>[1]

@@ -1,7 +1,7 @@
 // One instance of an application that runs against a cluster, with its threads, internal topics and state. Instances
 // with the same applicationId share the work, including instances written in Java.
 
-import { randomUuid, type Uuid, uuidHash } from '@odradek/base'
+import { type DurationInput, type InMs, randomUuid, type Uuid, uuidHash, withDurations } from '@odradek/base'
 import {
   type Admin,
   type CallOptions,
@@ -70,7 +70,7 @@ export interface StreamsCloseOptions {
    * After this time unfinished functions and commits are abandoned, and the next owner processes their records again.
    * Default: no limit.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: DurationInput
 }
 
 export interface ThreadDescription {
@@ -484,8 +484,9 @@ export class KafkaStreams implements AsyncDisposable {
    * group, unless the member is static. After `timeoutMs` it abandons uncommitted work, and the tasks move when its
    * session expires.
    */
-  close(options: StreamsCloseOptions = {}): Promise<void> {
-    this.#closing ??= this.#close(options)
+  async close(options: StreamsCloseOptions = {}): Promise<void> {
+    const given = withDurations('close()', options)
+    this.#closing ??= this.#close(given)
     this.#closeRequest.resolve()
     // Checked last, so that a misspelled option does not prevent the final commit.
     return this.#closing.then(() => rejectUnknownNames('close()', options, ['leaveGroup', 'timeoutMs']))
@@ -495,7 +496,7 @@ export class KafkaStreams implements AsyncDisposable {
     return this.close()
   }
 
-  async #close(options: StreamsCloseOptions): Promise<void> {
+  async #close(options: InMs<StreamsCloseOptions>): Promise<void> {
     const { leaveGroup = !this.#options.consumers.main.groupInstanceId, timeoutMs = Number.POSITIVE_INFINITY } = options
     const isFailed = this.#state === 'PENDING_ERROR'
     if (!isFailed) this.#setState('PENDING_SHUTDOWN')

@@ -2,7 +2,7 @@
 // for some settings that are class names in Java. Other settings are passed to the clients (`brokers`, `sasl`,
 // 'request.timeout.ms').
 
-import { editDistance, type OdradekError, ownEntries } from '@odradek/base'
+import { type DurationLike, editDistance, type OdradekError, ownEntries, readDurationSetting } from '@odradek/base'
 import type {
   AdminOptions,
   ConsumerOptions,
@@ -27,7 +27,11 @@ import {
 } from './settings.ts'
 
 type CamelCase<S extends string> = S extends `${infer Head}.${infer Tail}` ? `${Head}${Capitalize<CamelCase<Tail>>}` : S
-type Settings = { readonly [K in Exclude<SettingName, keyof KafkaOptions> as K | CamelCase<K>]?: StreamsSettings[K] }
+type Settings = {
+  readonly [K in Exclude<SettingName, keyof KafkaOptions> as K | CamelCase<K>]?:
+    | StreamsSettings[K]
+    | (K extends `${string}.ms` ? DurationLike : never)
+}
 
 const prefixes = [
   'consumer',
@@ -244,7 +248,9 @@ export function readOptions(options: StreamsOptions, { hasStores = false } = {})
       global: { ...consumerOptions('global'), ...alone }
     },
     producer: merge({ transactionTimeoutMs: TRANSACTION_TIMEOUT_MS, lingerMs: LINGER_MS }, givenProducer),
-    slowTransactionTimeoutMs: Number(givenProducer.transactionTimeoutMs ?? SLOW_TRANSACTION_TIMEOUT_MS),
+    slowTransactionTimeoutMs: Number(
+      readDurationSetting('transaction.timeout.ms', givenProducer.transactionTimeoutMs) ?? SLOW_TRANSACTION_TIMEOUT_MS
+    ),
     admin: prefixed.admin
   }
   requireConsistent(read)
@@ -288,7 +294,7 @@ function takeSettings(rest: Values, hasStores: boolean): StreamsSettings {
     if (!adminConfigDefinitions.has(name)) {
       for (const each of [name, toCamelCase(name)]) delete rest[each]
     }
-    return given
+    return readDurationSetting(name, given)
   }
   const olderCacheBytes = take('cache.max.bytes.buffering')
   rest['statestore.cache.max.bytes'] ??= olderCacheBytes
@@ -345,7 +351,9 @@ function merge(...layers: readonly (object | undefined)[]): Values {
 }
 
 function asText(...layers: readonly (object | undefined)[]): Record<string, string> {
-  return Object.fromEntries(definedEntries(layers).map(([name, value]) => [name, String(value).trim()]))
+  return Object.fromEntries(
+    definedEntries(layers).map(([name, value]) => [name, String(readDurationSetting(name, value)).trim()])
+  )
 }
 
 function definedEntries(layers: readonly (object | undefined)[]): [string, unknown][] {

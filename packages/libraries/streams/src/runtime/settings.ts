@@ -1,6 +1,6 @@
 // The settings of Kafka Streams that have an effect here: their defaults and their valid values.
 
-import { ownEntries } from '@odradek/base'
+import { ownEntries, readDurationSetting } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import { defineSettings, type Setting, setting } from '@odradek/config/define'
 import { ErrorCode } from '@odradek/protocol'
@@ -181,7 +181,7 @@ export function defaultGuarantee(hasStores: boolean): ProcessingGuarantee {
 
 /** Also accepts strings, as read from a properties file. Throws INVALID_CONFIG. */
 export function parseSetting<N extends SettingName>(name: N, given: unknown): StreamsSettings[N] {
-  return streamsSettings.get({ [name]: given }, name)
+  return streamsSettings.get({ [name]: readDurationSetting(name, given) }, name)
 }
 
 /** Throws INVALID_CONFIG for a setting of Kafka Streams among the user's entries, where it would have no effect. */

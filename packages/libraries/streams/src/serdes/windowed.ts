@@ -1,7 +1,7 @@
 // Windowed keys, in the formats of Kafka's TimeWindowedSerializer (key, start) and SessionWindowedSerializer (key, end,
 // start).
 
-import { LONG_MAX } from '@odradek/base'
+import { type DurationInput, LONG_MAX, readDuration } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import { Windowed } from '../dsl/windows.ts'
 import { longBytes, readLong } from '../state/bytes.ts'
@@ -13,7 +13,9 @@ export interface WindowedSerde<K> extends Serde<Windowed<K>> {
 }
 
 /** The end of a window is not encoded: it follows from `sizeMs`. */
-export function timeWindowed<K>(key: Serde<K>, sizeMs: number): WindowedSerde<K> {
+export function timeWindowed<K>(key: Serde<K>, size: DurationInput): WindowedSerde<K> {
+  // Without a size, as in Java, only the start of a window can be read.
+  const sizeMs = typeof size === 'object' ? readDuration('sizeMs', size) : size
   return wrapping(key, (inner) => withTimeWindow(inner, sizeMs))
 }
 

@@ -1,11 +1,14 @@
 // Builders for the stores of this package, for the DSL and for custom processors.
+
+import type { DurationInput } from '@odradek/base'
 import { rejectUnknownNames } from '@odradek/world'
 import type { SerdeSource } from '../serdes/serde-source.ts'
 import { KeyValueStoreWithHeaders, SessionStoreWithHeaders, WindowStoreWithHeaders } from './headers-store.ts'
 import { JOIN_FORMAT } from './join/join-log.ts'
 import { KeyValueStore, TimestampedKeyValueStore } from './key-value-store.ts'
 import { SessionStore, type SessionStoreOptions } from './session-store.ts'
-import { type OpenBytesStore, StoreBuilder } from './state-store.ts'
+import type { LoggingSettings } from './state-store.ts'
+import { type ChangelogRetention, type OpenBytesStore, StoreBuilder } from './state-store.ts'
 import { VersionedKeyValueStore } from './versioned-store.ts'
 import { TimestampedWindowStore, WindowStore, type WindowStoreOptions } from './window-store.ts'
 
@@ -21,7 +24,7 @@ export interface NewStoreOptions<K, V> {
    * `false` disables the changelog, so the store cannot be restored when its task moves. An object sets the changelog
    * topic's configuration.
    */
-  readonly logging?: boolean | Readonly<Record<string, string>>
+  readonly logging?: boolean | LoggingSettings
   /**
    * Delays changes until the next commit, so that only the last one for each key goes to the changelog. Default false.
    */
@@ -77,7 +80,7 @@ function common(options: CommonOptions): CommonOptions {
   return { storeType: entriesMax === undefined ? storeType : 'memory', logging, caching, storeSupplier }
 }
 
-function expiring(options: CommonOptions & SessionStoreOptions): CommonOptions & { readonly retentionMs: number } {
+function expiring(options: CommonOptions & SessionStoreOptions): CommonOptions & ChangelogRetention {
   return { ...common(options), retentionMs: options.retentionMs }
 }
 
@@ -133,7 +136,7 @@ export function windowStoreWithHeaders<K, V>(
 /** Keeps older versions of its values for `historyMs`. */
 export function versionedKeyValueStore<K, V>(
   name: string,
-  options: NewStoreOptions<K, V> & { readonly historyMs: number }
+  options: NewStoreOptions<K, V> & { readonly historyMs: DurationInput }
 ): StoreBuilder<VersionedKeyValueStore<K, V>> {
   return new StoreBuilder({
     ...common(options),
@@ -183,7 +186,7 @@ export function timestampedWindowStore<K, V>(
 
 export function sessionStore<K, V>(
   name: string,
-  options: NewStoreOptions<K, V> & { readonly retentionMs: number; readonly isByTime?: boolean }
+  options: NewStoreOptions<K, V> & { readonly retentionMs: DurationInput; readonly isByTime?: boolean }
 ): StoreBuilder<SessionStore<K, V>> {
   return new StoreBuilder({
     ...expiring(options),
@@ -207,7 +210,7 @@ export function sessionStoreWithHeaders<K, V>(
 
 export function createStore<K, V>(
   name: string,
-  options: NewStoreOptions<K, V> & { readonly historyMs?: number }
+  options: NewStoreOptions<K, V> & { readonly historyMs?: DurationInput }
 ): StoreBuilder<TableStore<K, V>> {
   const { historyMs } = options
   return historyMs === undefined

@@ -1,6 +1,6 @@
 // Session stores, keyed by record key, end time and start time.
 
-import { LONG_MAX } from '@odradek/base'
+import { type DurationInput, type InMs, LONG_MAX, readTime, type TimeInput, withDurations } from '@odradek/base'
 import type { RecordHeader } from '@odradek/protocol'
 import { Windowed } from '../dsl/windows.ts'
 import { fromLatin1, longIn, longText, toLatin1 } from './bytes.ts'
@@ -14,11 +14,11 @@ import { StoreTime } from './store-time.ts'
 
 /** One key, or an inclusive range of keys. */
 type Keys<K> = [key: K] | [firstKey: K | undefined, lastKey: K | undefined]
-type Search<K> = [...Keys<K>, earliestEnd: number, latestStart: number]
+type Search<K> = [...Keys<K>, earliestEnd: TimeInput, latestStart: TimeInput]
 
 /** Queries of a session store. */
 export interface ReadOnlySessionStore<K, V> {
-  fetchSession(key: K, start: number, end: number): V | undefined
+  fetchSession(key: K, start: TimeInput, end: TimeInput): V | undefined
   /** Sessions of the key that end at `earliestEnd` or later and start at `latestStart` or earlier. */
   findSessions(...search: Search<K>): IterableIterator<[Windowed<K>, V]>
   backwardFindSessions(...search: Search<K>): IterableIterator<[Windowed<K>, V]>
@@ -28,7 +28,7 @@ export interface ReadOnlySessionStore<K, V> {
 }
 
 export interface SessionStoreOptions {
-  readonly retentionMs: number
+  readonly retentionMs: DurationInput
   /** Sorts sessions by their end, to forward results when a session closes. */
   readonly isByTime?: boolean
 }
@@ -44,13 +44,13 @@ export abstract class SessionBase<K, Raw, V>
   extends CachedStore<K, Raw, Windowed<K>, V>
   implements ReadOnlySessionStore<K, V>
 {
-  readonly #options: SessionStoreOptions
+  readonly #options: InMs<SessionStoreOptions>
   #segments!: Segments
   #byTime: SortedBytes | undefined
 
   constructor(name: string, serdes: StoreSerdes<K, Raw>, options: SessionStoreOptions) {
     super(name, serdes)
-    this.#options = options
+    this.#options = withDurations(`Store ${name}`, options)
   }
 
   protected open(context: StoreContext): void {
@@ -99,7 +99,9 @@ export abstract class SessionBase<K, Raw, V>
     this.put(session, null)
   }
 
-  fetchSession(key: K, start: number, end: number): V | undefined {
+  fetchSession(key: K, startTime: TimeInput, endTime: TimeInput): V | undefined {
+    const start = readTime('start', startTime)
+    const end = readTime('end', endTime)
     if (end < this.#oldest) return undefined
     const bytes = this.#segments.get(end, toLatin1(this.#sessionKey(new Windowed(key, { start, end }))))
     return bytes === undefined ? undefined : this.decode(bytes)
@@ -126,17 +128,18 @@ export abstract class SessionBase<K, Raw, V>
   }
 
   *#find(search: Search<K>, reverse: boolean): IterableIterator<[Windowed<K>, V]> {
+    const fromEnd = readTime('earliestEnd', search.at(-2) as TimeInput)
+    const latestStart = readTime('latestStart', search.at(-1) as TimeInput)
     if (search.length === 3) {
       // Java finds sessions in its cache whatever their age, so a record exactly one gap after a session still
       // continues it.
-      const earliestEnd =
-        this.context.cache !== undefined && search[1] > 0 ? search[1] : Math.max(search[1], this.#oldest)
-      return yield* this.#ofKey(search[0], { earliestEnd, latestStart: search[2], reverse })
+      const earliestEnd = this.context.cache !== undefined && fromEnd > 0 ? fromEnd : Math.max(fromEnd, this.#oldest)
+      return yield* this.#ofKey(search[0], { earliestEnd, latestStart, reverse })
     }
-    const [firstKey, lastKey, earliestEnd, latestStart] = search
+    const [firstKey, lastKey] = search
     const { from, has } = this.keyRange(firstKey, lastKey)
     // As in Java, a scan of several keys omits the sessions at the limit.
-    const fromTime = Math.max(earliestEnd, this.#oldest + 1, 0)
+    const fromTime = Math.max(fromEnd, this.#oldest + 1, 0)
     for (const [key, bytes] of this.#segments.entries({ fromTime, toTime: LONG_MAX, from, reverse })) {
       const { start, end } = windowIn(key)
       if (end >= fromTime && start <= latestStart && has(key.slice(0, -16)))

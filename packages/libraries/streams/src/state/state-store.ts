@@ -1,5 +1,12 @@
 // The interface between tasks and stores. Users implement StateStore for their own stores.
-import { toPlainObject } from '@odradek/base'
+import {
+  type DurationInput,
+  type DurationLike,
+  isDuration,
+  readDurationSetting,
+  toPlainObject,
+  withDurations
+} from '@odradek/base'
 import type { RecordHeader } from '@odradek/protocol'
 import type { RecordContext } from '../processor/record.ts'
 import type { TaskId } from '../processor/task-id.ts'
@@ -90,9 +97,9 @@ export type OpenBytesStore = (place: { readonly name: string; readonly taskId: T
 /** The retention of a store's changelog. */
 export interface ChangelogRetention {
   /** For windows: the time after which they are removed. */
-  readonly retentionMs?: number
+  readonly retentionMs?: DurationInput
   /** For versioned stores: how long older versions are kept. */
-  readonly historyMs?: number
+  readonly historyMs?: DurationInput
 }
 
 export interface StoreBuilderInit<S> extends ChangelogRetention {
@@ -104,7 +111,7 @@ export interface StoreBuilderInit<S> extends ChangelogRetention {
    * `false` disables the changelog, so the store cannot be restored when its task moves. An object sets the changelog
    * topic's configuration.
    */
-  readonly logging?: boolean | Readonly<Record<string, string>>
+  readonly logging?: boolean | LoggingSettings
   /** Default: `persistent`. */
   readonly storeType?: 'persistent' | 'memory'
   /** Whether changes wait for the next commit. Default false. */
@@ -155,9 +162,10 @@ export class StoreBuilder<S extends StateStore = StateStore> {
     this.isPersistent = storeType !== 'memory'
     this.#isTypeGiven = storeType !== undefined
     this.isCached = caching
-    this.retentionMs = retentionMs
-    this.historyMs = historyMs
-    this.changelog = logging === false ? undefined : logging === true ? {} : logging && toPlainObject(logging)
+    const durations = withDurations(`Store ${name}`, { retentionMs, historyMs })
+    this.retentionMs = durations.retentionMs
+    this.historyMs = durations.historyMs
+    this.changelog = logging === false ? undefined : logging === true ? {} : logging && readTopicSettings(logging)
   }
 
   /**
@@ -197,8 +205,8 @@ export class StoreBuilder<S extends StateStore = StateStore> {
     })
   }
 
-  withLoggingEnabled(settings: Readonly<Record<string, string>> = {}): this {
-    this.changelog = toPlainObject(settings)
+  withLoggingEnabled(settings: LoggingSettings = {}): this {
+    this.changelog = readTopicSettings(settings)
     return this
   }
 
@@ -217,4 +225,14 @@ export class StoreBuilder<S extends StateStore = StateStore> {
     this.isCached = false
     return this
   }
+}
+
+/** The settings of a changelog, by Kafka's names. */
+export type LoggingSettings = Readonly<Record<string, string | DurationLike>>
+
+function readTopicSettings(settings: LoggingSettings): Record<string, string> {
+  const entries = Object.entries(toPlainObject(settings))
+  return Object.fromEntries(
+    entries.map(([name, value]) => [name, isDuration(value) ? String(readDurationSetting(name, value)) : value])
+  )
 }

@@ -1,6 +1,7 @@
 // Java's `Stores`, for code that is ported line by line. A supplier holds a store's name and options, and the builders
 // come from create-store.ts.
 
+import { type DurationInput, readDuration } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import { topologyInvalid } from '../errors.ts'
 import {
@@ -20,8 +21,8 @@ import type { WindowStoreOptions } from './window-store.ts'
 export interface StoreSupplier {
   readonly name: string
   readonly storeType: 'persistent' | 'memory'
-  readonly retentionMs?: number
-  readonly historyMs?: number
+  readonly retentionMs?: DurationInput
+  readonly historyMs?: DurationInput
   readonly entriesMax?: number
 }
 
@@ -53,14 +54,16 @@ export function chooseStore(given: DslStoreSuppliers | StoreSupplier['storeType'
 }
 
 type OfWindows = StoreSupplier & WindowStoreOptions
-type OfSessions = StoreSupplier & { readonly retentionMs: number }
-type OfVersions = StoreSupplier & { readonly historyMs: number }
+type OfSessions = StoreSupplier & { readonly retentionMs: DurationInput }
+type OfVersions = StoreSupplier & { readonly historyMs: DurationInput }
 
 function suppliers(storeType: StoreSupplier['storeType']) {
   return {
     keyValue: (name: string): StoreSupplier => ({ name, storeType }),
-    session: (name: string, retentionMs: number): OfSessions => ({ name, storeType, retentionMs }),
-    window(name: string, retentionMs: number, sizeMs: number, keepsDuplicates: boolean): OfWindows {
+    session: (name: string, retentionMs: DurationInput): OfSessions => ({ name, storeType, retentionMs }),
+    window(name: string, retention: DurationInput, size: DurationInput, keepsDuplicates: boolean): OfWindows {
+      const retentionMs = readDuration('retentionMs', retention)
+      const sizeMs = readDuration('sizeMs', size)
       if (!(retentionMs >= sizeMs))
         throw topologyInvalid(`Store ${name} keeps its windows for ${retentionMs} ms, but they last ${sizeMs} ms`)
       return { name, storeType, retentionMs, sizeMs, keepsDuplicates }
@@ -81,7 +84,7 @@ export const Stores = {
   persistentKeyValueStore: onDisk.keyValue,
   persistentTimestampedKeyValueStore: onDisk.keyValue,
   persistentTimestampedKeyValueStoreWithHeaders: onDisk.keyValue,
-  persistentVersionedKeyValueStore: (name: string, historyMs: number): OfVersions => ({
+  persistentVersionedKeyValueStore: (name: string, historyMs: DurationInput): OfVersions => ({
     ...onDisk.keyValue(name),
     historyMs
   }),

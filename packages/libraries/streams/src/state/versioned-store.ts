@@ -2,6 +2,7 @@
 // version is valid from its timestamp until the timestamp of the next version. Expired versions are removed by cleanup
 // passes over the whole store, a few entries at a time. A pass starts when a quarter of the store may have expired, so
 // the amortized cost per write does not depend on the size of the store.
+import { type DurationInput, readDuration, readTime, type TimeInput } from '@odradek/base'
 import { fromLatin1, longIn, longText, toLatin1 } from './bytes.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StoreContext } from './state-store.ts'
@@ -54,9 +55,9 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
    */
   #restoresUnordered = false
 
-  constructor(name: string, serdes: StoreSerdes<K, V>, historyMs: number) {
+  constructor(name: string, serdes: StoreSerdes<K, V>, historyMs: DurationInput) {
     super(name, serdes)
-    this.historyMs = historyMs
+    this.historyMs = readDuration('historyMs', historyMs)
   }
 
   protected open(context: StoreContext): void {
@@ -65,7 +66,8 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
   }
 
   /** The latest version, or the one that was valid at `asOf`. */
-  get(key: K, asOf?: number): VersionedRecord<V> | undefined {
+  get(key: K, time?: TimeInput): VersionedRecord<V> | undefined {
+    const asOf = time === undefined || time === null ? undefined : readTime('asOf', time)
     const found = this.#find(toLatin1(this.keyBytes(key)), asOf ?? Number.MAX_SAFE_INTEGER)
     if (found === undefined || found.value === null) return undefined
     const { timestamp, validTo } = found
@@ -74,7 +76,8 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
     return { value: this.valueFrom(found.value), timestamp, validTo }
   }
 
-  put(key: K, value: V | null, timestamp: number): PutOutcome {
+  put(key: K, value: V | null, time: TimeInput): PutOutcome {
+    const timestamp = readTime('timestamp', time)
     const bytes = this.keyBytes(key)
     const stored = value === null ? null : this.valueBytes(value)
     const text = toLatin1(bytes)
@@ -93,7 +96,7 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
   }
 
   /** Deletes the key from `timestamp` on, and returns the version that was valid then. */
-  delete(key: K, timestamp: number): VersionedRecord<V> | undefined {
+  delete(key: K, timestamp: TimeInput): VersionedRecord<V> | undefined {
     const known = this.get(key, timestamp)
     this.put(key, null, timestamp)
     return known
@@ -102,8 +105,11 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
   /** The versions that were valid between two times, both included. */
   *versions(
     key: K,
-    { from, to, isAscending }: { readonly from: number; readonly to: number; readonly isAscending: boolean }
+    range: { readonly from: TimeInput; readonly to: TimeInput; readonly isAscending: boolean }
   ): IterableIterator<VersionedRecord<V>> {
+    const { isAscending } = range
+    const from = readTime('from', range.from)
+    const to = readTime('to', range.to)
     const found: VersionedRecord<V>[] = []
     for (let asOf = to; asOf >= 0;) {
       const version = this.#find(toLatin1(this.keyBytes(key)), asOf)

@@ -1,7 +1,7 @@
 // Window stores, keyed by record key and window start. The store of a join keeps every record, including records with
 // the same key and timestamp. The store of an aggregation keeps each result with the timestamp of its last change.
 
-import { LONG_MAX } from '@odradek/base'
+import { type DurationInput, type InMs, LONG_MAX, readTime, type TimeInput, withDurations } from '@odradek/base'
 import type { RecordHeader } from '@odradek/protocol'
 import { Windowed } from '../dsl/windows.ts'
 import { fromLatin1, intText, longIn, longText, readLong, toLatin1 } from './bytes.ts'
@@ -16,25 +16,30 @@ import { StoreTime } from './store-time.ts'
 
 /** Queries of a window store. Times are the starts of windows, and both ends are included. */
 export interface ReadOnlyWindowStore<K, V> {
-  fetch(key: K, start: number): V | undefined
-  fetch(key: K, from: number, to: number): IterableIterator<[start: number, value: V]>
-  fetch(firstKey: K | undefined, lastKey: K | undefined, from: number, to: number): IterableIterator<[Windowed<K>, V]>
-  backwardFetch(key: K, from: number, to: number): IterableIterator<[start: number, value: V]>
+  fetch(key: K, start: TimeInput): V | undefined
+  fetch(key: K, from: TimeInput, to: TimeInput): IterableIterator<[start: number, value: V]>
+  fetch(
+    firstKey: K | undefined,
+    lastKey: K | undefined,
+    from: TimeInput,
+    to: TimeInput
+  ): IterableIterator<[Windowed<K>, V]>
+  backwardFetch(key: K, from: TimeInput, to: TimeInput): IterableIterator<[start: number, value: V]>
   backwardFetch(
     firstKey: K | undefined,
     lastKey: K | undefined,
-    from: number,
-    to: number
+    from: TimeInput,
+    to: TimeInput
   ): IterableIterator<[Windowed<K>, V]>
-  fetchAll(from: number, to: number): IterableIterator<[Windowed<K>, V]>
+  fetchAll(from: TimeInput, to: TimeInput): IterableIterator<[Windowed<K>, V]>
   all(): IterableIterator<[Windowed<K>, V]>
-  backwardFetchAll(from: number, to: number): IterableIterator<[Windowed<K>, V]>
+  backwardFetchAll(from: TimeInput, to: TimeInput): IterableIterator<[Windowed<K>, V]>
   backwardAll(): IterableIterator<[Windowed<K>, V]>
 }
 
 export interface WindowStoreOptions {
-  readonly sizeMs: number
-  readonly retentionMs: number
+  readonly sizeMs: DurationInput
+  readonly retentionMs: DurationInput
   /** Stores several values for one key and start. */
   readonly keepsDuplicates?: boolean
   /** `all` and `fetchAll` are sorted by time instead of by key, to forward results when a window closes. */
@@ -42,7 +47,8 @@ export interface WindowStoreOptions {
 }
 
 type WindowRange<K> =
-  [key: K, from: number, to: number] | [firstKey: K | undefined, lastKey: K | undefined, from: number, to: number]
+  | [key: K, from: TimeInput, to: TimeInput]
+  | [firstKey: K | undefined, lastKey: K | undefined, from: TimeInput, to: TimeInput]
 
 const SEQUENCE_MAX = 0x7fffffff
 const noBytes = Buffer.alloc(0)
@@ -58,7 +64,7 @@ export abstract class WindowBase<K, Raw, V>
   extends CachedStore<K, Raw, Windowed<K>, V>
   implements ReadOnlyWindowStore<K, V>
 {
-  readonly options: WindowStoreOptions
+  readonly options: InMs<WindowStoreOptions>
   #segments!: Segments
   /** Keys in the order of time, without values. */
   #byTime: SortedBytes | undefined
@@ -68,7 +74,7 @@ export abstract class WindowBase<K, Raw, V>
 
   constructor(name: string, serdes: StoreSerdes<K, Raw>, options: WindowStoreOptions) {
     super(name, serdes)
-    this.options = options
+    this.options = withDurations(`Store ${name}`, options)
   }
 
   protected open(context: StoreContext): void {
@@ -86,7 +92,8 @@ export abstract class WindowBase<K, Raw, V>
   protected abstract encode(value: V): Buffer
   protected abstract fromLog(value: Buffer, timestamp: number, headers: readonly RecordHeader[]): Buffer
 
-  put(key: K, value: V | null, start: number, headers?: readonly RecordHeader[]): void {
+  put(key: K, value: V | null, windowStart: TimeInput, headers?: readonly RecordHeader[]): void {
+    const start = readTime('start', windowStart)
     const recordKey = this.keyText(key)
     // The sequence restarts with the process, so a store on disk may already contain the next number.
     if (this.options.keepsDuplicates) {
@@ -100,12 +107,18 @@ export abstract class WindowBase<K, Raw, V>
     this.changed({ key: text, before, after, headers })
   }
 
-  fetch(key: K, start: number): V | undefined
-  fetch(key: K, from: number, to: number): IterableIterator<[start: number, value: V]>
-  fetch(firstKey: K | undefined, lastKey: K | undefined, from: number, to: number): IterableIterator<[Windowed<K>, V]>
-  fetch(...args: [key: K, start: number] | WindowRange<K>): unknown {
+  fetch(key: K, start: TimeInput): V | undefined
+  fetch(key: K, from: TimeInput, to: TimeInput): IterableIterator<[start: number, value: V]>
+  fetch(
+    firstKey: K | undefined,
+    lastKey: K | undefined,
+    from: TimeInput,
+    to: TimeInput
+  ): IterableIterator<[Windowed<K>, V]>
+  fetch(...args: [key: K, start: TimeInput] | WindowRange<K>): unknown {
     if (args.length !== 2) return this.#within(args, false)
-    const [key, from] = args
+    const [key] = args
+    const from = readTime('start', args[1])
     return from < this.#oldest ? undefined : this.fetchRetained(key, from)
   }
 
@@ -142,12 +155,12 @@ export abstract class WindowBase<K, Raw, V>
     return this.#segments.removeExpired()
   }
 
-  backwardFetch(key: K, from: number, to: number): IterableIterator<[start: number, value: V]>
+  backwardFetch(key: K, from: TimeInput, to: TimeInput): IterableIterator<[start: number, value: V]>
   backwardFetch(
     firstKey: K | undefined,
     lastKey: K | undefined,
-    from: number,
-    to: number
+    from: TimeInput,
+    to: TimeInput
   ): IterableIterator<[Windowed<K>, V]>
   backwardFetch(...args: WindowRange<K>): unknown {
     return this.#within(args, true)
@@ -155,16 +168,16 @@ export abstract class WindowBase<K, Raw, V>
 
   #within(args: WindowRange<K>, reverse: boolean): unknown {
     return args.length === 3
-      ? this.#ofKey(args[0], args[1], args[2], reverse)
-      : this.#ofAll(args[2], args[3], reverse, this.keyRange(args[0], args[1]))
+      ? this.#ofKey(args[0], readTime('from', args[1]), readTime('to', args[2]), reverse)
+      : this.#ofAll(readTime('from', args[2]), readTime('to', args[3]), reverse, this.keyRange(args[0], args[1]))
   }
 
-  fetchAll(from: number, to: number): IterableIterator<[Windowed<K>, V]> {
-    return this.#ofAll(from, to, false)
+  fetchAll(from: TimeInput, to: TimeInput): IterableIterator<[Windowed<K>, V]> {
+    return this.#ofAll(readTime('from', from), readTime('to', to), false)
   }
 
-  backwardFetchAll(from: number, to: number): IterableIterator<[Windowed<K>, V]> {
-    return this.#ofAll(from, to, true)
+  backwardFetchAll(from: TimeInput, to: TimeInput): IterableIterator<[Windowed<K>, V]> {
+    return this.#ofAll(readTime('from', from), readTime('to', to), true)
   }
 
   backwardAll(): IterableIterator<[Windowed<K>, V]> {

@@ -1,6 +1,7 @@
 // A context for testing one processor without a topology. It records the processor's calls, and does not run its
 // punctuations.
 
+import { type DurationInput, readDuration, readTime, type TimeInput } from '@odradek/base'
 import { storeUnavailable } from '../errors.ts'
 import { CustomMetrics, type StreamsMetrics } from '../processor/custom-metrics.ts'
 import { noHeaders, type StreamRecord } from '../processor/record.ts'
@@ -129,18 +130,18 @@ export class MockProcessorContext<K = unknown, V = unknown> implements Processor
   }
 
   schedule(
-    intervalMs: number,
+    intervalMs: DurationInput,
     type: PunctuationType,
     punctuate: (timestamp: number) => void,
-    options?: { readonly startMs?: number }
+    options?: { readonly startMs?: TimeInput }
   ): Cancellable {
     const cancel = (): void => {
       captured.isCancelled = true
     }
     const captured: CapturedPunctuator = {
-      intervalMs,
+      intervalMs: readDuration('intervalMs', intervalMs),
       type,
-      startMs: options?.startMs,
+      startMs: options?.startMs == null ? undefined : readTime('startMs', options.startMs),
       punctuate,
       isCancelled: false,
       cancel
@@ -169,16 +170,16 @@ export class MockProcessorContext<K = unknown, V = unknown> implements Processor
     return this.#streamTimeMs
   }
 
-  setCurrentStreamTimeMs(ms: number): void {
-    this.#streamTimeMs = ms
+  setCurrentStreamTimeMs(time: TimeInput): void {
+    this.#streamTimeMs = readTime('The time', time)
   }
 
   currentSystemTimeMs(): number {
     return this.#systemTimeMs
   }
 
-  setCurrentSystemTimeMs(ms: number): void {
-    this.#systemTimeMs = ms
+  setCurrentSystemTimeMs(time: TimeInput): void {
+    this.#systemTimeMs = readTime('The time', time)
   }
 
   recordMetadata(): RecordMetadata | undefined {

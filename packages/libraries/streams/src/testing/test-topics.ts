@@ -1,6 +1,6 @@
 // The input and output topics of a topology under test.
 
-import { OdradekError } from '@odradek/base'
+import { type DurationInput, isTimeObject, OdradekError, readDuration, readTime, type TimeInput } from '@odradek/base'
 import type { Deserializer, Serializer } from '@odradek/client'
 import type { RecordHeader } from '@odradek/protocol'
 import { noHeaders, toRecordHeaders } from '../processor/record.ts'
@@ -8,7 +8,7 @@ import { forRecordValues, toNullableBytes } from '../serdes/serde-source.ts'
 import type { OutputQueue, RecordBytes } from './output-queue.ts'
 
 export interface TestRecordOptions {
-  readonly timestamp?: number
+  readonly timestamp?: TimeInput
   readonly headers?: readonly RecordHeader[]
 }
 
@@ -43,19 +43,23 @@ export class TestInputTopic<K, V> {
   }
 
   /** Advances the time used for records without an explicit timestamp. */
-  advanceTime(ms: number): void {
-    this.#timestamp += ms
+  advanceTime(ms: DurationInput): void {
+    this.#timestamp += readDuration('advanceTime()', ms)
   }
 
   /** The whole topology has processed the record when this returns. */
   pipeInput(value: V): void
-  pipeInput(key: K | null, value: V | null, options?: TestRecordOptions | number): void
-  pipeInput(...args: readonly [V] | readonly [K | null, V | null, (TestRecordOptions | number)?]): void {
+  pipeInput(key: K | null, value: V | null, options?: TestRecordOptions | TimeInput): void
+  pipeInput(...args: readonly [V] | readonly [K | null, V | null, (TestRecordOptions | TimeInput)?]): void {
     if (args.length === 1) this.#send(null, args[0], {})
-    else this.#send(args[0], args[1], typeof args[2] === 'number' ? { timestamp: args[2] } : args[2])
+    else {
+      const [key, value, third] = args
+      const isTime = typeof third === 'number' || isTimeObject(third)
+      this.#send(key, value, (isTime ? { timestamp: third } : third) as TestRecordOptions | undefined)
+    }
   }
 
-  pipeValueList(values: Iterable<V>, startTimestamp?: number, advanceMs?: number): void {
+  pipeValueList(values: Iterable<V>, startTimestamp?: TimeInput, advanceMs?: DurationInput): void {
     this.pipeKeyValueList(
       Array.from(values, (value) => [null, value] as const),
       startTimestamp,
@@ -64,11 +68,16 @@ export class TestInputTopic<K, V> {
   }
 
   /** With `startTimestamp`, the records get timestamps that start at that time and are `advanceMs` apart. */
-  pipeKeyValueList(entries: Iterable<readonly [K | null, V | null]>, startTimestamp?: number, advanceMs = 0): void {
-    let timestamp = startTimestamp
+  pipeKeyValueList(
+    entries: Iterable<readonly [K | null, V | null]>,
+    startTimestamp?: TimeInput,
+    advanceMs: DurationInput = 0
+  ): void {
+    let timestamp = startTimestamp === undefined ? undefined : readTime('startTimestamp', startTimestamp)
+    const stepMs = readDuration('advanceMs', advanceMs)
     for (const [key, value] of entries) {
       this.#send(key, value, { timestamp })
-      if (timestamp !== undefined) timestamp += advanceMs
+      if (timestamp !== undefined) timestamp += stepMs
     }
   }
 
@@ -81,7 +90,7 @@ export class TestInputTopic<K, V> {
     this.#pipe({
       key: toNullableBytes(keys, key, this.name),
       value: toNullableBytes(forRecordValues(values), value, this.name),
-      timestamp: timestamp ?? this.#timestamp,
+      timestamp: readTime('timestamp', timestamp ?? this.#timestamp),
       headers: toRecordHeaders(headers)
     })
     if (timestamp === undefined) this.#timestamp += autoAdvanceMs

@@ -3,6 +3,7 @@
 // call the driver keeps later input in a backlog as long as its results could differ from those of synchronous
 // functions.
 
+import { type DurationInput, readDuration, readTime, type TimeInput } from '@odradek/base'
 import { buffer, type Deserializer, type Serializer } from '@odradek/client'
 import type { MetricsSnapshot } from '@odradek/client/internal'
 import type { ReadableTopic, WritableTopic } from '../dsl/options.ts'
@@ -55,9 +56,9 @@ export interface TopologyTestDriverOptions
   readonly timestampExtractor?: TimestampExtractor
   readonly processorWrapper?: ProcessorWrapper
   /** The initial wall-clock time, in ms. Default 0. */
-  readonly startMs?: number
+  readonly startMs?: TimeInput
   /** The interval of the search for unmatched records of joins. Default: with every record. */
-  readonly emitIntervalMs?: number
+  readonly emitIntervalMs?: DurationInput
   /**
    * The cache only merges changes by a single record, because the driver commits after every record. Default 10 485
    * 760; 0 turns it off.
@@ -68,8 +69,8 @@ export interface TopologyTestDriverOptions
 export interface InputOptions<K, V> {
   readonly key?: Serializer<K>
   readonly value?: Serializer<V>
-  readonly startTimestamp?: number
-  readonly autoAdvanceMs?: number
+  readonly startTimestamp?: TimeInput
+  readonly autoAdvanceMs?: DurationInput
 }
 
 export interface OutputOptions<K, V> {
@@ -122,8 +123,8 @@ export class TopologyTestDriver {
     }: TopologyTestDriverOptions = {}
   ) {
     const { builder } = topology
-    this.#now = startMs
-    this.#taskNow = startMs
+    this.#now = readTime('startMs', startMs)
+    this.#taskNow = this.#now
     if (options.ensureExplicitInternalResourceNaming) requireExplicitNames(builder)
     const format = parseSetting('dsl.store.format', options.dslStoreFormat)
     const settings = {
@@ -143,7 +144,7 @@ export class TopologyTestDriver {
       topology: builder,
       dslStores: chooseDslStores({ ...defaults, ...settings }, options.dslStoreSuppliers),
       serdes: { key: options.key, value: options.value },
-      emitIntervalMs,
+      emitIntervalMs: readDuration('emitIntervalMs', emitIntervalMs),
       openStorage: this.#storage.open.bind(this.#storage),
       callsMax: settings['max.in.flight.calls.per.task'],
       onReady: () => this.#onReady(),
@@ -186,8 +187,8 @@ export class TopologyTestDriver {
     const settings = {
       key: key ?? typed?.key ?? plain,
       value: value ?? typed?.value ?? plain,
-      startTimestamp,
-      autoAdvanceMs
+      startTimestamp: readTime('startTimestamp', startTimestamp),
+      autoAdvanceMs: readDuration('autoAdvanceMs', autoAdvanceMs)
     }
     return new TestInputTopic<K, V>(name, settings, (record) => this.#pipe(name, record))
   }
@@ -210,7 +211,8 @@ export class TopologyTestDriver {
   }
 
   /** Advances the wall clock, and calls each wall-clock punctuator that is due once. */
-  advanceWallClockTime(ms: number): void {
+  advanceWallClockTime(duration: DurationInput): void {
+    const ms = readDuration('advanceWallClockTime()', duration)
     this.#now += ms
     const punctuate = (): void => {
       this.#taskNow += ms

@@ -1,5 +1,6 @@
 // The first offset of a partition whose source has its own reset policy. Other partitions follow `auto.offset.reset` of
 // the consumer.
+import { readDuration } from '@odradek/base'
 import { type Consumer, KafkaError, type TopicPartition } from '@odradek/client'
 import { partitionKey, START_OFFSETS, WATCH_RESET } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
@@ -39,7 +40,9 @@ export async function seekToStart(
   const times =
     policy === 'latest'
       ? undefined
-      : await consumer.offsetsForTimes([{ ...topicPartition, timestamp: Math.max(0, nowMs - policy.byDurationMs) }])
+      : await consumer.offsetsForTimes([
+          { ...topicPartition, timestamp: Math.max(0, nowMs - readDuration('byDurationMs', policy.byDurationMs)) }
+        ])
   const offset = times?.get(key)?.offset ?? end
   consumer.seek(topicPartition, offset)
   report?.(offset)

@@ -1,6 +1,7 @@
 // The physical topology: nodes by name, their connections, topics and stores. Both the Processor API (topology.ts) and
 // the DSL (dsl/graph.ts) write to it. Nodes that are connected by records or by a store form a subtopology, and each
 // subtopology has tasks.
+import { type DurationInput, readDuration } from '@odradek/base'
 import type { Deserializer, Serializer, TopicCreation } from '@odradek/client'
 import { topologyInvalid } from '../errors.ts'
 import type { StreamJoinOptions } from '../processor/stream-join.ts'
@@ -14,7 +15,7 @@ import type { SerdeSource } from '../serdes/serde-source.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import { NodeUnion } from './node-union.ts'
 
-export type OffsetReset = 'earliest' | 'latest' | 'none' | { readonly byDurationMs: number }
+export type OffsetReset = 'earliest' | 'latest' | 'none' | { readonly byDurationMs: DurationInput }
 
 export interface SourceNode {
   readonly kind: 'source'
@@ -105,6 +106,8 @@ export class TopologyBuilder {
 
   addSource(source: Omit<SourceNode, 'kind' | 'parents'>): void {
     this.#requireNew(source.name)
+    const { offsetReset } = source
+    if (offsetReset && typeof offsetReset === 'object') readDuration('byDurationMs', offsetReset.byDurationMs)
     if (source.pattern === undefined && source.topics.length === 0)
       throw topologyInvalid(`Source ${source.name} has no topics`)
     for (const topic of source.topics) this.#requireUnread(topic)

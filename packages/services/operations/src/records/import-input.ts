@@ -1,7 +1,7 @@
 // Turns the text of an import into records, with the readers of `odradek produce`. It sends nothing.
 //
 // Invariant: a record that the topic's retention would delete at once is returned only if the caller has asked for it.
-import { errorText, readTopicDurationMs } from '@odradek/base'
+import { errorText, readTime, readTopicDurationMs } from '@odradek/base'
 import { BRIEFLY } from '../briefly.ts'
 import type { Clients, Encoder } from '../cluster/clients.ts'
 import { Refusal } from '../refusal.ts'
@@ -147,7 +147,7 @@ async function handleExpired(
 
   const oldestMs = world.clock.now() - retentionMs
   return lines.map((line) => {
-    const { timestamp = Infinity } = line.record
+    const timestamp = readTime('timestamp', line.record.timestamp ?? Infinity)
     if (timestamp >= oldestMs) return line
     if (expired === 'now') return { ...line, record: { ...line.record, timestamp: undefined } }
     throw new Refusal(

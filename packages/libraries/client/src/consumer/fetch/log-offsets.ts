@@ -1,8 +1,9 @@
 // Start and end offsets of logs and offsets for timestamps, requested from the leaders. Works for any partition.
+import type { TimeInput } from '@odradek/base'
 import type { OffsetSpec } from '../../admin/offsets.ts'
 import { listOffsets } from '../../admin/offsets.ts'
 import type { Cluster } from '../../network/cluster.ts'
-import { invalidConfig, quoted } from '../../options.ts'
+import { invalidConfig, quoted, readTime } from '../../options.ts'
 import type { CallOptions, TopicPartition } from '../../types.ts'
 import type { OffsetAndTimestamp } from '../types.ts'
 
@@ -22,16 +23,17 @@ export async function listLogOffsets(
 
 export async function offsetsForTimes(
   cluster: Cluster,
-  times: readonly (TopicPartition & { readonly timestamp: number })[],
+  times: readonly (TopicPartition & { readonly timestamp: TimeInput })[],
   options: Options
 ): Promise<Map<string, OffsetAndTimestamp | undefined>> {
   // Negative timestamps are sentinels in ListOffsets (-1 is the log end), so they are not valid times.
-  for (const { timestamp } of times) {
+  const queries = times.map(({ topic, partition, timestamp: time }) => {
+    const timestamp = readTime('timestamp', time)
     if (!Number.isSafeInteger(timestamp) || timestamp < 0) {
       throw invalidConfig(`A time must be a whole number of ms of at least 0, not ${quoted(timestamp)}`)
     }
-  }
-  const queries = times.map(({ topic, partition, timestamp }) => ({ topic, partition, spec: { timestamp } }))
+    return { topic, partition, spec: { timestamp } }
+  })
   const listed = await listOffsets(cluster, queries, options)
   return new Map(
     [...listed].map(([key, { offset, timestamp, leaderEpoch }]) => [

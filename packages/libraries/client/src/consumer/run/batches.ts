@@ -3,12 +3,13 @@
 // Records stay in their lanes until their batch starts, so pauses, seeks and rebalances treat them as they do in `run`.
 // A failed batch returns to its lanes with a limit of half its size, until a record fails alone. Only then is the
 // record retried or written to a dead letter topic.
+import type { InMs } from '@odradek/base'
 import type { TimerHandle, World } from '@odradek/world'
-import { invalidConfig, quoted } from '../../options.ts'
+import { invalidConfig, quoted, withDurations } from '../../options.ts'
 import { recordBytes, type SizedRecord } from '../fetch/record-bytes.ts'
 import type { BatchOptions } from './run-options.ts'
 
-export type BatchLimits = Required<Pick<BatchOptions, 'maxRecords' | 'maxBytes' | 'maxWaitMs'>>
+export type BatchLimits = Required<Pick<InMs<BatchOptions>, 'maxRecords' | 'maxBytes' | 'maxWaitMs'>>
 
 export interface Batchable {
   readonly record: SizedRecord
@@ -22,7 +23,7 @@ const LIMIT_MAX = 2 ** 31 - 1
 /** Applies the defaults, and throws INVALID_CONFIG for an invalid limit. */
 export function readBatchLimits(options: BatchOptions, maxPollRecords: number): BatchLimits {
   const read = (name: keyof BatchLimits, min: number, otherwise: number): number => {
-    const value = options[name] ?? otherwise
+    const value = withDurations('runBatch()', options)[name] ?? otherwise
     if (value === Infinity && min > 0) return value
     if (Number.isInteger(value) && value >= min && value <= LIMIT_MAX) return value
     throw invalidConfig(`${name} must be a whole number from ${min} to ${LIMIT_MAX}, not ${quoted(value)}`)

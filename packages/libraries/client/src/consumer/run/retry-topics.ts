@@ -17,7 +17,7 @@ import { describeTopics } from '../../admin/topics.ts'
 import { ACCEPT_EXISTING, ensureTopics } from '../../declarations/ensure-topics.ts'
 import { type DeadLetter, describeFailure } from '../../failures/copies.ts'
 import type { Cluster } from '../../network/cluster.ts'
-import { invalidConfig } from '../../options.ts'
+import { invalidConfig, readDuration } from '../../options.ts'
 import type { CallOptions } from '../../types.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
 import { type SubscribeTo, topicNames } from '../group/subscriber.ts'
@@ -78,12 +78,13 @@ export function retryTopics(options: RetryTopicsOptions): RetryTopics {
   const { delaysMs, topic = defaultName, create = false } = options
   if (!Array.isArray(delaysMs) || delaysMs.length < 1 || delaysMs.length > TOPICS_MAX)
     throw invalidConfig(`delaysMs must have 1 to ${TOPICS_MAX} delays`)
-  for (const delay of delaysMs) {
+  const delays = delaysMs.map((delay) => readDuration('A delay of delaysMs', delay))
+  for (const delay of delays) {
     if (!Number.isInteger(delay) || delay < 0 || delay > DELAY_MAX_MS) {
       throw invalidConfig(`A delay must be a whole number of ms from 0 to ${DELAY_MAX_MS}, not ${delay}`)
     }
   }
-  return { delaysMs: [...delaysMs], topic, create }
+  return { delaysMs: delays, topic, create }
 }
 
 function defaultName(topic: string, attempt: number): string {

@@ -1,5 +1,6 @@
 // The options of `run`, which control concurrency and the handling of failed records.
-import { invalidConfig } from '../../options.ts'
+import { type DurationInput, isDuration } from '@odradek/base'
+import { invalidConfig, readDuration, withDurations } from '../../options.ts'
 import type { ConsumerRecord } from '../record.ts'
 import type { RebalanceListener } from '../types.ts'
 
@@ -7,7 +8,7 @@ export interface RetryPolicy {
   /** The number of attempts after the first. */
   readonly retries: number
   /** Returns the delay in ms before attempt number `attempt`. The first retry is attempt 2. */
-  delayMs(attempt: number): number
+  delayMs(attempt: number): DurationInput
 }
 
 export interface RetryTopicsOptions {
@@ -15,14 +16,16 @@ export interface RetryTopicsOptions {
    * The delay of each retry topic, in ms. A retry partition waits until its next record is due, while other partitions
    * continue. A group with no committed offset reads it from the beginning.
    */
-  readonly delaysMs: readonly number[]
+  readonly delaysMs: readonly DurationInput[]
   /** Returns the name of a retry topic for `topic`. `attempt` starts at 1. Default `${topic}.retry.${attempt}`. */
   readonly topic?: (topic: string, attempt: number) => string
   /** Creates missing topics with the partition count and replication factor of `topic`. Default false. */
   readonly create?: boolean
 }
 
-export type RetryTopics = { readonly [Name in keyof RetryTopicsOptions]-?: NonNullable<RetryTopicsOptions[Name]> }
+export interface RetryTopics extends Required<RetryTopicsOptions> {
+  readonly delaysMs: readonly number[]
+}
 
 /** The next step for a record whose handler has failed. */
 export interface HandlerFailure {
@@ -88,12 +91,12 @@ export interface RunOptions {
    * The time limit of one attempt, in ms. When it expires, the handler's signal aborts, and the attempt fails with a
    * TimeoutError. A handler that ignores its signal then overlaps with later attempts and records. Default: none.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: DurationInput
   /**
    * The graceful shutdown timeout in ms, which covers running handlers, the final commit and leaving the group. If
    * handlers take longer, `run` rejects and their records stay uncommitted. Default 9,000.
    */
-  readonly endTimeoutMs?: number
+  readonly endTimeoutMs?: DurationInput
 }
 
 /** The options of `runBatch`, in addition to those of `run`. */
@@ -103,7 +106,7 @@ export interface BatchOptions extends RunOptions {
   /** The maximum size of a batch's keys and values. A larger record is a batch of its own. Default 1 MiB. */
   readonly maxBytes?: number
   /** How long an idle handler waits for a batch to fill, in ms. Default 100. */
-  readonly maxWaitMs?: number
+  readonly maxWaitMs?: DurationInput
 }
 
 /** Throws INVALID_CONFIG, before anything is subscribed. */
@@ -117,7 +120,7 @@ export function validateRunOptions(options: RunOptions): RunOptions {
   )
     throw invalidConfig('retry must be backoff(count) or retryTopics({ delaysMs }), for example retry: backoff(3)')
 
-  const { timeoutMs = Infinity, isOutage } = options
+  const { timeoutMs = Infinity, isOutage } = withDurations('run()', options)
   if (isOutage !== undefined && typeof isOutage !== 'function') throw invalidConfig('isOutage must be a function')
   if (timeoutMs <= 0) throw invalidConfig(`timeoutMs must be above 0, not ${timeoutMs}`)
 
@@ -131,4 +134,10 @@ export function validateRunOptions(options: RunOptions): RunOptions {
   throw invalidConfig(
     `concurrency is ${given}: give { by: 'key', max: ${wanted} } or { by: 'partition', max: ${wanted} }`
   )
+}
+
+/** Any result other than a Temporal.Duration is left to the timer, because throwing here would end the run. */
+export function readRetryDelay(retry: RetryPolicy, attempt: number): number {
+  const delay = retry.delayMs(attempt)
+  return isDuration(delay) ? readDuration('delayMs of retry', delay) : delay
 }

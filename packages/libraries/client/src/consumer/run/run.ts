@@ -3,6 +3,7 @@
 // record. If a record exhausts its retries and there is no dead letter topic, the run rejects with its error, and the
 // record stays uncommitted. `runBatch` differs only in that a handler takes several records at once (batches.ts).
 
+import type { DurationInput, InMs } from '@odradek/base'
 import { exactBackoffMs, rejectUnknownNames, TurnGate, warnProcess } from '@odradek/world'
 import { closedError, timedOut } from '../../errors.ts'
 import type { DeadLetterSender } from '../../failures/copies.ts'
@@ -12,6 +13,7 @@ import { warnAsConsumer } from '../../logging.ts'
 import { EventLoopTurn } from '../../network/event-loop-turn.ts'
 import { linked, sleep, unlessAborted } from '../../network/retry.ts'
 import { SHUTDOWN_TIMEOUT_MS } from '../../network/shutdown-deadline.ts'
+import { readDuration, withDurations } from '../../options.ts'
 import { toTopicName } from '../../types.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
 import { reloadDeserializers } from '../fetch/preload.ts'
@@ -46,13 +48,20 @@ export interface Batching<K, V> {
 /**
  * A retry policy with exponential backoff: the delay starts at `initialMs` and doubles with each retry, up to `maxMs`.
  */
-export function backoff(retries: number, options: { initialMs?: number; maxMs?: number } = {}): RetryPolicy {
+export function backoff(
+  retries: number,
+  options: { initialMs?: DurationInput; maxMs?: DurationInput } = {}
+): RetryPolicy & { delayMs(attempt: number): number } {
   rejectUnknownNames('backoff()', options, ['initialMs', 'maxMs'])
   if (typeof options !== 'object') warnProcess(`backoff() takes { initialMs, maxMs }, and ignores ${options}`)
 
   // Values may come from a file or the environment. null means unset, and an empty string must not count as 0.
-  const initialMs = options.initialMs ?? 100
-  const maxMs = options.maxMs ?? Math.max(10_000, initialMs)
+  const read = (name: keyof typeof options): number | undefined => {
+    const given = options[name] ?? undefined
+    return typeof given === 'object' ? readDuration(`backoff(): ${name}`, given) : given
+  }
+  const initialMs = read('initialMs') ?? 100
+  const maxMs = read('maxMs') ?? Math.max(10_000, initialMs)
   if (![initialMs, maxMs].every((ms) => Number.parseFloat(String(ms)) >= 0 && ms >= 0)) {
     warnProcess(`backoff() takes non-negative delays in ms, and ignores initialMs ${initialMs} and maxMs ${maxMs}`)
     return backoff(retries)
@@ -114,7 +123,7 @@ class Runner<K, V> {
   readonly #engine: ConsumerEngine<K, V>
   readonly #handler: Handler<K, V>
   readonly #batches: { readonly handler: BatchHandler<K, V>; readonly batcher: Batcher } | undefined
-  readonly #options: RunOptions
+  readonly #options: InMs<RunOptions>
   readonly #max: number
   readonly #usesRecordsAgain: boolean
   readonly #failures: Failures
@@ -142,11 +151,12 @@ class Runner<K, V> {
   constructor(
     engine: ConsumerEngine<K, V>,
     handler: Handler<K, V> | Batching<K, V>,
-    options: RunOptions,
+    given: RunOptions,
     max: number,
     deadLetters: (() => DeadLetterSender) | undefined,
     retries: RetryTopicsRun | undefined
   ) {
+    const options = withDurations('run()', given)
     this.#engine = engine
     if (typeof handler === 'function') {
       this.#handler = withTimeLimit(engine.world, 'handler', handler, options.timeoutMs)

@@ -6,7 +6,7 @@ import { ErrorCode } from '@odradek/protocol'
 import { type ConsumerRecord, copyRecord, overrideFields } from '../../consumer/record.ts'
 import { isRetryTopics, type RetryTopicsRun } from '../../consumer/run/retry-topics.ts'
 import { backoff } from '../../consumer/run/run.ts'
-import type { RetryPolicy } from '../../consumer/run/run-options.ts'
+import { type RetryPolicy, readRetryDelay } from '../../consumer/run/run-options.ts'
 import { deadLetterTopic, keepDeadLetters, TRAITS } from '../../declarations/ensure-topics.ts'
 import { closedError, KafkaError, toKafkaError } from '../../errors.ts'
 import type { DeadLetterSender } from '../../failures/copies.ts'
@@ -119,7 +119,8 @@ export class JobStore {
     if (this.#queue === undefined) keepDeadLetters(cluster, deadLetter)
     this.policy = {
       attemptsMax: 1 + (isRetryTopics(retry) ? retry.delaysMs.length : Math.max(0, Math.floor(retry.retries))),
-      backoffMs: (attempts) => (isRetryTopics(retry) ? retry.delaysMs[attempts - 1] : retry.delayMs(attempts + 1)),
+      backoffMs: (attempts) =>
+        isRetryTopics(retry) ? retry.delaysMs[attempts - 1] : readRetryDelay(retry, attempts + 1),
       storesRetries: this.#queue !== undefined || isRetryTopics(retry),
       hasDeadLetterTopic: deadLetter !== undefined
     }
@@ -128,7 +129,7 @@ export class JobStore {
   /** The part of the policy that depends on the job, if any does. */
   readOwnPolicy({ record }: Delivery): Pick<JobPolicy, 'attemptsMax' | 'backoffMs'> | undefined {
     const retry = this.#chooseRetry?.(record)
-    return retry && { attemptsMax: 1 + retry.retries, backoffMs: (attempts) => retry.delayMs(attempts + 1) }
+    return retry && { attemptsMax: 1 + retry.retries, backoffMs: (attempts) => readRetryDelay(retry, attempts + 1) }
   }
 
   /** Identifies a job across its stored retries. */
