@@ -53,7 +53,7 @@ export const streamsEventTimeMutants: readonly Mutant[] = [
   {
     name: 'event time: a session that ended exactly one gap ago has expired',
     file: 'packages/libraries/streams/src/state/session-store.ts',
-    edits: [['Math.max(search[1], this.#oldest)', 'Math.max(search[1], this.#oldest + 1)']],
+    edits: [['Math.max(fromEnd, this.#oldest)', 'Math.max(fromEnd, this.#oldest + 1)']],
     ...byLimit('a record exactly one gap after a session continues it')
   },
   {

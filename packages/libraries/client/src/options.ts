@@ -82,7 +82,7 @@ export function resolveOptions<S>(
     if (given.has(definition.name))
       throw invalidConfig(`${definition.name} is given twice, as ${optionNames(definition).join(' and as ')}`)
     given.add(definition.name)
-    settings[definition.name] = parsedValue(definition, readAnySetting(definition.name, value, invalidConfig))
+    settings[definition.name] = parsedValue(definition, value)
     rejectUnsupported(definition.name, settings[definition.name])
   }
   return { settings: settings as S, given }
@@ -127,8 +127,14 @@ function optionNames({ name }: ConfigDefinition): string[] {
   return camel === name ? [name] : [camel, name]
 }
 
-function parsedValue(definition: ConfigDefinition, value: unknown): unknown {
+function parsedValue(definition: ConfigDefinition, given: unknown): unknown {
   const setting = definition.name
+  const value = readAnySetting(setting, given, (message) =>
+    invalidConfig(message, {
+      reason: 'SETTING_INVALID',
+      details: { setting, problem: message.slice(setting.length + 1) }
+    })
+  )
   const unsetIndex = Array.isArray(value) ? value.findIndex((item) => item === undefined || item === null) : -1
   if (unsetIndex >= 0) {
     const problem = `entry ${unsetIndex} is not set`

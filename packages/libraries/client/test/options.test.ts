@@ -110,7 +110,7 @@ describe('settings of a client', () => {
     )
     assert.match(
       refusal(() => producer({ lingerMs: {} })),
-      /linger\.ms must be a LONG/
+      /linger\.ms must be a number of ms/
     )
     assert.match(
       refusal(() => producer({ lingerMs: 1, 'linger.ms': 2 })),
