@@ -36,7 +36,7 @@ export interface ProducerRecord<K, V> {
    * matters. A `Map`, the `Headers` of `fetch` and other iterables of `[name, value]` work too.
    */
   readonly headers?: Headers
-  /** Default: now. */
+  /** A time, such as ms since the epoch or a `Date`. Default: now. */
   readonly timestamp?: TimeInput
 }
 

@@ -65,7 +65,7 @@ export const PROGRAMS: Record<Style, (process: Process, concurrency?: number) =>
     const { clock } = node.world
     const options = concurrency === undefined ? draw(random, WORK_CHOICES) : { concurrency }
     const { attempts = 5 } = options
-    const { initialMs = 1000, maxMs = 60_000 } = options.backoff ?? {}
+    const { initialMs = 1000, maxMs = 60_000 } = (options.backoff ?? {}) as { initialMs?: number; maxMs?: number }
 
     const isOutage = model.waitsForDatabase ? (error: unknown) => error === DATABASE_DOWN : undefined
 
