@@ -7,7 +7,7 @@ export const cliMutants: readonly Mutant[] = [
     breaks: 'a tool sees the records of the journal',
     file: 'packages/programs/cli/src/commands/kafka-dump-log.ts',
     edits: [['replayed.set(folder, changes)', 'replayed.set(folder, new Map())']],
-    killedBy: { file: 'test/storage/crashes/stopped-node-tools.test.ts', title: 'of a segment sees' }
+    killedBy: { file: 'test/storage/crashes/stopped-node-tools.test.ts', title: 'records after a power cut' }
   },
   {
     name: 'a real-time signal gives exit code 0',

@@ -7,14 +7,14 @@ export const odradekMutants: readonly Mutant[] = [
     breaks: 'a tool sees the records of the journal',
     file: 'packages/programs/odradek/src/salvage.ts',
     edits: [['{ ...given, disk: replayed.disk }', 'given']],
-    killedBy: { file: 'test/storage/crashes/stopped-node-tools.test.ts', title: 'salvage sees' }
+    killedBy: { file: 'test/storage/crashes/stopped-node-tools.test.ts', title: 'records after a power cut' }
   },
   {
     name: 'the doctor ignores the journal',
     breaks: 'a tool sees the records of the journal',
     file: 'packages/programs/odradek/src/examine-directory.ts',
     edits: [['checkLog(replayed.disk,', 'checkLog(disk,']],
-    killedBy: { file: 'test/storage/crashes/stopped-node-tools.test.ts', title: 'doctor sees' }
+    killedBy: { file: 'test/storage/crashes/stopped-node-tools.test.ts', title: 'records after a power cut' }
   },
   {
     name: 'consume commits the records that its closed output did not take',

@@ -3,11 +3,39 @@ import type { Mutant } from '../mutant.ts'
 
 export const storageLogMutants: readonly Mutant[] = [
   {
-    name: 'a clean stop does not sync the name of a new transaction index',
+    name: 'markers: an unsynced file replaces the epochs of earlier segments',
+    breaks: 'L4',
+    file: 'packages/node/storage/src/log/log-flush.ts',
+    edits: [['{ sync: sync || hasEarlierEpochs }', '{ sync }']],
+    killedBy: { file: 'packages/node/storage/test/recovery/markers.sim.ts', title: 'a new leader epoch' }
+  },
+  {
+    name: 'markers: retention deletes the batches of producers whose snapshot is not durable',
+    breaks: 'P1',
+    file: 'packages/node/storage/src/log/retention.ts',
+    edits: [['if (log.config.tier === undefined) await keepProducers(', 'if (false) await keepProducers(']],
+    killedBy: { file: 'packages/node/storage/test/recovery/markers.sim.ts', title: 'the retention of old segments' }
+  },
+  {
+    name: 'markers: an unsynced snapshot replaces the one at the first segment',
+    breaks: 'P1',
+    file: 'packages/node/storage/src/log/log-flush.ts',
+    edits: [[' || offset <= log.state.segments[0].baseOffset', '']],
+    killedBy: { file: 'packages/node/storage/test/recovery/markers.sim.ts', title: 'the retention of all segments' }
+  },
+  {
+    name: 'markers: a lowered or final high watermark is not synced',
+    breaks: 'R1',
+    file: 'packages/node/storage/src/directory/directory-files.ts',
+    edits: [['HIGH_WATERMARK_CHECKPOINT, entries, sync)', 'HIGH_WATERMARK_CHECKPOINT, entries, false)']],
+    killedBy: { file: 'packages/node/storage/test/recovery/markers.sim.ts', title: 'has lost the end of the log' }
+  },
+  {
+    name: 'markers: a clean stop does not sync the name of a new transaction index',
     breaks: 'R1',
     file: 'packages/node/storage/src/log/log-flush.ts',
     edits: [['  if (unnamed.length > 0) await syncFolder(log)\n', '']],
-    killedBy: { file: 'packages/node/storage/test/recovery/markers.sim.ts', title: 'a clean stop' }
+    killedBy: { file: 'packages/node/storage/test/recovery/markers.sim.ts', title: 'the first abort of a segment' }
   },
   {
     name: 'a follower ignores the removals that its leader reports',

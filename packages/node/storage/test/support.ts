@@ -101,9 +101,16 @@ export function append(log: PartitionLog, records: Buffer, now = NOW): { baseOff
 /** Ends a transaction as the transaction coordinator does. */
 export function appendMarker(
   log: PartitionLog,
-  marker: { producerId: number; producerEpoch: number; isAbort?: boolean; coordinatorEpoch?: number; now?: number }
+  marker: {
+    producerId: number
+    producerEpoch: number
+    isAbort?: boolean
+    coordinatorEpoch?: number
+    leaderEpoch?: number
+    now?: number
+  }
 ): { offset: number } {
-  const { producerId, producerEpoch, isAbort = false, coordinatorEpoch = 0, now = NOW } = marker
+  const { producerId, producerEpoch, isAbort = false, coordinatorEpoch = 0, leaderEpoch = 0, now = NOW } = marker
   const batch = encodeEndTransactionMarker({
     baseOffset: 0,
     producerId,
@@ -112,7 +119,7 @@ export function appendMarker(
     coordinatorEpoch,
     timestamp: now
   })
-  const result = log.append(batch, { origin: 'coordinator', leaderEpoch: 0, now })
+  const result = log.append(batch, { origin: 'coordinator', leaderEpoch, now })
   if (result.errorCode !== 0) throw new Error(`marker refused: ${result.errorCode} ${result.message}`)
   return { offset: result.baseOffset }
 }

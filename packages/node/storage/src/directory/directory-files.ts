@@ -224,9 +224,10 @@ export async function writeLogStartOffsets(directory: CheckpointedDirectory): Pr
   if (entries.length > 0) await writeCheckpoint(directory, LOG_START_OFFSET_COPY, entries, false)
 }
 
-export async function writeHighWatermarks(directory: CheckpointedDirectory): Promise<void> {
+/** Without a sync, a power loss may leave an earlier or an empty file. That is safe only if no offset has fallen. */
+export async function writeHighWatermarks(directory: CheckpointedDirectory, { sync = true } = {}): Promise<void> {
   const entries = checkpointed(directory).map((log) => ({ ...log.topicPartition, offset: log.highWatermark }))
-  await writeCheckpoint(directory, HIGH_WATERMARK_CHECKPOINT, entries, false)
+  await writeCheckpoint(directory, HIGH_WATERMARK_CHECKPOINT, entries, sync)
 }
 
 export async function writeCleanerOffsets(directory: CheckpointedDirectory): Promise<void> {

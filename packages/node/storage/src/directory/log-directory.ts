@@ -85,6 +85,8 @@ export class LogDirectory {
   /** These limit the work for deleted logs. Thousands at once would make every write wait for a thread. */
   readonly renames = new Semaphore(() => 2)
   readonly removals = new Semaphore(() => 1)
+  /** A change of leader gives thousands of logs a new epoch at once. */
+  readonly epochSyncs = new Semaphore(() => 2)
   readonly #queue = new SerialQueue()
   readonly #nameSyncs = new SharedRun(() => this.node.world.disk.syncDir(this.path))
   readonly #recoveryPointWrites = new SharedRun(() => writeRecoveryPoints(this))

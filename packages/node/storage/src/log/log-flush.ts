@@ -4,8 +4,10 @@
 
 import type { Uuid } from '@odradek/base'
 import { formatEpochCheckpoint, formatPartitionMetadata } from '../directory/checkpoints.ts'
+import { isDiskFull } from '../directory/disk-full.ts'
 import { LEADER_EPOCH_CHECKPOINT, offsetName, PARTITION_METADATA, SNAPSHOT_SUFFIX } from '../directory/layout.ts'
 import type { Segment } from '../segment/segment.ts'
+import { readIfThere } from '../segment/segment-files.ts'
 import type { LogStateView } from './log-state.ts'
 import type { OpenLog } from './open-log.ts'
 
@@ -147,23 +149,37 @@ export async function completeActiveFiles(log: OpenLog): Promise<void> {
   await segment.saveIndexes(log.node.world.disk, log.path, options)
 }
 
+/** A snapshot at the first segment is always synced, because no batch can rebuild it. */
 export async function saveProducerSnapshot(
   log: OpenLog,
   offset: number,
   bytes: Buffer,
   options = { sync: false }
 ): Promise<void> {
-  await log.directory.node.world.disk.writeFileAtomic(
-    `${log.path}/${offsetName(offset)}${SNAPSHOT_SUFFIX}`,
-    bytes,
-    options
-  )
+  const sync = options.sync || offset <= log.state.segments[0].baseOffset
+  await log.node.world.disk.writeFileAtomic(snapshotPath(log, offset), bytes, { sync })
   log.state.addSnapshot(offset)
 }
 
+const snapshotPath = (log: OpenLog, offset: number): string => `${log.path}/${offsetName(offset)}${SNAPSHOT_SUFFIX}`
+
+/** Makes the producer state at `offset` durable before the batches below it are deleted, unless the disk is full. */
+export async function keepProducers(log: OpenLog, offset: number): Promise<void> {
+  const { producers, snapshots } = log.state
+  if (producers.size === 0) return
+  try {
+    const isCurrent = producers.mapEndOffset === offset
+    if (!isCurrent && !snapshots.includes(offset)) return
+    const bytes = isCurrent ? producers.snapshot() : await readIfThere(log, snapshotPath(log, offset))
+    if (bytes !== undefined) await saveProducerSnapshot(log, offset, bytes, { sync: true })
+  } catch (error) {
+    if (!isDiskFull(error)) throw error
+  }
+}
+
 /**
- * Writes leader-epoch-checkpoint. Without a sync a crash may lose it; recovery then reads the epochs from the local
- * batches.
+ * Writes leader-epoch-checkpoint. Without a sync a power loss may leave it empty, and recovery then reads the epochs
+ * from the last segment only. So the file is synced whenever it has epochs of earlier segments.
  */
 export async function saveEpochs(log: OpenLog, mustSync: boolean): Promise<void> {
   const { files } = log
@@ -173,9 +189,13 @@ export async function saveEpochs(log: OpenLog, mustSync: boolean): Promise<void>
   if (files.hasStartMoved) await saveLogStart(log)
   // The epochs of remote records are in no local batch, and the store may be unavailable when followers request them.
   const sync = mustSync || log.config.tier !== undefined
-  await log.node.world.disk.writeFileAtomic(`${log.path}/${LEADER_EPOCH_CHECKPOINT}`, content, { sync })
+  const hasEarlierEpochs = entries.length > 0 && entries[0].startOffset < log.state.activeSegment.baseOffset
+  const path = `${log.path}/${LEADER_EPOCH_CHECKPOINT}`
+  const write = (): Promise<void> =>
+    log.node.world.disk.writeFileAtomic(path, content, { sync: sync || hasEarlierEpochs })
+  await (hasEarlierEpochs && !sync ? log.directory.epochSyncs.run(write) : write())
   files.epochsVersion = version
-  if (sync) files.syncedEpochsVersion = version
+  if (sync || hasEarlierEpochs) files.syncedEpochsVersion = version
 }
 
 /**

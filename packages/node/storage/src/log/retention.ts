@@ -13,7 +13,7 @@ import type { Segment } from '../segment/segment.ts'
 import { unlinkIfThere } from '../segment/segment-files.ts'
 import { scanSegment } from '../segment/segment-scan.ts'
 import { localRetention, mayHaveDelayedRecords } from './log-config.ts'
-import { saveEpochs, saveLogStart, saveProducerSnapshot } from './log-flush.ts'
+import { keepProducers, saveEpochs, saveLogStart, saveProducerSnapshot } from './log-flush.ts'
 import { ensureMaxTimestamp, settled } from './log-lookup.ts'
 import type { LogStateView } from './log-state.ts'
 import { producerSnapshotAt } from './log-tier.ts'
@@ -177,6 +177,7 @@ async function deleteInTask(log: PartitionLog, countIn: (state: LogStateView) =>
     count = countIn(state)
     if (count === 0) return
     if (count === state.segments.length) log.roll(clock.now())
+    if (log.config.tier === undefined) await keepProducers(log, state.segments[count].baseOffset)
     await keepEnd(log, state.segments[count])
 
     if (log.config.tier !== undefined) {

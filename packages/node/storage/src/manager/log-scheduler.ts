@@ -190,7 +190,7 @@ export class LogScheduler {
     await this.#perDirectory(async (directory) => {
       if (!directory.haveHighWatermarksMoved) return
       directory.haveHighWatermarksMoved = false
-      await writeHighWatermarks(directory)
+      await writeHighWatermarks(directory, { sync: false })
     })
   }
 

@@ -8,11 +8,10 @@ import { readCheckpoints } from '../directory/directory-files.ts'
 import { parseJournalName } from '../directory/journal-format.ts'
 import { META_PROPERTIES, parsePartitionDirectory } from '../directory/layout.ts'
 import { LogDirectory } from '../directory/log-directory.ts'
+import { JOURNAL_MARKER, OLD_JOURNAL_MARKER } from '../directory/own-files.ts'
 import { StorageNode } from '../directory/storage-node.ts'
 import { replayJournal } from './journal-replay.ts'
 
-/** The log has used the journal since its last clean stop. */
-const JOURNAL_MARKERS = /^odradek-\w+\.deleted$/
 const COPY = 'Put the *.journal files of its data directory next to it, or read it in that directory.'
 
 export interface ReplayPreview {
@@ -35,7 +34,12 @@ export async function previewReplay(world: World, directory: string, partitionFo
   const names = await listNames(directory)
   if (!names.some((name) => parseJournalName(name) !== undefined)) {
     const isCopy = partitionFolder !== undefined && !names.includes(META_PROPERTIES)
-    if (isCopy && (await listNames(`${directory}/${partitionFolder}`)).some((name) => JOURNAL_MARKERS.test(name)))
+    if (
+      isCopy &&
+      (await listNames(`${directory}/${partitionFolder}`)).some((name) =>
+        [JOURNAL_MARKER, OLD_JOURNAL_MARKER].includes(name)
+      )
+    )
       warnings.push(`After a power cut, the last records of ${partitionFolder} can be in its node's journal. ${COPY}`)
     return preview
   }

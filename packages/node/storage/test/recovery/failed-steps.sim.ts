@@ -108,14 +108,14 @@ const operations: Record<string, Operation> = {
   },
   'the retention of a log that has just become tiered': {
     text: 'ab|c',
-    prepare: ({ log }) => log.assignEpoch(1, 3),
     run({ log, config, disk }) {
+      log.assignEpoch(1, 3)
       log.updateConfig(Object.assign(config, TIERED))
       log.state.copied(2)
       return deleteOldSegments(log, { unwanted: [span(0, 2)] }).then(() => disk.syncDir(log.path))
     },
     after: ['??c', /^(ab|\?\?)c$/],
-    order: '2.snapshot.tmp leader-epoch.tmp >0.log.deleted'
+    order: 'leader-epoch.tmp 2.snapshot.tmp >0.log.deleted'
   },
   'the first flush after a kill': {
     text: 'a',
@@ -183,7 +183,7 @@ const operations: Record<string, Operation> = {
     },
     run: (replica) => replica.start().then(() => replica.log.flush()),
     after: ['abcde'],
-    order: '0.log >4.snapshot 0.log 0.index 0.log 4.log leader-epoch.tmp',
+    order: '0.log >4.snapshot 0.log 0.index leader-epoch.tmp 0.log 4.log',
     tolerated: /read 0.log/
   },
   'a recovery that skips a batch': {
