@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.ts'
 
 export const connectorsMutants: readonly Mutant[] = [
   {
+    name: 'markers: the file sink does not sync the name of its file',
+    breaks: 'committed offsets have durable output',
+    file: 'packages/plugins/connectors/src/file/sink.ts',
+    edits: [['      await world.disk.syncDir(dirname(path)).catch(() => undefined)\n', '']],
+    killedBy: { file: 'packages/plugins/connectors/test/file.test.ts', title: 'a power cut keeps a new file' }
+  },
+  {
     name: 'a migrated JSON Schema has its parameters in another order',
     breaks: "records that Confluent's converters and ours exchange",
     file: 'packages/plugins/connectors/src/converters/json-schema-order.ts',

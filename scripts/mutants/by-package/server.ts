@@ -3,6 +3,18 @@ import type { Mutant } from '../mutant.ts'
 
 export const serverMutants: readonly Mutant[] = [
   {
+    name: 'markers: the admin password is written in place',
+    breaks: 'a power cut keeps the password',
+    file: 'packages/programs/server/src/secure.ts',
+    edits: [
+      [
+        "folder.replaceFile('admin.properties', clientProperties)",
+        'writeFileSync(clientFile, clientProperties, { mode: 0o600 })'
+      ]
+    ],
+    killedBy: { file: 'packages/programs/odradek/test/secure/rotation.test.ts', title: 'the only copy of the password' }
+  },
+  {
     name: 'access: Connect accepts any password',
     breaks: 'a service serves only authorized callers',
     file: 'packages/programs/server/src/connect/basic-auth.ts',

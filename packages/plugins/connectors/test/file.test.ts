@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { type ConnectObject, RetriableError, readFrom, type Settings, type SinkContext } from '@odradek/connect'
+import { simulate } from '@odradek/testkit'
 import { toRecords } from '@odradek/testkit/connect-records'
 import { createMemoryDisk, createNodeWorld } from '@odradek/world/node'
 import { fileSink } from '../src/file/sink.ts'
@@ -51,6 +52,22 @@ test('the sink removes the part of a delivery that a full disk has taken, and sy
   await sink.flush?.()
   assert.equal(String(await disk.readFile('/lines')), 'old\nnew\n')
   assert.equal(sync.mock.callCount(), 1)
+})
+
+test('a power cut keeps a new file whose offsets were committed', async () => {
+  for (let seed = 1; seed <= 5; seed++) {
+    await simulate({ seed }, async (sim) => {
+      const node = sim.node('a')
+      const deliver = async (): Promise<void> => {
+        const sink = await openSink(fileSink(node.world, '1'), { file: '/lines' })
+        await sink.write(toRecords([{ value: 'new' }]))
+        await sink.flush?.()
+      }
+      await sim.complete(deliver())
+      node.losePower()
+      assert.deepEqual(node.storage.list(), ['/lines'])
+    })
+  }
 })
 
 test("the sink writes a struct from a schema registry as Java's text, and others as JSON", async () => {

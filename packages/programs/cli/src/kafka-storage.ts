@@ -256,7 +256,7 @@ async function format({ config, leavesZooKeeper }: Node, args: Arguments, io: To
     scram: args.values('--add-scram'),
     print: (line) => io.out(`${line}\n`)
   })
-  if (leavesZooKeeper && isNew) markStandalone(config.metadataLogDir)
+  if (leavesZooKeeper && isNew) await markStandalone(config.metadataLogDir)
   return 0
 }
 

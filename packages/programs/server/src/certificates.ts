@@ -4,9 +4,19 @@
 // ca.pem that have no key were added by the user, and are preserved. Only the owner can read private keys.
 // ca.key may be kept offline until something must be signed.
 import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync, realpathSync, renameSync, writeFileSync } from 'node:fs'
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  writeFileSync
+} from 'node:fs'
 import { isIP } from 'node:net'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { OdradekError } from '@odradek/base'
 import { type CertificateOptions, type MadeCertificate, makeCertificate, readCommonName } from '@odradek/security'
 import { type Credentials, type RotationStep, rotate } from './rotation.ts'
@@ -77,11 +87,12 @@ export class CertificateFolder {
     if (retired.length > 0) this.#writeKeys(next.accepted)
   }
 
-  /** Atomic, because a running node may read the file at any time. */
+  /** Atomic, because a running node may read the file at any time, and durable before its content is used. */
   replaceFile(name: string, content: string, mode = 0o600): void {
     const path = existsSync(this.file(name)) ? realpathSync(this.file(name)) : this.file(name)
     writeFileSync(`${path}.tmp`, content, { mode, flush: true })
     renameSync(`${path}.tmp`, path)
+    syncDirectory(dirname(path))
   }
 
   #isKeyOffline(): boolean {
@@ -201,4 +212,18 @@ function createCertificate(options: Partial<CertificateOptions> & { commonName: 
     notAfterMs: Date.now() + VALIDITY_MS,
     ...options
   })
+}
+
+function syncDirectory(path: string): void {
+  let descriptor: number | undefined
+  try {
+    descriptor = openSync(path, 'r')
+    fsyncSync(descriptor)
+  } catch (error) {
+    // Windows and some network file systems cannot sync a directory.
+    const { code = '' } = error as NodeJS.ErrnoException
+    if (!['EACCES', 'EINVAL', 'EISDIR', 'ENOTSUP', 'EPERM'].includes(code)) throw error
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor)
+  }
 }

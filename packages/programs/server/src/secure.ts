@@ -59,7 +59,11 @@ export function secureNode({ data, port, host, isShared = false }: SecureOptions
   }
   const nodeProperties = { ...developmentProperties({ port, dataDir: data }), ...properties }
   writeFileSync(nodeFile, formatProperties(nodeProperties), { mode: 0o600 })
-  writeFileSync(clientFile, formatClientProperties(folder, password), { mode: 0o600 })
+
+  // This file has the only copy of the password, so it is never written in place.
+  const clientProperties = formatClientProperties(folder, password)
+  const isCurrent = existsSync(clientFile) && readFileSync(clientFile, 'utf8') === clientProperties
+  if (!isCurrent) folder.replaceFile('admin.properties', clientProperties)
   return { properties, clientFile, warnings: folder.warnings }
 }
 

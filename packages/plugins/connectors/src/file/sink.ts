@@ -1,4 +1,5 @@
 // Writes each record's value to a file as one line. Accepts the settings of Java's FileStreamSinkConnector.
+import { dirname } from 'node:path'
 import { SerialQueue } from '@odradek/base'
 
 import type { SinkConnector, SinkRecord } from '@odradek/connect'
@@ -41,6 +42,8 @@ export function fileSink(world: World, version: string, streams?: StandardStream
       } catch (error) {
         throw new Error(`Couldn't find or create file '${path}' for FileStreamSinkTask`, { cause: error })
       }
+      // Committed offsets rely on the file's name too. A directory that cannot be opened is its owner's responsibility.
+      await world.disk.syncDir(dirname(path)).catch(() => undefined)
       return {
         write: (records) => {
           const bytes = Buffer.from(formatLines(records, format))

@@ -1,9 +1,10 @@
 // Lets a Kafka 3 server.properties work with the Kafka 4 quickstart. `kafka-storage format --standalone` makes its
 // broker a single KRaft node, and leaves a marker file in the log directory so that later startups ignore ZooKeeper.
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { OdradekError } from '@odradek/base'
 import { type ConfigTexts, loadBrokerConfig } from '@odradek/config'
+import { nodeDisk } from '@odradek/world/node'
 
 const MARKER = '.kraft_standalone'
 const CONTROLLER = 'CONTROLLER'
@@ -18,9 +19,9 @@ export function isFormattedStandalone(given: ConfigTexts): boolean {
   return existsSync(join(directories.split(',')[0].trim(), MARKER))
 }
 
-export function markStandalone(metadataLogDir: string): void {
+export function markStandalone(metadataLogDir: string): Promise<void> {
   const text = 'This node was formatted with --standalone: it ignores zookeeper.connect.\n'
-  writeFileSync(join(metadataLogDir, MARKER), text, { flush: true })
+  return nodeDisk.writeFileAtomic(join(metadataLogDir, MARKER), Buffer.from(text))
 }
 
 /** The settings that make the broker its own controller, on loopback at the port after that of its first listener. */

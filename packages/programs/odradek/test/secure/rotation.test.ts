@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
-import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { appendFileSync, cpSync, linkSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
@@ -126,4 +126,17 @@ test('without ca.key and a trusted certificate, a cluster member fails and a sin
   await assert.rejects(node.plan('--join', 'localhost:9092'), { reason: 'AUTHORITY_KEY_MISSING' })
   assert.equal(node.read('ca.pem'), authority)
   assert.match((await node.plan()).warnings.join(), /new certificate authority/)
+})
+
+test('a startup never writes the only copy of the password in place', (t) => {
+  const node = createNode(t)
+  const path = join(node.dir, 'admin.properties')
+  const [written, { ino }] = [node.read('admin.properties'), statSync(path)]
+  node.start()
+  assert.equal(statSync(path).ino, ino)
+
+  appendFileSync(path, '# edited\n')
+  linkSync(path, join(node.dir, 'before'))
+  node.start()
+  assert.deepEqual([node.read('before'), node.read('admin.properties')], [`${written}# edited\n`, written])
 })

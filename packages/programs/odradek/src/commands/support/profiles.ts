@@ -40,7 +40,7 @@ export async function writeProfiles(profiles: Profiles, io: CommandIo): Promise<
   const path = profilesPath(io)
   makeFolder(dirname(path), 0o700)
   const written = `${path}.${process.pid}.tmp`
-  writeFileSync(written, `${JSON.stringify(profiles, null, 2)}\n`, { mode: 0o600 })
+  writeFileSync(written, `${JSON.stringify(profiles, null, 2)}\n`, { mode: 0o600, flush: true })
   chmodSync(written, 0o600)
   await nodeDisk.rename(written, path)
 }
