@@ -41,6 +41,7 @@ import { schemas } from './schemas.ts'
 import { startNotes } from './start-notes.ts'
 import { joinedNodes } from './storage/joined-nodes.ts'
 import { journal } from './storage/journal.ts'
+import { journalFences } from './storage/journal-fences.ts'
 import { producerGaps } from './storage/producer-gaps.ts'
 import { recordedDeclarations } from './storage/recorded-declarations.ts'
 import { savedRetention } from './storage/saved-retention.ts'
@@ -89,6 +90,7 @@ export const dataFormats = [
   retryFields,
   movedFailedJobs,
   journal,
+  journalFences,
   savedRetention,
   recordedDeclarations,
   startNotes,
