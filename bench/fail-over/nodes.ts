@@ -20,6 +20,8 @@ export async function startNodes(network: TestNetwork, broker: string) {
   const starts = hosts.map(async (host, index) => {
     const file = join(host.folder, 'server.properties')
     const settings = [
+      // The hosts stand for separate machines, but share a kernel.
+      'odradek.durability=page-cache',
       `node.id=${index + 1}`,
       'process.roles=broker,controller',
       `listeners=PLAINTEXT://${host.address}:9092,CONTROLLER://${host.address}:9093`,

@@ -379,6 +379,16 @@ export const brokerReplicaMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'replica: a rolling restart leaves the backlog to the next write',
+    breaks: 'X2',
+    file: 'packages/node/broker/src/lifecycle/departure.ts',
+    edits: [['if (affected.size === 0) return', 'return']],
+    killedBy: {
+      file: 'test/cluster/failures/power-cuts.sim.ts',
+      title: 'no write of a rolling restart waits for the backlog'
+    }
+  },
+  {
     name: 'log: read_committed reads an open transaction',
     breaks: 'R1',
     file: 'packages/node/broker/src/replica/partition.ts',
