@@ -96,7 +96,12 @@ export class SteppedBroker implements Target, AsyncDisposable {
       ...scriptOverrides
     }
     const { config } = loadBrokerConfig({ properties })
-    const world = { ...createNodeWorld({ logLevel: 'OFF' }), clock: this.#clock, timers: this.#clock }
+    const world = {
+      ...createNodeWorld({ logLevel: 'OFF' }),
+      clock: this.#clock,
+      timers: this.#clock,
+      hasDisposableData: true
+    }
     await formatStorage(world, { config, clusterId: interopClusterId })
     this.#server = await BrokerServer.start({
       world,

@@ -375,7 +375,7 @@ export const brokerReplicaMutants: readonly Mutant[] = [
     edits: [['const staying = this.isr.filter', 'const staying = this.replicas.filter']],
     killedBy: {
       file: 'test/cluster/failures/power-cuts.sim.ts',
-      title: 'the machine that a follower leaves behind syncs all records'
+      title: 'leaves behind syncs all records'
     }
   },
   {

@@ -330,3 +330,12 @@ test('classes and foreign addresses in settings are refused, wherever they are s
   })
   load('c', { 'sasl.oauthbearer.token.endpoint.url': 'https://example.com/token', 'metric.reporters': '' })
 })
+
+test('the former switch for syncs on one machine is ignored without a warning', () => {
+  for (const value of ['true', 'false']) {
+    const properties = developmentProperties({ port: 0, dataDir: 'data' })
+    const overrides = { 'odradek.single.machine.sync.enable': value }
+    const { config, warnings } = loadBrokerConfig({ properties, overrides })
+    assert.deepEqual([config.get('odradek.durability'), warnings], [null, []])
+  }
+})
