@@ -26,7 +26,10 @@ async function main() {
 main()
 `
 
-/** A project with the packages that npm installs for `wanted`; offline unless `args` allow a network. */
+/**
+ * A project with the packages that npm installs for `wanted`; offline unless `args` allow a network. Unless they turn
+ * scripts off, npm must not warn about any.
+ */
 export async function installed(
   name: string,
   wanted: readonly string[],
@@ -42,6 +45,7 @@ export async function installed(
   // Without a registry npm cannot fetch the build tools.
   if (/ENOTFOUND|ECONNREFUSED|ETIMEDOUT|EAI_AGAIN|ENOTCACHED/.test(stderr)) throw new ToolchainMissing(stderr)
   assert.equal(exitCode, 0, stdout + stderr)
+  assert.doesNotMatch(stderr, /^npm warn.*scripts/im)
   return folder
 }
 

@@ -1,12 +1,15 @@
 // The package odradek, installed from its tarball into an empty project, and used there by ES modules, CommonJS,
 // TypeScript and the oldest supported Node. publish-features.e2e.ts has the slower tests.
 import assert from 'node:assert/strict'
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { before, describe, test } from 'node:test'
+import { VERSION } from '@odradek/base'
 import { startBroker } from '../support/brokers.ts'
-import { otherRuntimes, toolchain } from '../support/toolchains.ts'
-import { roundTrip, runIn } from './projects.ts'
-import { compileTypedProgram, file, installTarball, served, start } from './tarball.ts'
+import { otherRuntimes, repositoryRoot, toolchain } from '../support/toolchains.ts'
+import { installed, project, roundTrip, runIn } from './projects.ts'
+import { compileTypedProgram, file, installTarball, packs, served, start } from './tarball.ts'
 
 /** The interface of kafkajs, as an application in CommonJS has it. */
 const shim = `
@@ -64,6 +67,24 @@ describe('the package odradek', () => {
       readdirSync(file('node_modules')).filter((name) => !name.startsWith('.')),
       ['odradek', ...needed].sort()
     )
+  })
+
+  test('installs without a warning about scripts, with its dependencies from the registry', async () => {
+    await installed('with-scripts', [join(packs, `odradek-${VERSION}.tgz`)], ['--prefer-offline'])
+  })
+
+  test('installs without that warning from `npm pack` of a checkout, whose manifest stays unchanged', async () => {
+    // This checkout has the real manifest and its script, but builds nothing.
+    const checkout = join(project, 'checkout')
+    mkdirSync(join(checkout, 'scripts/build'), { recursive: true })
+    for (const name of ['package.json', 'scripts/prepare.mjs']) cpSync(join(repositoryRoot, name), join(checkout, name))
+    writeFileSync(join(checkout, 'scripts/build/build.mjs'), 'export function buildInPlace() {}')
+    writeFileSync(join(checkout, 'scripts/setup.mjs'), 'export const root = process.cwd(), linkSources = () => {}')
+
+    execFileSync('npm', ['pack'], { cwd: checkout, stdio: 'pipe' })
+    const [packed, original] = [checkout, repositoryRoot].map((at) => readFileSync(join(at, 'package.json'), 'utf8'))
+    assert.equal(packed, original)
+    await installed('packed', [join(checkout, `odradek-${VERSION}.tgz`)], ['--prefer-offline'])
   })
 
   for (const [what, name] of [
