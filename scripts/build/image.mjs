@@ -22,7 +22,7 @@ import {
   writeFileSync
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { basename, dirname, join, resolve } from 'node:path'
+import { basename, dirname, join, relative, resolve } from 'node:path'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { parseArgs } from 'node:util'
@@ -30,6 +30,7 @@ import { gzipSync } from 'node:zlib'
 import { exitOnOldNode } from '../../packages/programs/cli/bin/node-version.mjs'
 import { installMissing, root } from '../setup.mjs'
 import { buildForImage } from './build.mjs'
+import { findDependencies, readManifest } from './dependencies.mjs'
 import { imageNames } from './image-names.mjs'
 import { tarOf } from './tar.mjs'
 
@@ -115,27 +116,13 @@ function baseLayer() {
   return withFolders(entries)
 }
 
-/** The packages in node_modules that the packages in `folders` need at run time, without type packages. */
-function findDependencies(...folders) {
-  const found = new Set()
-  for (const folder of folders) {
-    const { dependencies, optionalDependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
-    for (const name of Object.keys({ ...dependencies, ...optionalDependencies })) {
-      const place = join(root, 'node_modules', name)
-      if (name.startsWith('@types/') || found.has(name) || !existsSync(place)) continue
-      found.add(name)
-      folders.push(place)
-    }
-  }
-  return found
-}
-
 function productLayer(built) {
   const entries = new Map()
-  const { bin } = JSON.parse(readFileSync(join(built, 'package.json'), 'utf8'))
+  const { bin } = readManifest(built)
   addTree(entries, built, 'opt/odradek')
-  for (const name of findDependencies(built, join(built, 'node_modules/@odradek/schema-registry')))
-    addTree(entries, join(root, 'node_modules', name), `opt/odradek/node_modules/${name}`)
+  const manifests = [built, join(built, 'node_modules/@odradek/schema-registry')].map(readManifest)
+  for (const folder of findDependencies(manifests, { withOptional: true }))
+    addTree(entries, folder, `opt/odradek/${relative(root, folder)}`)
   for (const [name, file] of Object.entries(bin)) {
     for (const folder of ['opt/kafka/bin', 'usr/bin']) {
       entries.set(`${folder}/${name}`, { link: join('/opt/odradek', file) })

@@ -1,5 +1,5 @@
-// npm run release [-- --out FOLDER --allow-skipped]: builds the tarballs, the wheel, the Helm chart and the image of this
-// version, and tries the files that it wrote. It needs Linux with glibc, Python, helm and unshare, and uploads nothing.
+// npm run release [-- --out FOLDER --allow-skipped]: builds the tarballs, the executable, the wheel, the Helm chart and the
+// image of this version, and tries the files that it wrote. It needs Linux with glibc, Python, helm and unshare, and uploads nothing.
 // It runs only after `npm test -- --all` has passed with the same sources.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -62,6 +62,15 @@ function releasePackages(out, work) {
   })
 }
 
+function releaseExecutable(out, work) {
+  const archive = run('node', ['scripts/build/executable.mjs', '--built', join(work, 'built'), '--out', out]).trim()
+
+  const folder = join(work, 'executable')
+  mkdirSync(folder)
+  run('tar', ['-xzf', archive, '--strip-components=1', '--no-same-owner'], folder)
+  tryRoundTrip('The executable', { folder, setUp: ['PATH="$PWD/bin:$PATH"'], prefix: [], start: ['odradek', 'start'] })
+}
+
 function releaseWheel(out, work) {
   const wheel = run('node', ['scripts/build/wheel.mjs', '--built', join(work, 'built'), '--out', out]).trim()
 
@@ -104,7 +113,9 @@ function releaseImage(out, work) {
 
 /** Writes SHA256SUMS, which `sha256sum --check` reads. */
 function writeChecksums(out) {
-  const files = readdirSync(out, { recursive: true, encoding: 'utf8' }).filter((file) => /\.(tgz|tar|whl)$/.test(file))
+  const files = readdirSync(out, { recursive: true, encoding: 'utf8' }).filter((file) =>
+    /\.(tgz|tar|tar\.gz|whl)$/.test(file)
+  )
   const lines = files.sort().map((file) => {
     const bytes = readFileSync(join(out, file))
     return `${createHash('sha256').update(bytes).digest('hex')}  ${file}\n`
@@ -136,6 +147,7 @@ const work = mkdtempSync(join(tmpdir(), 'odradek-release-'))
 try {
   const staged = join(work, 'release')
   releasePackages(staged, work)
+  releaseExecutable(staged, work)
   releaseWheel(staged, work)
   releaseChart(staged)
   releaseImage(staged, work)

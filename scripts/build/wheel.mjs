@@ -2,22 +2,22 @@
 // path. The wheel has python/odradek, and in odradek/js the package `odradek` with its required dependencies. --built
 // names an output of `npm run build` to reuse. pip runs this script through python/build_backend.py.
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join, relative, resolve, sep } from 'node:path'
+import { join, relative, resolve, sep } from 'node:path'
 import { parseArgs } from 'node:util'
 import { oldestNode } from '../../packages/programs/cli/bin/node-version.mjs'
 import { installMissing, root } from '../setup.mjs'
 import { buildMainPackage } from './build.mjs'
+import { findDependencies, readManifest } from './dependencies.mjs'
 
-const readManifest = (folder) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
 const toPosix = (path) => path.replaceAll(sep, '/')
 const { version, license, exports, dependencies } = readManifest(root)
 const info = `odradek-${version}.dist-info`
 
 /** The expression covers every file of the wheel (PEP 639), so it includes the licences of the dependencies. */
 function licenseExpression() {
-  const licenses = findDependencies().map((folder) => {
+  const licenses = findDependencies([{ dependencies }]).map((folder) => {
     const declared = readManifest(folder).license
     if (typeof declared !== 'string') throw new Error(`${folder} declares no SPDX licence`)
     return declared.includes(' ') ? `(${declared})` : declared
@@ -52,21 +52,6 @@ function readFolder(folder, to, isWanted) {
     .map((file) => [`${to}/${file}`, readFileSync(join(folder, file))])
 }
 
-/** The folders of the required dependencies, and of theirs. The optional ones are native modules, and are left out. */
-function findDependencies() {
-  const locate = (name, from) => {
-    const folder = join(from, 'node_modules', name)
-    if (existsSync(folder)) return folder
-    if (from === root) throw new Error(`${name} is not installed: run npm ci`)
-    return locate(name, dirname(from))
-  }
-  const found = new Set(Object.keys(dependencies).map((name) => locate(name, root)))
-  for (const folder of found) {
-    for (const name of Object.keys(readManifest(folder).dependencies ?? {})) found.add(locate(name, folder))
-  }
-  return [...found]
-}
-
 function collectFiles(built) {
   const isNeededToRun = (file) => !/\.(d\.[cm]?ts|map)$|(^|\/)node_modules\//.test(file)
   // The layout is that of an installation, in which a module of `apply` can import 'odradek'.
@@ -76,7 +61,8 @@ function collectFiles(built) {
     ...readFolder(join(root, 'python/odradek'), 'odradek', (file) => /\.(py|typed)$/.test(file)),
     [`${main}/package.json`, JSON.stringify(manifest)],
     ...readFolder(join(built, 'lib'), `${main}/lib`, (file) => isNeededToRun(file) && !file.startsWith('cjs/')),
-    ...findDependencies().flatMap((folder) =>
+    // The optional dependencies are native modules, which a pure wheel cannot have.
+    ...findDependencies([{ dependencies }]).flatMap((folder) =>
       readFolder(folder, `odradek/js/${toPosix(relative(root, folder))}`, isNeededToRun)
     ),
     ...['LICENSE', 'NOTICE'].map((file) => [`${info}/licenses/${file}`, readFileSync(join(root, file))]),

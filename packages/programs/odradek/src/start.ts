@@ -75,7 +75,9 @@ function welcome(
   const settings = variables.length === 0 ? '' : `\n  settings           also loaded from ${variables.join(', ')}`
   // npx would first install a checkout into its cache.
   const folder = process.platform === 'win32' ? 'node_modules\\.bin\\' : 'bin/'
-  const run = import.meta.url.endsWith('.ts') ? folder : 'npx '
+  // Only the commands of a project's dependency are missing from the PATH.
+  const installed = process.argv[1]?.includes('node_modules') ? 'npx ' : ''
+  const run = import.meta.url.endsWith('.ts') ? folder : installed
   const config = clientFile === undefined ? '' : ` --command-config ${clientFile}`
   const admin =
     clientFile === undefined ? '' : `\n  admin's client     ${clientFile} (with the password of the user admin)`
