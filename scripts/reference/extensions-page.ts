@@ -1,13 +1,6 @@
 // What Odradek adds to Kafka: the lists of foundation/protocol/src/extensions.ts and node/storage/src/directory/own-files.ts.
 import assert from 'node:assert/strict'
-import {
-  ClusterMetric,
-  CommandSetting,
-  ExtensionTag,
-  ExtensionValue,
-  METRIC_ENTRY_PREFIX,
-  OLDEST_MIXED_RELEASE
-} from '@odradek/protocol'
+import { ClusterMetric, CommandSetting, ExtensionTag, ExtensionValue, METRIC_ENTRY_PREFIX } from '@odradek/protocol'
 import { OWN_FILES, type OwnFile } from '@odradek/storage'
 import { members } from './doc-comments.ts'
 import { code, page, table } from './markdown.ts'
@@ -93,25 +86,6 @@ const EVIDENCE = [
   ]
 ]
 
-const OLD_RELEASES = [
-  [
-    'a broker starts, or `odradek cluster may-upgrade` runs, beside an older broker',
-    'the metric `extensions`. Releases before 0.5 lack it, and appear as Apache Kafka.',
-    'The node exits with code 1, and the command with code 2.'
-  ],
-  [
-    'an older broker registers',
-    'the software version in ApiVersions',
-    'The controller responds with UNSUPPORTED_VERSION, and logs the reason.'
-  ],
-  [
-    'an older worker joins its group',
-    'the software version in ApiVersions',
-    '`work()` rejects with UNSUPPORTED_VERSION. Older producers and consumers are not affected.'
-  ],
-  ['the chart gets an older image', '`odradek --version`', "The chart's Jobs fail."]
-]
-
 const paragraphs = (...texts: string[]): string => texts.join('\n\n')
 
 export function extensionsPage(isForSite: boolean): string {
@@ -141,10 +115,6 @@ export function extensionsPage(isForSite: boolean): string {
     'Feature detection between nodes': paragraphs(
       `A node detects extensions from each request or response, and does not cache the capabilities of its peers. A peer can therefore change its version at any restart. A timeout is never taken to mean that an extension is unsupported. Tools ask for the metric ${code(ClusterMetric.EXTENSIONS)}.`,
       ...(isForSite ? [table(['a node needs', 'how it learns that', 'fallback'], EVIDENCE)] : [])
-    ),
-    'Mixed releases': paragraphs(
-      `Nodes, workers and images can be mixed only with Odradek ${OLDEST_MIXED_RELEASE} or later, and with Apache Kafka. Only a version that a running process reports causes an error, so a cluster starts after all its nodes were stopped for an upgrade.`,
-      table(['situation', 'evidence', 'result'], OLD_RELEASES)
     ),
     'Files in a log directory': paragraphs(
       'Apache Kafka ignores the files in this and the following sections, except that it removes those that end in `.deleted` at startup.',

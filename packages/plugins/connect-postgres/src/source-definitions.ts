@@ -138,7 +138,7 @@ export const sourceSettings = defineSettings(
     },
     'unlogged.changes': {
       ...setting.oneOf(['warn', 'snapshot', 'evolve'], 'snapshot'),
-      doc: "Whether the source warns or updates the topic when rows change without being logged, as with ALTER TABLE. With evolve, sinks apply defaults, drops and renames from record headers, without a snapshot. The default is warn for Debezium's class, an outbox, snapshot.mode=no_data, and a connector that first ran before 0.12."
+      doc: "Whether the source warns or updates the topic when rows change without being logged, as with ALTER TABLE. With evolve, sinks apply defaults, drops and renames from record headers, without a snapshot. The default is warn for Debezium's class, an outbox, snapshot.mode=no_data, and a connector that keeps the older defaults."
     },
     'unreadable.tables': {
       ...setting.oneOf(['fail', 'pause'], 'fail'),

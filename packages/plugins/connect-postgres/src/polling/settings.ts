@@ -105,7 +105,7 @@ const pollingSettings = defineSettings(
     },
     'date.calendar.system': {
       ...setting.oneOf(['LEGACY', 'PROLEPTIC_GREGORIAN'], 'PROLEPTIC_GREGORIAN'),
-      doc: "The calendar for dates. LEGACY is Julian before 1582, and is the default for Confluent's and Aiven's classes and for connectors created before 0.12."
+      doc: "The calendar for dates. LEGACY is Julian before 1582, and is the default for Confluent's and Aiven's classes and for connectors that keep the older defaults."
     },
     'validate.non.null': {
       ...setting.boolean(true),
