@@ -271,6 +271,16 @@ export const clientMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'json: a fallback discards a large number that is transformed',
+    breaks: 'the schema decides the type of an integer',
+    file: 'packages/libraries/client/src/serdes/schema-reader.ts',
+    edits: [['[...shown, ...discarded.flat()]', 'shown']],
+    killedBy: {
+      file: 'packages/libraries/client/test/serdes/json-longs.test.ts',
+      title: 'a fallback does not replace a large number that the schema transforms'
+    }
+  },
+  {
     name: 'json: a fallback discards a large number',
     breaks: 'the schema decides the type of an integer',
     file: 'packages/libraries/client/src/serdes/schema-reader.ts',

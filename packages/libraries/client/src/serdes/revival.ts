@@ -3,14 +3,20 @@
 // The search follows the paths of the issues, and never their messages.
 import { parseBuffer } from '@odradek/base'
 import { builtInKind, type Fields, isCollection, isFields } from './json-values.ts'
+import { hasDigitsOfNumber } from './longs.ts'
 import type { SchemaIssue } from './standard-schema.ts'
 
 /** Returns the value that is written as `json`, or undefined if this type has none. */
 type Reader = (json: never) => unknown
 
-/** zod nests the issues of a union's options, and those of a Map whose keys cannot be part of a path. */
+/**
+ * zod nests the issues of a union's options, and those of a Map whose keys cannot be part of a path. valibot nests the
+ * issues of all options in one list.
+ */
 interface Issue extends SchemaIssue {
   readonly code?: string
+  readonly type?: string
+  readonly expected?: unknown
   readonly errors?: readonly (readonly Issue[])[]
   readonly issues?: readonly Issue[]
   readonly key?: unknown
@@ -49,10 +55,17 @@ const readDate = (json: unknown): unknown =>
 const readNumber = (json: unknown): unknown =>
   typeof json === 'bigint' && Number.isFinite(Number(json)) ? Number(json) : undefined
 
+const readSentNumber = (json: unknown): unknown =>
+  typeof json === 'bigint' && hasDigitsOfNumber(json) ? Number(json) : undefined
+
 /** Most validators report only the path of a union, so these readers convert everything below it at once. */
-const UNION_READERS = [readDate, readNumber, (json: unknown) => readDate(json) ?? readNumber(json)].map(
-  (read) => (json: unknown) => replaceParts(json, read)
-)
+const UNION_READERS = [
+  readDate,
+  readSentNumber,
+  (json: unknown) => readDate(json) ?? readSentNumber(json),
+  readNumber,
+  (json: unknown) => readDate(json) ?? readNumber(json)
+].map((read) => (json: unknown) => replaceParts(json, read))
 
 const READERS: Record<string, readonly Reader[]> = {
   number: [(json: number) => (/^-?\d+$/.test(String(json)) ? BigInt(String(json)) : undefined)],
@@ -131,22 +144,23 @@ function readError(json: unknown): Error | undefined {
 }
 
 /**
- * The common case, which needs no search: replaces each rejected string with its Date, and validates again. Returns
- * undefined, and leaves the value as it was, unless that is enough.
+ * The common case, which needs no search: replaces each rejected string with its Date and each rejected bigint with its
+ * number, and validates again. Returns undefined, and leaves the value as it was, unless that is enough.
  */
-export function withDates<R>(
+export function withDatesAndNumbers<R>(
   value: unknown,
   issues: readonly SchemaIssue[],
   attempt: () => R | undefined
 ): R | undefined {
-  const replaced: [parent: Fields, key: string, json: string][] = []
+  const replaced: [parent: Fields, key: string, json: unknown][] = []
   for (const { path = [] } of issues) {
     let parent = value as Fields | undefined
     for (let at = 0; at < path.length - 1; at++) parent = parent?.[toKey(path[at]) as string] as Fields | undefined
 
     const key = path.length === 0 ? '' : (toKey(path[path.length - 1]) as string)
     const json = path.length > 0 && typeof parent === 'object' ? parent?.[key] : undefined
-    if (typeof json !== 'string' || !ISO_DATE.test(json) || !Reflect.set(parent as Fields, key, new Date(json))) break
+    const revived = typeof json === 'string' ? readDate(json) : readNumber(json)
+    if (revived === undefined || !Reflect.set(parent as Fields, key, revived)) break
     replaced.push([parent as Fields, key, json])
   }
 
@@ -334,9 +348,11 @@ export class Revival {
     const followAll = (places: (Place | undefined)[], issues: readonly Issue[], from: number): boolean =>
       places.flatMap((each) => issues.map((inner) => this.#follow(each, inner, from, 0))).includes(true)
 
-    if (isAtEnd && Array.isArray(issue.errors) && place.unions?.[level]?.length !== 0) {
+    const merged = issue.type === 'union' ? issue.issues?.filter((inner) => inner.path?.length) : undefined
+    const options = merged === undefined ? issue.errors : [merged]
+    if (isAtEnd && Array.isArray(options) && place.unions?.[level]?.length !== 0) {
       const isOfItems = place.value instanceof Set && place.unions?.[level] === undefined
-      if (!isOfItems && this.#followUnion(place, issue.errors, level)) return true
+      if (!isOfItems && this.#followUnion(place, options, level, merged !== undefined)) return true
     }
     if (place.value instanceof Set) {
       // zod omits the position of an item from the path, so one issue stands for all items.
@@ -375,8 +391,11 @@ export class Revival {
     return true
   }
 
-  /** Pursues one option until it is stuck, and then starts again from the JSON form with the next one. */
-  #followUnion(place: Place, options: readonly (readonly Issue[])[], level: number): boolean {
+  /**
+   * Pursues one option until it is stuck, and then starts again from the JSON form with the next one. With `isMerged`,
+   * one list has the issues of all options, so it is stuck only if none of them can be followed.
+   */
+  #followUnion(place: Place, options: readonly (readonly Issue[])[], level: number, isMerged: boolean): boolean {
     // An option whose issues are all further down has accepted the outer type, which makes it the likelier one.
     const rank = (at: number): number => Number(options[at].some(({ path }) => !path?.length))
     place.unions ??= []
@@ -386,7 +405,8 @@ export class Revival {
     while (remaining.length > 0) {
       const wasChanged = place.isChanged
       const issues = options[remaining[0]] ?? []
-      if (issues.length > 0 && issues.every((issue) => this.#follow(place, issue, 0, level + 1))) return true
+      const follow = (issue: Issue): boolean => this.#follow(place, issue, 0, level + 1)
+      if (isMerged ? issues.map(follow).includes(true) : issues.length > 0 && issues.every(follow)) return true
 
       remaining.shift()
       place.unions.length = level + 1
@@ -399,6 +419,9 @@ export class Revival {
   }
 
   #advance(place: Place, issue: Issue): boolean {
+    // The issue concerns another item of a Set.
+    if (typeof place.value !== 'object' && issue.expected === typeof place.value) return false
+
     place.rejection ??= issue.message
     if (!place.advance()) return false
 

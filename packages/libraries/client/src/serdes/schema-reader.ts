@@ -1,8 +1,9 @@
 // Validates JSON with a schema, which decides the types. JSON lacks most of JavaScript's types, so a part that the
 // schema rejects is offered again as each type that is written in that form (revival.ts).
 import { mayHoldBytes, parseBuffer, parseWithBigints, stringifyWithBigints } from '@odradek/base'
-import { type Fields, isCollection, isFields, isPlainJson } from './json-values.ts'
-import { Revival, withDates } from './revival.ts'
+import { isCollection, isFields, isPlainJson, isSameValue } from './json-values.ts'
+import { findLongs, groupByField, hasDigitsOfNumber, type Long, setLongs } from './longs.ts'
+import { Revival, withDatesAndNumbers } from './revival.ts'
 import { serializationError } from './serde.ts'
 import type { SchemaResult, StandardSchema } from './standard-schema.ts'
 
@@ -30,10 +31,9 @@ export function readJson(schema: StandardSchema, text: string, rounded: unknown,
 
   try {
     return readParsed(schema, parsed, true, mayHoldBytes(text))
-  } catch (error) {
-    // A preprocessing step that computes with a number throws for a bigint. Of several, any other may need its digits.
-    if (text.match(/\d{16,}/g)?.length !== 1) throw error
-    return readParsed(schema, rounded, false, mayHoldBytes(text))
+  } catch {
+    // A preprocessing step that computes with a number throws for a bigint.
+    return readParsed(schema, withoutThrowingLongs(schema, parseWithBigints(text)), true, mayHoldBytes(text))
   }
 }
 
@@ -71,16 +71,9 @@ type Accepted = Extract<SchemaResult<unknown>, { value: unknown }>
 type Rejected = Exclude<SchemaResult<unknown>, Accepted>
 
 function revive(schema: StandardSchema, root: Root, first: Rejected): SchemaResult<unknown> {
-  const attempt = (): SchemaResult<unknown> | undefined => {
-    try {
-      return validate(schema, root.value)
-    } catch {
-      // A transformation has received a type that it does not expect.
-      return undefined
-    }
-  }
+  const attempt = () => tryValidating(schema, root.value)
 
-  const quick = withDates(root.value, first.issues, () => accepted(attempt()))
+  const quick = withDatesAndNumbers(root.value, first.issues, () => accepted(attempt()))
   if (quick !== undefined) return quick
 
   const revival = new Revival(root)
@@ -100,37 +93,73 @@ function revive(schema: StandardSchema, root: Root, first: Rejected): SchemaResu
 
 const accepted = (result: SchemaResult<unknown> | undefined) => (result?.issues === undefined ? result : undefined)
 
-/**
- * A schema with a fallback, such as `z.number().catch(0)`, accepts a bigint by discarding it. Each bigint that is
- * missing from the output is therefore offered as a number, and stays one if the output then has that number.
- */
-function withNumbers(schema: StandardSchema, root: Root, result: Accepted): Accepted {
-  const missing: { parent: Fields; path: string[]; key: string; long: bigint }[] = []
-  const search = (parent: Fields, output: unknown, path: string[]): void => {
-    for (const key in parent) {
-      const part = parent[key]
-      if (typeof part === 'bigint') {
-        const read = (output as Fields | undefined)?.[key]
-        if (read !== part && read !== String(part)) missing.push({ parent, path, key, long: part })
-      } else if (typeof part === 'object' && (Array.isArray(part) || isFields(part))) {
-        const read = (output as Fields | undefined)?.[key]
-        if (read !== part) search(part as Fields, read, [...path, key])
-      }
-    }
+/** Returns undefined if the schema throws, as a transformation does for a type that it does not expect. */
+function tryValidating(schema: StandardSchema, value: unknown): SchemaResult<unknown> | undefined {
+  try {
+    return validate(schema, value)
+  } catch {
+    return undefined
   }
-  search(root, result, [])
-  if (missing.length === 0) return result
+}
 
-  for (const { parent, key, long } of missing) Reflect.set(parent, key, Number(long))
-  const other = accepted(validate(schema, root.value))
-  const unwanted = missing.filter(
-    ({ path, key, long }) =>
-      [...path, key].reduce((part, name) => Object(part)[name], other as unknown) !== Number(long)
+/** Changes the bigints for which the schema throws to numbers, and leaves the others their digits. */
+function withoutThrowingLongs(schema: StandardSchema, value: unknown): unknown {
+  const root = { value }
+  const longs = findLongs(root)
+  const fields = groupByField(longs)
+  if (fields.length === 0) return value
+
+  setLongs(longs, Number)
+  for (const field of fields) {
+    setLongs(field, BigInt)
+    if (tryValidating(schema, root.value) === undefined) setLongs(field, Number)
+  }
+  return root.value
+}
+
+/**
+ * A schema with a fallback, such as `z.number().catch(0)`, accepts a bigint by discarding it. The bigints that are
+ * missing from the output are therefore offered as numbers: first those with the digits of a number, then the rest.
+ */
+function withNumbers(schema: StandardSchema, root: Root, first: Accepted): Accepted {
+  const missing = findLongs(root, first)
+  if (missing.length === 0) return first
+
+  const likely = missing.filter(({ long }) => hasDigitsOfNumber(long))
+  if (likely.length === 0 || likely.length === missing.length) return offerNumbers(schema, root, first, missing)
+
+  const result = offerNumbers(schema, root, first, likely)
+  return offerNumbers(schema, root, result, findLongs(root, result))
+}
+
+/** A long stays a number if the output then has that number, or if the output did not depend on the bigint. */
+function offerNumbers(schema: StandardSchema, root: Root, result: Accepted, longs: Long[]): Accepted {
+  if (longs.length === 0) return result
+
+  const readWith = (changed: Long[], convert: (long: bigint) => unknown): Accepted | undefined => {
+    setLongs(changed, convert)
+    const other = accepted(tryValidating(schema, root.value))
+    setLongs(changed, BigInt)
+    return other
+  }
+  const isUnchanged = (other: Accepted | undefined) => other !== undefined && isSameValue(other.value, result.value)
+
+  const other = readWith(longs, Number)
+  if (isUnchanged(other)) return result
+
+  const { shown = [], hidden = [] } = Object.groupBy(longs, ({ path, long }) =>
+    path.reduce((part, name) => Object(part)[name], other as unknown) === Number(long) ? 'shown' : 'hidden'
   )
-  for (const { parent, key, long } of unwanted) Reflect.set(parent, key, long)
+  // The complement has another sign and parity, so any use of the bigint changes the output.
+  const discarded = groupByField(hidden).filter(
+    (field) => isUnchanged(readWith(field, (long) => ~long)) && readWith(field, Number) !== undefined
+  )
+  const numbers = [...shown, ...discarded.flat()]
+  if (numbers.length === 0) return result
 
-  if (unwanted.length === missing.length) return result
-  return (unwanted.length === 0 ? other : accepted(validate(schema, root.value))) ?? result
+  const chosen = numbers.length === longs.length ? other : readWith(numbers, Number)
+  if (chosen !== undefined) setLongs(numbers, Number)
+  return chosen ?? result
 }
 
 /** Restores the bytes that the schema passes through without describing them, as `z.unknown()` does. */
