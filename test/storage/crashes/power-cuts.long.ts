@@ -5,7 +5,7 @@
 //
 //   node test/storage/crashes/power-cuts.long.ts      CUTS=30 for more cuts of each file system, SEED=7 for other times
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -13,6 +13,16 @@ import { createPrng } from '@odradek/base'
 import { Kafka } from '@odradek/client'
 import { eventually } from '../../client/eventually.ts'
 import { freePort, shortBrokerSessions, startBroker, temporaryDir } from '../../support/brokers.ts'
+
+// A mount namespace that another program creates would keep a copy of the mount, and `mount` would then return the
+// file system that is shut down. So the mounts are private to this process.
+if (process.env.ODRADEK_OWN_MOUNTS === undefined) {
+  const command = ['--mount', process.execPath, ...process.execArgv, import.meta.filename]
+  const env = { ...process.env, ODRADEK_OWN_MOUNTS: '1' }
+  const { status, error } = spawnSync('unshare', command, { stdio: 'inherit', env })
+  if (error !== undefined) console.error(`This needs the command unshare of Linux: ${error.message}`)
+  process.exit(status ?? 1)
+}
 
 const CUT_COUNT = Number(process.env.CUTS ?? 6)
 const KINDS = ['under load', 'after a clean stop', 'during the recovery', 'under load'] as const
@@ -43,6 +53,7 @@ class LoopDisk implements Disposable {
     this.#unmount()
     execFileSync('mount', ['-o', 'loop', this.#image, this.mountPoint])
     this.#isMounted = true
+    writeFileSync(`${this.mountPoint}/probe`, '')
   }
 
   #unmount(): void {
