@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { runInNewContext } from 'node:vm'
-import { parseLossless, stringifyLossless } from '../src/lossless-json.ts'
+import { hasLongDigits, parseLossless, stringifyLossless } from '../src/lossless-json.ts'
 
 class Cart extends Map<string, number> {
   owner = 'ann'
@@ -142,4 +142,13 @@ test('inherited fields are not inspected, because JSON omits them, and they may 
   }
   const row = Object.assign(Object.create({ connection }), { id: 1 })
   assert.equal(stringifyLossless(row), '{"id":1}')
+})
+
+test('the 16 digits of the shortest unsafe integer are found at every position', () => {
+  for (let at = 0; at < 100; at++) {
+    for (const rest of ['', ' '.repeat(40)]) {
+      assert.equal(hasLongDigits(Buffer.from(`${' '.repeat(at)}9007199254740993${rest}`)), true, `at ${at}`)
+      assert.equal(hasLongDigits(Buffer.from(`${' '.repeat(at)}900719925474099${rest}`)), false, `at ${at}`)
+    }
+  }
 })

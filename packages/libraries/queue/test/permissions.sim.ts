@@ -118,3 +118,21 @@ scenario(
     await requireNoQueueGroups(kafka.admin(), ['billing.jobs'])
   }
 )
+
+scenario(
+  'a worker that loses the permission to write results completes each job once, and reports it',
+  async (scene) => {
+    const queue = scene.kafka.queue('exports', { results: {} })
+    const tickets = [await queue.submit(1), await queue.submit(2)]
+    let runs = 0
+    void queue.work(async () => {
+      if (++runs === 1) await scene.limit('TOPIC', 'exports.jobs.results', 'READ', 'DESCRIBE_CONFIGS')
+      return 'done'
+    })
+    await scene.sleep(15_000)
+
+    for (const ticket of tickets) assert.equal((await queue.status(ticket)).state, 'removed')
+    assert.deepEqual([runs, await queue.listFailed()], [2, []])
+    assert.equal(scene.warnings.filter((line) => /has completed, but .*Write on the topic/.test(line)).length, 2)
+  }
+)
