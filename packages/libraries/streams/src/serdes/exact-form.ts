@@ -159,7 +159,10 @@ export class ExactEncoder {
   }
 
   #encodeObject(value: object): unknown {
-    if (Array.isArray(value)) return ['Array', ...Array.from(value, this.#encodePart)]
+    if (Array.isArray(value)) {
+      refuseHiddenData(value)
+      return ['Array', ...Array.from(value, this.#encodePart)]
+    }
     if (isFields(value) && typeof value.toJSON !== 'function') return this.#encodeFields(value)
 
     const kind = builtInKind(value)
@@ -183,8 +186,7 @@ export class ExactEncoder {
   }
 
   #encodeInstance(value: object): unknown {
-    const hidden = findHiddenData(value)
-    if (hidden !== undefined) throw new Refusal(`${describeInstance(value)}, ${hidden}`)
+    refuseHiddenData(value)
 
     const json: unknown = 'toJSON' in value && typeof value.toJSON === 'function' ? value.toJSON() : value
     if (json !== value && !isFields(json)) {
@@ -196,8 +198,7 @@ export class ExactEncoder {
 
   /** An error of a user's class becomes one of the nearest built-in class, with the same name. */
   #encodeError(error: Error): unknown {
-    const hidden = error instanceof DOMException ? undefined : findHiddenData(error)
-    if (hidden !== undefined) throw new Refusal(`${describeInstance(error)}, ${hidden}`)
+    if (!(error instanceof DOMException)) refuseHiddenData(error)
 
     const names = ['name', 'message', ...Object.getOwnPropertyNames(error)]
     const unlisted = names.filter((name) => !Object.prototype.propertyIsEnumerable.call(error, name))
@@ -234,6 +235,11 @@ export function fromExactForm(encoded: unknown): unknown {
   const type = TYPES.get(tag)
   if (type === undefined) throw new TypeError(`A stored value has the unknown type ${tag}`)
   return type.decode(parts)
+}
+
+function refuseHiddenData(instance: object): void {
+  const hidden = findHiddenData(instance)
+  if (hidden !== undefined) throw new Refusal(`${describeInstance(instance)}, ${hidden}`)
 }
 
 function findErrorClass(error: Error): string {

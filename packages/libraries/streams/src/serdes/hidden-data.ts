@@ -12,9 +12,14 @@ const findings = new WeakMap<object, string | undefined>()
 /** Describes what would be lost, as the end of a sentence about the instance. */
 export function findHiddenData(instance: object): string | undefined {
   const prototype = Object.getPrototypeOf(instance)
-  if (prototype === null) return undefined
+  // The prototype of a plain array is itself an array, in any realm.
+  if (prototype === null || Array.isArray(prototype)) return undefined
   const finding = findings.getOrInsertComputed(prototype, () => inspectClass(instance))
   if (finding !== undefined || Error.isError(instance)) return finding
+  if (Array.isArray(instance)) {
+    const name = Object.keys(instance).find((key) => !/^\d+$/.test(key))
+    return name === undefined ? undefined : `whose property ${name} would be lost`
+  }
 
   const keys = Reflect.ownKeys(instance)
   if (keys.length === Object.keys(instance).length) return undefined
@@ -44,7 +49,8 @@ function inspectClass(instance: object): string | undefined {
   }
 
   // A built-in object, such as a promise, a WeakMap or an iterator, keeps its data in internal slots.
-  const isBuiltIn = !Error.isError(instance) && sources.some((source) => NATIVE_CODE.test(source))
+  const isBuiltIn =
+    !Error.isError(instance) && !Array.isArray(instance) && sources.some((source) => NATIVE_CODE.test(source))
   const isGenerator = Symbol.toStringTag in instance && /Generator|Iterator/.test(`${instance[Symbol.toStringTag]}`)
   if (isBuiltIn || isGenerator) return 'whose contents would be lost'
 

@@ -73,9 +73,12 @@ export function storedValues(records: Serde<unknown>, options: StoredValuesOptio
       return writeExact(value, topic, { rejectsClasses: true })
     } catch (error) {
       // A record has the getters that its schema names.
-      const text = ifRestored(value, () => serializeValue(records, value, topic))
-      if (text === undefined) throw error
-      return text
+      const text = ifRestored(value, () => serializeValue(json(checked, { strip: false }), value, topic))
+      if (text !== undefined) return text
+
+      const exact = wrapExact(encode(new ExactEncoder({ rejectsClasses: false }), value, topic))
+      if (!yieldsPlainObjects(checked, exact)) throw error
+      return exact
     }
   }
 
@@ -129,6 +132,20 @@ function encode(encoder: ExactEncoder, value: unknown, topic: string): unknown {
   }
 }
 
+/** False if the schema builds or requires a class for this value, and if it rejects the value, which leaves that unknown. */
+function yieldsPlainObjects(schema: StandardSchema, exact: string): boolean {
+  // Validators reject `Infinity` and `NaN`, which an aggregate may hold.
+  const finite = JSON.parse(exact, (_, part) => (Array.isArray(part) && part[0] === 'Number' ? 1 : part))
+  try {
+    const result = readParsed(schema, fromExactForm(finite[EXACT]))
+    if (result.issues !== undefined) return false
+    new ExactEncoder({ rejectsClasses: true }).encode(result.value)
+    return true
+  } catch {
+    return false
+  }
+}
+
 const keepNegativeZero = (_: string, part: unknown): unknown => (Object.is(part, -0) ? rawJson('-0') : part)
 
 const keepNumber = (digits: string, value: number): unknown =>
@@ -162,6 +179,7 @@ function isPlain(value: unknown, isSafeOnly: boolean, depth: number): boolean {
   if (depth > PLAIN_DEPTH_MAX) return false
 
   if (Array.isArray(value)) {
+    if (findHiddenData(value) !== undefined) return false
     for (let at = 0; at < value.length; at++) {
       if (!isPlain(value[at], isSafeOnly, depth + 1)) return false
     }
@@ -186,7 +204,7 @@ function keepsAll(written: unknown, read: unknown): boolean {
   }
 
   if (Array.isArray(written)) {
-    if (!Array.isArray(read) || written.length !== read.length) return false
+    if (!Array.isArray(read) || written.length !== read.length || findHiddenData(written) !== undefined) return false
     for (let at = 0; at < written.length; at++) {
       if (!keepsAll(written[at], read[at])) return false
     }
@@ -214,8 +232,8 @@ function keepsInstance(written: object, read: object, isSameClass: boolean): boo
     return !hasHiddenData && isFields(written.toJSON()) && keepsAll(written.toJSON(), read)
   }
 
-  // Only its getters show what a class hides.
-  const getters = hasHiddenData ? listGetters(written) : []
+  // Only its getters show what a class hides, and a schema's default must not replace any getter.
+  const getters = listGetters(written).filter((name) => hasHiddenData || name in read)
   const isVisible = !hasHiddenData || (getters.length > 0 && builtInKind(written) === 'Object')
   return isVisible && keepsFields(written, read, [...Object.keys(written), ...getters])
 }

@@ -251,3 +251,59 @@ test("a schema's default never replaces a private field", () => {
   const payments = json(z.object({ currency: z.string(), amount: z.number().default(0) }))
   assert.equal((roundTrip(new Payment(500), payments) as Payment).amount, 500)
 })
+
+test('with a schema, an instance comes back as a plain object also where the value needs the exact form', async () => {
+  const warnings: Error[] = []
+  const onWarning = (warning: Error) => warnings.push(warning)
+  process.on('warning', onWarning)
+
+  const point = z.object({ x: z.number(), y: z.unknown() })
+  for (const [schema, y] of [
+    [point, new Date(5)],
+    [point.extend({ y: z.number() }), Infinity],
+    [point.extend({ y: z.number().transform((euros) => euros * 100) }), 300],
+    [z.object({ x: z.number() }), 'not in the schema']
+  ] as const) {
+    assert.deepEqual(roundTrip([Object.assign(new Point(), { y })], json(z.array(schema))), [{ x: 1, y }])
+  }
+
+  await new Promise((resolve) => process.nextTick(resolve))
+  process.off('warning', onWarning)
+  assert.deepEqual(warnings, [])
+})
+
+test('an instance that its schema builds or requires never comes back as a plain object', () => {
+  const built = [z.object({ x: z.number() }), z.string()].map((input) => input.transform(() => new Point()))
+  for (const point of [...built, z.instanceof(Point)]) {
+    const write = () => roundTrip({ point: new Point(), min: Infinity }, json(z.object({ point, min: z.number() })))
+    assert.throws(write, /value\.point is an instance of Point, which would come back as a plain object/)
+  }
+})
+
+test("a schema's default never replaces a getter", () => {
+  const points = json(z.object({ x: z.number(), y: z.number(), double: z.number().default(0) }))
+  assert.deepEqual(roundTrip(new Point(), points), { x: 1, y: 2, double: 2 })
+})
+
+test('a subclass of Array comes back as an array, or is refused if it holds more than its items', () => {
+  class Page extends Array {
+    cursor = 'next'
+  }
+  class Ring extends Array {
+    #at = 0
+    advance(): number {
+      return ++this.#at
+    }
+  }
+  for (const serde of Object.values(SERDES)) {
+    assert.deepEqual(roundTrip(class extends Array {}.of(1, 2), serde), [1, 2])
+    assert.throws(
+      () => roundTrip({ rows: Page.of(1) }, serde),
+      /value\.rows is an instance of Page, whose property cursor/
+    )
+    assert.throws(
+      () => roundTrip({ rows: Ring.of(1) }, serde),
+      /value\.rows is an instance of Ring, whose private field #at/
+    )
+  }
+})
