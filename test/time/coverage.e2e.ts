@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import { camelCase, resolveOptions } from '../../packages/libraries/client/src/options.ts'
 import { BROKER_DURATIONS, CLIENT_DURATIONS, CLIENT_TIMES } from './client-inputs.ts'
+import { HTTP_DURATIONS, HTTP_TIMES } from './http-inputs.ts'
 import { listTimeInputs } from './list-inputs.ts'
 import { STREAMS_DURATIONS, STREAMS_TIMES } from './streams-inputs.ts'
 
@@ -11,9 +12,7 @@ import { STREAMS_DURATIONS, STREAMS_TIMES } from './streams-inputs.ts'
 const EXCEPTIONS: Readonly<Record<string, RegExp>> = {
   offsets: /^(Consumer\.seek\(to\)|(RecordRange|SkippedOffsets)\.(from|to))$/,
   'results that can be passed back':
-    /^(ChangelogRecord|FixedKeyRecord|FixedWindows|RawRecord|RecordContext|RecordMetadata|RetryTopics|StoreDescription|ValueAndTimestamp|Window)\./,
-  'the HTTP client, which has no imports because it runs in browsers':
-    /^(Failure|NewRecord|ReadOptions|Selection|Stored|TokenOptions)\./,
+    /^(ChangelogRecord|Failure|FixedKeyRecord|FixedWindows|RawRecord|RecordContext|RecordMetadata|RetryTopics|StoreDescription|Stored|ValueAndTimestamp|Window)\./,
   'functions that Odradek calls':
     /\.(windowsFor|punctuate|timestampExtractor|logAgain|logChange|log|fromLog|restoreEntry|restore|fill|fetchRetained|isExpired|isRemoved)\(|^TestClock\.schedule|\(callback\)/,
   'internal types':
@@ -25,7 +24,15 @@ const inputs = listTimeInputs()
 const isSetting = (name: string): boolean => name.startsWith('ClientSettings.')
 
 test('every time and duration of the public API accepts Temporal, and has a test', () => {
-  const tables = [BROKER_DURATIONS, CLIENT_DURATIONS, CLIENT_TIMES, STREAMS_DURATIONS, STREAMS_TIMES]
+  const tables = [
+    BROKER_DURATIONS,
+    CLIENT_DURATIONS,
+    CLIENT_TIMES,
+    HTTP_DURATIONS,
+    HTTP_TIMES,
+    STREAMS_DURATIONS,
+    STREAMS_TIMES
+  ]
   const tested = new Set(tables.flatMap(Object.keys).flatMap((names) => names.split(',')))
   const wanted = inputs.filter(({ name }) => !Object.values(EXCEPTIONS).some((pattern) => pattern.test(name)))
 

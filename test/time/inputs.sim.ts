@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type DurationInput, simulateKafka, type TimeInput } from 'odradek'
 import { BROKER_DURATIONS, CLIENT_DURATIONS, CLIENT_TIMES, type Context } from './client-inputs.ts'
+import { HTTP_DURATIONS, HTTP_TIMES } from './http-inputs.ts'
 import { DURATION_MS, type Inputs, STREAMS_DURATIONS, STREAMS_TIMES, TIME_MS } from './streams-inputs.ts'
 
 interface Forms<Value> {
@@ -44,6 +45,8 @@ async function check<Value, C>(inputs: Inputs<Value, C>, forms: Forms<Value>, cr
 
 test('the durations of Streams', () => check(STREAMS_DURATIONS, DURATIONS, () => {}))
 test('the times of Streams', () => check(STREAMS_TIMES, TIMES, () => {}))
+test('the durations of the HTTP client', () => check(HTTP_DURATIONS, DURATIONS, () => {}))
+test('the times of the HTTP client', () => check(HTTP_TIMES, TIMES, () => {}))
 test('the durations of embedded brokers', () => check(BROKER_DURATIONS, DURATIONS, () => {}))
 
 test('the times and durations of the client, queues and scenarios', async () => {

@@ -1,9 +1,10 @@
 // Sends, reads and follows. Each call stays with one user (credentials.ts).
 // A send is repeated only after its token was rejected, and keeps its id. A follower reconnects at the cursor of the last
 // event that it yielded, so it neither skips nor repeats an event.
+import { type DurationInput, readDuration, readTime, type TimeInput } from '@odradek/base/time-input'
 import { type CallLogin, type CredentialOptions, Credentials } from './credentials.ts'
 import { KafkaHttpError, noResponse } from './error.ts'
-import { requireNames } from './names.ts'
+import { requireNames, typeError } from './names.ts'
 import {
   decodeEvent,
   encodeRecord,
@@ -38,7 +39,7 @@ interface Selection extends CallOptions {
   /** Where to resume. It takes precedence over `from`. */
   readonly cursor?: string | null | undefined
   /** Default `latest`. */
-  readonly from?: 'earliest' | 'latest' | Date | undefined
+  readonly from?: 'earliest' | 'latest' | TimeInput | undefined
   readonly key?: string | undefined
   readonly keyPrefix?: string | undefined
   /** Default `read_committed`. */
@@ -51,7 +52,7 @@ interface Selection extends CallOptions {
 
 export interface ReadOptions extends Selection {
   /** How long to wait for a first record. Default 0. */
-  readonly waitMs?: number | undefined
+  readonly waitMs?: DurationInput | undefined
   /** Default 500. */
   readonly limit?: number | undefined
 }
@@ -272,12 +273,20 @@ const createSendId = (): string =>
 /** A gateway's CORS header list may reject another header, and a 0.5 service rejects unknown query and body fields. */
 const contentTypeWithId = (id: string): string => `application/json; ${new URLSearchParams({ 'send-id': id })}`
 
-function encodeQuery({ cursor, from, ...rest }: Omit<ReadOptions, 'signal'>): string {
+function encodeQuery({ cursor, from, waitMs, ...rest }: Omit<ReadOptions, 'signal'>): string {
   if (![rest.key, rest.keyPrefix].every((key) => key === undefined || typeof key === 'string'))
     throw new TypeError(
       'key and keyPrefix must be strings. To read records with binary or null keys, omit both options.'
     )
-  const all = { ...rest, cursor: cursor ?? undefined, from: from instanceof Date ? `@${from.getTime()}` : from }
+  const all = {
+    ...rest,
+    cursor: cursor ?? undefined,
+    from:
+      from === undefined || (typeof from === 'string' && !/^\d+$/.test(from))
+        ? from
+        : `@${readTime('from', from, typeError)}`,
+    waitMs: waitMs === undefined ? undefined : readDuration('waitMs', waitMs, typeError)
+  }
   const given = Object.entries(all).filter(([, value]) => value !== undefined)
   return String(new URLSearchParams(given.map(([name, value]): [string, string] => [name, String(value)])))
 }

@@ -1,5 +1,5 @@
-// `odradek/http`: the client of the HTTP service. This folder uses only fetch and Web Crypto, and imports nothing else,
-// so that it runs in browsers and edge functions.
+// `odradek/http`: the client of the HTTP service. This folder uses only fetch and Web Crypto, and imports only the
+// readers of times, so that it runs in browsers and edge functions.
 export {
   type FollowOptions,
   KafkaHttp,

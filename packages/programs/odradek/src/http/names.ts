@@ -8,3 +8,6 @@ export function requireNames<T extends object>(what: string, given: T, names: st
   if (unknown !== undefined) throw new TypeError(`${what} has no ${unknown}, only ${names}`)
   return Object.fromEntries(known.filter((name) => name in given).map((name) => [name, given[name as keyof T]])) as T
 }
+
+/** This client reports every wrong argument as a TypeError. */
+export const typeError = (message: string): TypeError => new TypeError(message)

@@ -1,5 +1,6 @@
 // Converts records between the client's types and the service's JSON.
-import { requireNames } from './names.ts'
+import { readTime, type TimeInput } from '@odradek/base/time-input'
+import { requireNames, typeError } from './names.ts'
 
 /** Bytes that are valid UTF-8 arrive as a string. */
 export type Bytes = string | Uint8Array | null
@@ -16,7 +17,7 @@ export interface NewRecord {
   /** A list keeps the order, and may repeat a name. */
   readonly headers?: readonly Header[] | Readonly<Record<string, Bytes>> | undefined
   readonly partition?: number | undefined
-  readonly timestamp?: number | undefined
+  readonly timestamp?: TimeInput | undefined
 }
 
 export interface Stored {
@@ -83,7 +84,8 @@ export const fromBase64 = (text: string) => Uint8Array.from(atob(text), (letter)
 
 export function encodeRecord(record: NewRecord): Fields {
   requireNames('A record', record, 'key, value, headers, partition, timestamp')
-  const { key = null, value, headers = [], partition, timestamp } = record
+  const { key = null, value, headers = [], partition } = record
+  const timestamp = record.timestamp === undefined ? undefined : readTime('timestamp', record.timestamp, typeError)
   if (![partition, timestamp].every((number) => number === undefined || Number.isSafeInteger(number)))
     throw new TypeError('A partition or timestamp must be a whole number')
   // A Map or the Headers of fetch would look empty.

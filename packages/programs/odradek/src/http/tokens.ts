@@ -1,5 +1,6 @@
 // Signs the tokens that limit a browser to its topics and keys. They are JSON Web Tokens with ES256.
-import { requireNames } from './names.ts'
+import { type DurationInput, readDuration } from '@odradek/base/time-input'
+import { requireNames, typeError } from './names.ts'
 import { fromBase64, toBase64, toBytes } from './records.ts'
 
 /** Without `key` and `keyPrefix`, it allows all records of the topic. */
@@ -17,7 +18,7 @@ export interface TokenOptions {
   readonly subject: string
   readonly allow: readonly Grant[]
   /** Default: five minutes. */
-  readonly expiresInMs?: number
+  readonly expiresInMs?: DurationInput
 }
 
 /** The service rejects longer tokens. */
@@ -36,7 +37,8 @@ export async function generateTokenKeys(): Promise<{ publicKey: string; privateK
 /** `privateKey` is a key on the curve P-256 in PKCS #8, as PEM or its Base64. */
 export async function signToken(privateKey: string, options: TokenOptions): Promise<string> {
   requireNames('A token', options, 'subject, allow, expiresInMs')
-  const { subject, allow, expiresInMs = 300_000 } = options
+  const { subject, allow, expiresInMs: lifetime = 300_000 } = options
+  const expiresInMs = readDuration('expiresInMs', lifetime, typeError)
   if (typeof subject !== 'string' || subject.trim() === '') throw new TypeError('A token needs a string as its subject')
   if (!(expiresInMs > 0 && Number.isFinite(expiresInMs))) throw new TypeError('expiresInMs must be a number above 0')
   const grants = allow.map((grant) => requireNames('A grant', grant, 'topic, verbs, key, keyPrefix, isolation'))

@@ -3,8 +3,8 @@
 // record. If a record exhausts its retries and there is no dead letter topic, the run rejects with its error, and the
 // record stays uncommitted. `runBatch` differs only in that a handler takes several records at once (batches.ts).
 
-import type { DurationInput, InMs } from '@odradek/base'
-import { exactBackoffMs, rejectUnknownNames, TurnGate, warnProcess } from '@odradek/world'
+import { type DurationInput, type InMs, isTimeObject } from '@odradek/base'
+import { exactBackoffMs, rejectUnknownNames, TurnGate } from '@odradek/world'
 import { closedError, timedOut } from '../../errors.ts'
 import type { DeadLetterSender } from '../../failures/copies.ts'
 import { describeRecord, Failures, type NextStep, PermanentError } from '../../failures/failures.ts'
@@ -13,7 +13,7 @@ import { warnAsConsumer } from '../../logging.ts'
 import { EventLoopTurn } from '../../network/event-loop-turn.ts'
 import { linked, sleep, unlessAborted } from '../../network/retry.ts'
 import { SHUTDOWN_TIMEOUT_MS } from '../../network/shutdown-deadline.ts'
-import { readDuration, withDurations } from '../../options.ts'
+import { invalidConfig, withDurations } from '../../options.ts'
 import { toTopicName } from '../../types.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
 import { reloadDeserializers } from '../fetch/preload.ts'
@@ -53,18 +53,13 @@ export function backoff(
   options: { initialMs?: DurationInput; maxMs?: DurationInput } = {}
 ): RetryPolicy & { delayMs(attempt: number): number } {
   rejectUnknownNames('backoff()', options, ['initialMs', 'maxMs'])
-  if (typeof options !== 'object') warnProcess(`backoff() takes { initialMs, maxMs }, and ignores ${options}`)
-
-  // Values may come from a file or the environment. null means unset, and an empty string must not count as 0.
-  const read = (name: keyof typeof options): number | undefined => {
-    const given = options[name] ?? undefined
-    return typeof given === 'object' ? readDuration(`backoff(): ${name}`, given) : given
+  if (typeof options !== 'object' || isTimeObject(options)) {
+    throw invalidConfig(`backoff() takes { initialMs, maxMs } as its second argument, not ${options}`)
   }
-  const initialMs = read('initialMs') ?? 100
-  const maxMs = read('maxMs') ?? Math.max(10_000, initialMs)
-  if (![initialMs, maxMs].every((ms) => Number.parseFloat(String(ms)) >= 0 && ms >= 0)) {
-    warnProcess(`backoff() takes non-negative delays in ms, and ignores initialMs ${initialMs} and maxMs ${maxMs}`)
-    return backoff(retries)
+
+  const { initialMs = 100, maxMs = Math.max(10_000, initialMs) } = withDurations('backoff()', options)
+  for (const [name, ms] of Object.entries({ initialMs, maxMs })) {
+    if (ms < 0) throw invalidConfig(`backoff(): ${name} must be at least 0, not ${ms}`)
   }
 
   return { retries, delayMs: (attempt) => exactBackoffMs({ initialMs, maxMs }, attempt - 2) }

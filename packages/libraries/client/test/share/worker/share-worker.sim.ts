@@ -454,19 +454,20 @@ simulated(
   }
 )
 
-test('backoff and retryTopics reject an unknown option, and backoff warns of an invalid delay', async () => {
+test('backoff and retryTopics reject an unknown option, and backoff an invalid delay', () => {
   const delayed = { maxMs: 1, delay: 5000 }
   const misspelled = { delaysMs: [1], creat: true }
-  const warnings: string[] = []
-  const onWarning = ({ message }: Error) => warnings.push(message)
-
-  process.on('warning', onWarning)
   assert.throws(() => backoff(3, delayed), { code: 'INVALID_CONFIG' })
   assert.throws(() => retryTopics(misspelled), { code: 'INVALID_CONFIG' })
-  assert.equal(backoff(3, { initialMs: Number.NaN }).delayMs(2), 100)
-  await new Promise((resolve) => process.nextTick(resolve))
-  process.off('warning', onWarning)
 
-  assert.match(warnings.join(), /ignores initialMs NaN/)
+  for (const name of ['initialMs', 'maxMs']) {
+    for (const wrong of [Number.NaN, -1, '', '5s', Temporal.Duration.from({ seconds: -1 })]) {
+      assert.throws(() => backoff(3, { [name]: wrong }), { code: 'INVALID_CONFIG', message: new RegExp(name) })
+    }
+  }
+  for (const delay of [500, Temporal.Duration.from({ seconds: 1 })]) {
+    assert.throws(() => backoff(3, delay as never), { code: 'INVALID_CONFIG', message: /initialMs/ })
+  }
+  assert.equal(backoff(3, { initialMs: '250', maxMs: null } as never).delayMs(2), 250)
   assert.equal(backoff(3, { initialMs: 60_000 }).delayMs(2), 60_000)
 })
