@@ -307,3 +307,9 @@ test('a subclass of Array comes back as an array, or is refused if it holds more
     )
   }
 })
+
+test('a RegExp keeps the position of its next search', () => {
+  const digits = /\d/g
+  digits.exec('1 2')
+  assert.equal((roundTrip(digits) as RegExp).exec('1 2')?.[0], '2')
+})
