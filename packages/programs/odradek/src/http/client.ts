@@ -284,7 +284,7 @@ function encodeQuery({ cursor, from, waitMs, ...rest }: Omit<ReadOptions, 'signa
     from:
       from === undefined || (typeof from === 'string' && !/^\d+$/.test(from))
         ? from
-        : `@${readTime('from', from, typeError)}`,
+        : `@${readTime('from', from as TimeInput, typeError)}`,
     waitMs: waitMs === undefined ? undefined : readDuration('waitMs', waitMs, typeError)
   }
   const given = Object.entries(all).filter(([, value]) => value !== undefined)
