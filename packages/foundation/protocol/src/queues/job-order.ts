@@ -1,7 +1,7 @@
-// How a job's record carries its priority and its group (docs/internals/queue.md).
+// How a job's record carries its priority, its group and its batch (docs/internals/queue.md).
 //
-// The group is a part of the job's name, which is the value of its id header. Whatever keeps an id therefore keeps the
-// group: retries, dead letters, lists, and restores.
+// The group and the batch are parts of the job's name, which is the value of its id header. Whatever keeps an id
+// therefore keeps both: retries, dead letters, lists, and restores.
 import { isKeptRetryName, JOB_ID_BYTES_MAX, JOB_ID_HEADER } from './job-ids.ts'
 
 /** One digit. It stays with the job in its retries and dead letters, and counts only beside an id header. */
@@ -14,6 +14,9 @@ export const JOB_GROUP_BYTES_MAX = 100
 const UNIT_SEPARATOR = '\x1f'
 /** Precedes a generated id. */
 const RECORD_SEPARATOR = '\x1e'
+/** These precede a batch. It stands where release 0.12 expects a generated id, so its workers read the right group. */
+const PART = '\x1d'
+const LAST = '\x1c'
 
 interface Header {
   readonly key: string
@@ -23,39 +26,87 @@ interface Header {
 /** Each is absent if the user has not given one. */
 export interface JobName {
   readonly group?: string
+  readonly batch?: string
+  /** Set for a job that waits for the others of its batch. */
+  readonly isLast?: true
   readonly id?: string
+}
+
+/** The jobs that have each of the given parts. A batch belongs to its group: without `group`, it is one that has none. */
+export interface JobScope {
+  readonly group?: string | undefined
+  readonly batch?: string | undefined
 }
 
 /** `token` is a generated id, which users never see. */
 export function formatJobName(
-  name: { readonly group?: string | undefined } & ({ readonly id: string } | { readonly token: string })
+  name: JobScope & { readonly isLast?: boolean | undefined } & ({ readonly id: string } | { readonly token: string })
 ): string {
-  const { group = '' } = name
-  if ('token' in name) return UNIT_SEPARATOR + group + RECORD_SEPARATOR + name.token
-  return group === '' ? name.id : UNIT_SEPARATOR + group + UNIT_SEPARATOR + name.id
+  const { group = '', batch, isLast } = name
+  const own = 'token' in name ? RECORD_SEPARATOR + name.token : UNIT_SEPARATOR + name.id
+  if (batch !== undefined) return UNIT_SEPARATOR + group + RECORD_SEPARATOR + (isLast ? LAST : PART) + batch + own
+  return group === '' && 'id' in name ? name.id : UNIT_SEPARATOR + group + own
 }
 
 export function parseJobName(name: string): JobName {
-  const end = findGroupEnd(name)
-  if (end < 0) return { id: name }
+  const groupEnd = findGroupEnd(name)
+  if (groupEnd < 0) return { id: name }
+
+  const end = findBatchEnd(name, groupEnd)
   return {
-    ...(end > 1 && { group: name.slice(1, end) }),
+    ...(groupEnd > 1 && { group: name.slice(1, groupEnd) }),
+    ...(end > groupEnd && { batch: name.slice(groupEnd + 2, end) }),
+    ...(end > groupEnd && name[groupEnd + 1] === LAST && { isLast: true }),
     ...(name[end] === UNIT_SEPARATOR && { id: name.slice(end + 1) })
   }
 }
 
+/** Like `parseJobName`, for an entry in the leader's table, which may be a kept retry. */
+export function parseEntryName(entryName: string): JobName {
+  return parseJobName(withoutRetryLabel(entryName))
+}
+
+export function isInScope(name: JobName, { group, batch }: JobScope): boolean {
+  if (batch !== undefined) return name.batch === batch && name.group === group
+  return group === undefined || name.group === group
+}
+
 /** The group of an entry in the leader's table, which may be a kept retry. Empty for none. */
 export function findJobGroup(entryName: string): string {
-  const name = isKeptRetryName(entryName) ? entryName.slice(JOB_ID_BYTES_MAX) : entryName
+  const name = withoutRetryLabel(entryName)
   const end = findGroupEnd(name)
   return end < 0 ? '' : name.slice(1, end)
 }
 
+/** A key for the batch of an entry in the leader's table, which includes the group. Empty for a job without a batch. */
+export function findBatchKey(entryName: string): string {
+  const name = withoutRetryLabel(entryName)
+  const groupEnd = findGroupEnd(name)
+  const end = groupEnd < 0 ? groupEnd : findBatchEnd(name, groupEnd)
+  return end === groupEnd ? '' : toBatchKey({ group: name.slice(1, groupEnd), batch: name.slice(groupEnd + 2, end) })
+}
+
+export function toBatchKey({ group = '', batch }: JobScope & { readonly batch: string }): string {
+  return group + UNIT_SEPARATOR + batch
+}
+
+function withoutRetryLabel(entryName: string): string {
+  return isKeptRetryName(entryName) ? entryName.slice(JOB_ID_BYTES_MAX) : entryName
+}
+
+/** `groupEnd` for a job without a batch. */
+function findBatchEnd(name: string, groupEnd: number): number {
+  const hasBatch = name[groupEnd] === RECORD_SEPARATOR && (name[groupEnd + 1] === PART || name[groupEnd + 1] === LAST)
+  return hasBatch ? Math.max(groupEnd, findSeparator(name, groupEnd + 2)) : groupEnd
+}
+
 /** -1 for a plain id. */
 function findGroupEnd(name: string): number {
-  if (name[0] !== UNIT_SEPARATOR) return -1
+  return name[0] === UNIT_SEPARATOR ? findSeparator(name, 1) : -1
+}
 
-  for (let at = 1; at < name.length; at++) {
+function findSeparator(name: string, from: number): number {
+  for (let at = from; at < name.length; at++) {
     if (name[at] === UNIT_SEPARATOR || name[at] === RECORD_SEPARATOR) return at
   }
   return -1
