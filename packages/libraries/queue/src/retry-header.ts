@@ -20,6 +20,8 @@ export interface RetryState extends JobOrigin {
 interface LeaderFields {
   /** The leader drops the retry if this record has finished elsewhere. */
   readonly failedOffset?: number | undefined
+  /** The last run threw `RetryLater`, so `ifPending: 'replace'` replaces this retry. */
+  readonly isPostponed?: true | undefined
 }
 
 export const RETRY_HEADER = 'queue.retry'

@@ -70,7 +70,12 @@ export class RetryStore implements QueueStore {
       const lineage = toLineageHeaders(readLineage(record), dueMs)
       // The leader counts a parked job as finished, and would drop a retry with its offset as late.
       const failedOffset = id === undefined || isParked ? undefined : record.offset
-      const own = [...callerHeaders(record.headers), ...lineage, ...toRetryHeaders({ ...state, failedOffset })]
+      const isPostponed = (id !== undefined && retry.isPostponed) || undefined
+      const own = [
+        ...callerHeaders(record.headers),
+        ...lineage,
+        ...toRetryHeaders({ ...state, failedOffset, isPostponed })
+      ]
       const headers = id === undefined ? own : [...toReleasedHeaders(own), ...toCommandHeaders('keep-retry')]
       const { topic, rawKey: key, rawValue: value } = record
       await sender.send({ topic, partition: record.partition, key, value, headers })

@@ -82,6 +82,42 @@ scenario('a postponed job runs before a newer job of its id', async ({ queue, wa
   assert.deepEqual([runs, warnings], [['old', 'old', 'new'], []])
 })
 
+for (const [ifPending, error, expected] of [
+  ['replace', new RetryLater({ afterMs: 9000 }), ['old', 'new']],
+  ['update', new RetryLater({ afterMs: 9000 }), ['old', 'old', 'new']],
+  ['keep', new RetryLater({ afterMs: 9000 }), ['old', 'old', 'new']],
+  ['replace', new Error('failed'), ['old', 'old', 'new']]
+] as const) {
+  scenario(`'${ifPending}' after ${error.name} runs ${expected}`, async ({ queue, sleep }) => {
+    const runs: string[] = []
+    await queue.add('old', { id: 'a' })
+    void queue.work(
+      ({ value }) => {
+        if (runs.push(value) === 1) throw error
+      },
+      { backoff: { initialMs: 9000, maxMs: 9000 } }
+    )
+    while (runs.length === 0) await sleep(500)
+    await sleep(1000)
+    await queue.add('new', { id: 'a', ifPending })
+    await sleep(15_000)
+    assert.deepEqual(runs, expected)
+  })
+}
+
+scenario('a job that replaces its successor and is then postponed runs again', async ({ queue, sleep }) => {
+  const charged: string[] = []
+  let refusals = 3
+  await queue.add('May', { id: 'a' })
+  void queue.work(async ({ value }) => {
+    if (value === 'May') await queue.add('June', { id: 'a', ifPending: 'replace', delayMs: 500 })
+    if (refusals-- > 0) throw new RetryLater({ afterMs: 1000 })
+    charged.push(value)
+  })
+  await sleep(15_000)
+  assert.deepEqual(charged, ['May', 'June'])
+})
+
 scenario('with pauseQueue, no job starts during the delay, not even a prefetched one', async ({ queue, sleep }) => {
   const done = new Set<string>()
   let starts = 0

@@ -24,7 +24,10 @@ export const JobLabel = {
   /** The id of a kept retry. One of the next two follows it. */
   RETRY_OF: 'retryOf',
   FAILED_OFFSET: 'failedOffset',
-  POSITION: 'position'
+  POSITION: 'position',
+  /** These two have the `EarlierRun` of a kept retry. */
+  FIRST_OFFSET: 'firstOffset',
+  POSTPONED: 'postponed'
 } as const
 
 const RETRY_HEADER = 'queue.retry'
@@ -121,6 +124,23 @@ export function parseJobCommand(headers: readonly Header[]): JobCommand | 'inval
 function parseFailedOffset(retryState: string): number | undefined {
   const field = /"failedOffset":(\d{1,15})[,}]/.exec(retryState)
   return field === null ? undefined : Number(field[1])
+}
+
+/** What a worker's retry says about the job's past. */
+export interface EarlierRun {
+  /** The offset of the job's first record, which orders the retries of a group. */
+  readonly firstOffset: number
+  /** True if the last run threw `RetryLater`. */
+  readonly isPostponed: boolean
+}
+
+/** Takes the headers of a retry. Undefined for a job of `retryFailed`, which starts afresh. */
+export function readEarlierRun(headers: readonly Header[]): EarlierRun | undefined {
+  const state = String(headers.findLast(({ key }) => key === RETRY_HEADER)?.value)
+  const field = /"offset":(\d{1,15})[,}]/.exec(state)
+  return field === null
+    ? undefined
+    : { firstOffset: Number(field[1]), isPostponed: state.includes('"isPostponed":true') }
 }
 
 /** The index of the last header with this name, if `deliverAt` follows it; otherwise -1. */

@@ -53,7 +53,8 @@ export interface ControlPosition {
   readonly now: number
 }
 
-export interface GroupToHold extends Pick<HeldGroup, 'dueMs' | 'producerId' | 'id' | 'rule' | 'priority'> {
+export interface GroupToHold
+  extends Pick<HeldGroup, 'dueMs' | 'producerId' | 'id' | 'rule' | 'priority' | 'earlierRun'> {
   /** The offset of the pending job that takes this record's priority. */
   readonly raises?: number | undefined
   /** A batch with the records. */
@@ -68,7 +69,7 @@ export function encodeHeld(
   discarded: readonly number[] = []
 ): Buffer {
   const key = controlKey(HELD)
-  const held = groups.map(({ dueMs, producerId, records, id, rule, priority, raises }): RecordInput => {
+  const held = groups.map(({ dueMs, producerId, records, id, rule, priority, earlierRun, raises }): RecordInput => {
     const fields = new Fields(24)
     fields.write(nextCrc)
     fields.write(dueMs)
@@ -77,6 +78,8 @@ export function encodeHeld(
     const headers = id === undefined ? [] : (findRetryLabels(id) ?? [{ key: JobLabel.ID, value: id }])
     if (rule !== undefined) headers.push({ key: JobLabel.RULE, value: rule })
     if (priority !== undefined) headers.push({ key: JobLabel.PRIORITY, value: String(priority) })
+    if (earlierRun !== undefined) headers.push({ key: JobLabel.FIRST_OFFSET, value: String(earlierRun.firstOffset) })
+    if (earlierRun?.isPostponed) headers.push({ key: JobLabel.POSTPONED, value: '' })
     if (raises !== undefined) headers.push({ key: JobLabel.RAISES, value: String(raises) })
     return { key, value: Buffer.concat([fields.bytes, records]), headers }
   })
@@ -207,6 +210,7 @@ function withLabels(record: DeliveryRecord, headers: readonly RecordHeader[]): D
   if (record.type === 'open') return record
 
   const { offset, dueMs, originOffset, producerId } = record.group
+  const firstOffset = read(JobLabel.FIRST_OFFSET).at(0)
   const group = {
     offset,
     dueMs,
@@ -214,7 +218,10 @@ function withLabels(record: DeliveryRecord, headers: readonly RecordHeader[]): D
     producerId,
     id: readEntryNames(headers).at(0),
     rule: read(JobLabel.RULE).at(0),
-    priority: Number(read(JobLabel.PRIORITY).at(0)) || undefined
+    priority: Number(read(JobLabel.PRIORITY).at(0)) || undefined,
+    ...(firstOffset !== undefined && {
+      earlierRun: { firstOffset: Number(firstOffset), isPostponed: read(JobLabel.POSTPONED).length > 0 }
+    })
   }
   const raises = read(JobLabel.RAISES).at(0)
   return { ...record, group, ...(raises !== undefined && { raises: Number(raises) }) }

@@ -1,3 +1,5 @@
+import type { EarlierRun } from '@odradek/protocol'
+
 /** Records for the same delivery time, in one control record. */
 export interface HeldGroup {
   /** The offset of the control record. */
@@ -13,6 +15,8 @@ export interface HeldGroup {
   readonly rule?: string | undefined
   /** Set for a job with a priority above 0. */
   readonly priority?: number | undefined
+  /** Set for a kept retry that a worker has stored. */
+  readonly earlierRun?: EarlierRun | undefined
 }
 
 /** A held job, or a schedule if it has a `rule`. */

@@ -243,9 +243,9 @@ export class HeldRecords {
   replace(groups: readonly HeldGroup[], toHold: readonly GroupToHold[]): void {
     const held = toHold.length === 0 ? undefined : encodeHeld(this.#position(), WITHOUT_NEXT, toHold)
     const first = this.deliver(groups, held)
-    toHold.forEach(({ dueMs, id, rule, priority }, index) => {
+    toHold.forEach(({ dueMs, id, rule, priority, earlierRun }, index) => {
       const group = { offset: first + index, dueMs, originOffset: first + index, producerId: -1 }
-      this.add(id === undefined ? group : { ...group, id, rule, priority })
+      this.add(id === undefined ? group : { ...group, id, rule, priority, earlierRun })
     })
   }
 

@@ -125,12 +125,21 @@ function rewrite(checked: ValidatedRecords, source: Buffer, sorted: Sorted, opti
   const earlier = [...discarded].filter(({ offset }) => offset >= 0)
   const discardedOffsets = earlier.map(({ offset }) => offset)
   for (const { entry, part, raises } of held) {
-    const { dueMs, id, rule } = entry
+    const { dueMs, id, rule, earlierRun } = entry
     const priority = commands?.raised.get(entry) ?? entry.priority
     const offset = baseOffset + toHold.length
-    toHold.push({ dueMs, producerId, id, rule, priority, raises, records: batchFrom(source, [part], batch) })
+    toHold.push({
+      dueMs,
+      producerId,
+      id,
+      rule,
+      priority,
+      earlierRun,
+      raises,
+      records: batchFrom(source, [part], batch)
+    })
     if (discarded.has(entry)) discardedOffsets.push(offset)
-    else groups.push({ offset, dueMs, originOffset, producerId, id, rule, priority })
+    else groups.push({ offset, dueMs, originOffset, producerId, id, rule, priority, earlierRun })
   }
 
   const rest = rebuildBatch(batch, source, due, { baseOffset: originOffset })

@@ -2,8 +2,9 @@
 // Its numbers are float64, which is exact for offsets and times, and several times faster to convert than int64.
 // If a job has a priority, one byte for each group follows the running ids.
 // The fields of kept retries follow those bytes, and the groups of such retries have no id.
+// The earlier runs of the retries come last, in rows of the same layout that match no group, so that 0.12 skips them.
 import { DecodeError } from '@odradek/base'
-import { nameKeptRetry, parseKeptRetryName } from '@odradek/protocol'
+import { type EarlierRun, nameKeptRetry, parseKeptRetryName } from '@odradek/protocol'
 import type { Pause } from '@odradek/world'
 import type { HeldGroup } from './held-group.ts'
 
@@ -25,6 +26,7 @@ const ENCODED_AT_ONCE = 4096
 const NUMBER_BYTES = 8
 const LENGTH_BYTES = 2
 const ABSENT = -1
+const POSTPONED = 'p'
 
 /** Encodes groups in slices, because a long list takes too long for one turn of the event loop. */
 export async function draftIdList(groups: readonly HeldGroup[], pause: Pause): Promise<IdListDraft> {
@@ -99,18 +101,25 @@ function encodeRunning(running: ReadonlyMap<string, number>): Buffer {
 
 function encodeRetries(groups: readonly HeldGroup[]): Buffer[] {
   const retries: Buffer[] = []
-  for (const { offset, id: name } of groups) {
+  const earlierRuns: Buffer[] = []
+  for (const { offset, id: name, earlierRun } of groups) {
     const retry = parseKeptRetryName(name)
     if (retry === undefined) continue
 
-    const writer = new ListWriter(3 * NUMBER_BYTES + measure(retry.id))
-    writer.number(offset)
-    writer.number('failedOffset' in retry ? retry.failedOffset : ABSENT)
-    writer.number('position' in retry ? retry.position : ABSENT)
-    writer.string(retry.id)
-    retries.push(writer.bytes)
+    const fields = 'failedOffset' in retry ? [retry.failedOffset, ABSENT] : [ABSENT, retry.position]
+    retries.push(encodeRow([offset, ...fields], retry.id))
+    if (earlierRun === undefined) continue
+
+    earlierRuns.push(encodeRow([ABSENT, offset, earlierRun.firstOffset], earlierRun.isPostponed ? POSTPONED : ''))
   }
-  return retries
+  return retries.concat(earlierRuns)
+}
+
+function encodeRow(numbers: readonly number[], text: string): Buffer {
+  const writer = new ListWriter(numbers.length * NUMBER_BYTES + measure(text))
+  for (const number of numbers) writer.number(number)
+  writer.string(text)
+  return writer.bytes
 }
 
 const measure = (text = ''): number => LENGTH_BYTES + (text === '' ? 0 : Buffer.byteLength(text))
@@ -159,7 +168,6 @@ function* decodeGroups(reader: ListReader, rest: Buffer): Generator<HeldGroup> {
   const count = reader.number()
   const priorities = rest.subarray(0, count)
   const retries = decodeRetries(rest.subarray(count))
-  let retry = retries.next().value
   for (let at = 0; at < count; at++) {
     const group = {
       offset: reader.number(),
@@ -169,22 +177,27 @@ function* decodeGroups(reader: ListReader, rest: Buffer): Generator<HeldGroup> {
       id: reader.string(),
       rule: reader.string()
     }
-    if (retry?.offset === group.offset) {
-      group.id = retry.name
-      retry = retries.next().value
-    }
+    if (group.id === undefined) Object.assign(group, retries.get(group.offset))
     yield priorities.at(at) ? { ...group, priority: priorities[at] } : group
   }
 }
 
-/** They are in the order of their groups. */
-function* decodeRetries(bytes: Buffer): Generator<{ offset: number; name: string }, undefined> {
+/** By the offsets of their groups. */
+function decodeRetries(bytes: Buffer): Map<number, { id: string; earlierRun?: EarlierRun }> {
+  const retries = new Map<number, { id: string; earlierRun?: EarlierRun }>()
   const reader = new ListReader(bytes)
   while (reader.skip(0) < bytes.length) {
-    const [offset, failedOffset, position] = [reader.number(), reader.number(), reader.number()]
-    const id = reader.string() ?? ''
-    yield { offset, name: nameKeptRetry(failedOffset === ABSENT ? { id, position } : { id, failedOffset }) }
+    const [offset, first, second] = [reader.number(), reader.number(), reader.number()]
+    const text = reader.string() ?? ''
+    if (offset === ABSENT) {
+      const retry = retries.get(first)
+      if (retry !== undefined) retry.earlierRun = { firstOffset: second, isPostponed: text === POSTPONED }
+    } else {
+      const fields = first === ABSENT ? { position: second } : { failedOffset: first }
+      retries.set(offset, { id: nameKeptRetry({ id: text, ...fields }) })
+    }
   }
+  return retries
 }
 
 class ListReader {

@@ -10,13 +10,21 @@ import {
   parseDeliverAt,
   type RecordHeader,
   type RecordPart,
+  readEarlierRun,
   readJobPriority,
   withoutJobCommand
 } from '@odradek/protocol'
 import type { CommandEffect } from './command-effects.ts'
 import { findDeliverAt } from './deliver-at.ts'
 import { findShortage, GroupCounts } from './job-capacity.ts'
-import { classifyRetry, decideCommand, type IdEntries, type JobEntry, type JobTable } from './job-table.ts'
+import {
+  classifyRetry,
+  decideCommand,
+  type IdEntries,
+  type JobEntry,
+  type JobTable,
+  selectRemovedRetries
+} from './job-table.ts'
 import { findNextRun } from './schedule-times.ts'
 
 interface CommandRefusal {
@@ -83,7 +91,10 @@ export class CommandPlan {
     if (table === undefined) return { errorCode: RETRY, message: 'The leader is still loading the ids of the queue' }
 
     const id = this.#nameEntry(command)
-    const retries = command.action === 'cancel' ? [...table.listKeptRetries(id), ...(this.#retries.get(id) ?? [])] : []
+    const retries = selectRemovedRetries(command, () => [
+      ...table.listKeptRetries(id),
+      ...(this.#retries.get(id) ?? [])
+    ])
     if (table.state(id) === 'undecided' || retries.some((each) => table.undecided.has(each))) {
       return { errorCode: RETRY, message: 'A failed job with this id is being retried in an open transaction' }
     }
@@ -101,7 +112,17 @@ export class CommandPlan {
     if (typeof dueMs !== 'number') return dueMs
 
     const rule = command.action === 'schedule' ? command.rule : undefined
-    const entry = { offset: -1, dueMs, originOffset: -1, producerId, id, rule, priority: priority || undefined }
+    const earlierRun = command.action === 'retry' ? readEarlierRun(record.headers) : undefined
+    const entry = {
+      offset: -1,
+      dueMs,
+      originOffset: -1,
+      producerId,
+      id,
+      rule,
+      priority: priority || undefined,
+      earlierRun
+    }
     const raises = command.action === 'keep' ? this.#raise(before.job, priority) : undefined
     const kept = command.action === 'keep' && fate === 'drop' ? before.job : undefined
     const effect = command.action === 'cancel' ? { hasRemoved: discarded.length > 0 } : kept && { kept }

@@ -24,7 +24,7 @@ type IdState = 'idle' | 'undecided' | 'pending' | 'running' | 'blocked'
 export interface IdEntries {
   readonly job: JobEntry | undefined
   readonly schedule: JobEntry | undefined
-  /** Only a cancellation affects them. */
+  /** Those that the command removes (`selectRemovedRetries`). */
   readonly retries?: readonly JobEntry[]
 }
 
@@ -34,6 +34,12 @@ interface CommandEffect {
   readonly discarded: readonly JobEntry[]
 }
 
+/** A cancellation removes all kept retries of an id, and a replacement removes the postponed ones. */
+export function selectRemovedRetries({ action }: JobCommand, list: () => readonly JobEntry[]): readonly JobEntry[] {
+  if (action === 'cancel') return list()
+  return action === 'replace' ? list().filter(({ earlierRun }) => earlierRun?.isPostponed) : []
+}
+
 /** The running job plays no part, so it never swallows a command. */
 export function decideCommand(command: JobCommand, { job, schedule, retries = [] }: IdEntries): CommandEffect {
   if (command.action === 'cancel') {
@@ -41,11 +47,11 @@ export function decideCommand(command: JobCommand, { job, schedule, retries = []
   }
 
   const existing = command.action === 'schedule' ? schedule : job
-  if (existing === undefined) return { record: 'store', discarded: [] }
+  if (existing === undefined) return { record: 'store', discarded: retries }
   if (command.action === 'keep' || command.action === 'retry') return { record: 'drop', discarded: [] }
 
   const keepsTime = command.action === 'schedule' ? command.rule === existing.rule : command.action === 'update'
-  return { record: keepsTime ? 'inherit' : 'store', discarded: [existing] }
+  return { record: keepsTime ? 'inherit' : 'store', discarded: [existing, ...retries] }
 }
 
 /** What a leader knows about the record that a retry names. */
