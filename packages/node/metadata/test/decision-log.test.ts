@@ -18,7 +18,7 @@ const partitionChange = (partitionId: number, change: object) =>
  * A controller with brokers 1 and 2, of which 1 leads all partitions of `orders`. `decide` returns the lines of one
  * decision.
  */
-function controller(partitions = 1) {
+function controller(partitions = 1, replicas = [1, 2]) {
   let image = MetadataImage.EMPTY
   const lines: string[] = []
   const state = { isActive: false, timers: [] as (() => void)[], deferred: [] as (() => void)[] }
@@ -39,7 +39,7 @@ function controller(partitions = 1) {
     return lines.splice(0)
   }
   const created = Array.from({ length: partitions }, (_, partitionId) =>
-    metadataRecord('PartitionRecord', 0, { topicId, partitionId, replicas: [1, 2], isr: [1, 2], leader: 1 })
+    metadataRecord('PartitionRecord', 0, { topicId, partitionId, replicas, isr: replicas, leader: 1 })
   )
   const topic = metadataRecord('TopicRecord', 0, { name: 'orders', topicId })
   assert.deepEqual(
@@ -106,6 +106,16 @@ test('a controlled shutdown has no warning, and a broker that returns without it
     ['INFO', 'INFO', 'INFO']
   )
   assert.equal(decide(register(1, [], 2))[1], `WARN Broker 1 has returned without its log directory ${topicId}`)
+})
+
+test('a restart after a crash is a warning only if the partition may wait for another replica', () => {
+  for (const [replicas, level] of [
+    [[1], 'INFO'],
+    [[1, 2], 'WARN']
+  ] as const) {
+    const lines = controller(1, [...replicas]).decide(partitionChange(0, { leader: -1 }), register(1, [topicId], 2))
+    assert.equal(lines.at(-1), `${level} No leader, because broker 1 has restarted; reads and writes wait: orders-0`)
+  }
 })
 
 test('thousands of decisions of one type are summed up, and do not hide those of another', () => {

@@ -21,19 +21,22 @@ interface Change {
   /** The reason why a broker cannot serve after this decision, as a clause. */
   cause(brokerId: number): string | undefined
   isStopping(brokerId: number): boolean
+  hasRestarted(brokerId: number): boolean
 }
 
 export function partitionEvents(delta: MetadataDelta, image: MetadataImage): ClusterEvent[] {
   const groups = new Map<string, { event: ClusterEvent; names: string[] }>()
   const cause = (brokerId: number) => brokerCause(delta, image, brokerId)
   const isStopping = (brokerId: number) => image.brokers.get(brokerId)?.inControlledShutdown === true
+  const hasRestarted = (brokerId: number) =>
+    (image.brokers.get(brokerId)?.epoch ?? -1) > (delta.base.brokers.get(brokerId)?.epoch ?? -1)
   for (const { id, name, before: topicBefore, changedPartitions } of delta.changedTopics.values()) {
     const partitions = image.topicById(id)?.partitions
     for (const index of changedPartitions) {
       const before = topicBefore?.partitions.get(index)
       const after = partitions?.get(index)
       if (before === undefined || after === undefined) continue
-      const change = { before, after, cause, isStopping }
+      const change = { before, after, cause, isStopping, hasRestarted }
       for (const event of [reassignmentEvent(change), leaderEvent(change), isrEvent(change)]) {
         if (event === undefined) continue
         const group = groups.getOrInsertComputed(event.message, () => ({ event, names: [] }))
@@ -60,11 +63,13 @@ function brokerCause(delta: MetadataDelta, image: MetadataImage, id: number): st
 
 const because = (cause: string | undefined): string => (cause === undefined ? '' : `, because ${cause}`)
 
-function leaderEvent({ before, after, cause, isStopping }: Change): ClusterEvent | undefined {
+function leaderEvent({ before, after, cause, isStopping, hasRestarted }: Change): ClusterEvent | undefined {
   const { leader } = after
   if (leader === before.leader) return undefined
   if (leader === NO_LEADER) {
-    const report = isStopping(before.leader) ? info : warning
+    // An only replica that has restarted leads again as soon as it has loaded its logs.
+    const isReturning = after.replicas.length === 1 && hasRestarted(before.leader)
+    const report = isStopping(before.leader) || isReturning ? info : warning
     return report('leader-lost', `No leader${because(cause(before.leader))}; reads and writes wait`)
   }
   // The last step of a reassignment adds a replica to the ISR and elects it in one record.
