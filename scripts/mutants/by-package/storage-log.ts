@@ -6,7 +6,7 @@ export const storageLogMutants: readonly Mutant[] = [
     name: 'markers: an unsynced file replaces the epochs of earlier segments',
     breaks: 'L4',
     file: 'packages/node/storage/src/log/log-flush.ts',
-    edits: [['{ sync: sync || hasEarlierEpochs }', '{ sync }']],
+    edits: [[' || hasEarlierEpochs(log)', '']],
     killedBy: { file: 'packages/node/storage/test/recovery/markers.sim.ts', title: 'a new leader epoch' }
   },
   {
@@ -15,6 +15,16 @@ export const storageLogMutants: readonly Mutant[] = [
     file: 'packages/node/storage/src/log/retention.ts',
     edits: [['if (log.config.tier === undefined) await keepProducers(', 'if (false) await keepProducers(']],
     killedBy: { file: 'packages/node/storage/test/recovery/markers.sim.ts', title: 'the retention of old segments' }
+  },
+  {
+    name: 'markers: retention deletes several segments above the checkpointed recovery point',
+    breaks: 'P1',
+    file: 'packages/node/storage/src/log/retention.ts',
+    edits: [['await log.directory.keepRecoveryPoints()', '']],
+    killedBy: {
+      file: 'packages/node/storage/test/recovery/markers.sim.ts',
+      title: 'above the checkpointed recovery point'
+    }
   },
   {
     name: 'markers: an unsynced snapshot replaces the one at the first segment',

@@ -143,6 +143,11 @@ export class LogDirectory {
     if (state.cleanedOffset < before.cleanedOffset) await writeCleanerOffsets(this)
   }
 
+  /** Callers that arrive together share one write. */
+  keepRecoveryPoints(): Promise<void> {
+    return this.#recoveryPointWrites.run()
+  }
+
   /** Background work runs for one log at a time: more of it at once would delay appends. */
   enqueue(work: () => Promise<void>): Promise<void> {
     return this.#queue.run(work).catch(() => undefined)

@@ -4,10 +4,8 @@
 
 import type { Uuid } from '@odradek/base'
 import { formatEpochCheckpoint, formatPartitionMetadata } from '../directory/checkpoints.ts'
-import { isDiskFull } from '../directory/disk-full.ts'
 import { LEADER_EPOCH_CHECKPOINT, offsetName, PARTITION_METADATA, SNAPSHOT_SUFFIX } from '../directory/layout.ts'
 import type { Segment } from '../segment/segment.ts'
-import { readIfThere } from '../segment/segment-files.ts'
 import type { LogStateView } from './log-state.ts'
 import type { OpenLog } from './open-log.ts'
 
@@ -157,24 +155,13 @@ export async function saveProducerSnapshot(
   options = { sync: false }
 ): Promise<void> {
   const sync = options.sync || offset <= log.state.segments[0].baseOffset
-  await log.node.world.disk.writeFileAtomic(snapshotPath(log, offset), bytes, { sync })
+  await log.node.world.disk.writeFileAtomic(`${log.path}/${offsetName(offset)}${SNAPSHOT_SUFFIX}`, bytes, { sync })
   log.state.addSnapshot(offset)
 }
 
-const snapshotPath = (log: OpenLog, offset: number): string => `${log.path}/${offsetName(offset)}${SNAPSHOT_SUFFIX}`
-
-/** Makes the producer state at `offset` durable before the batches below it are deleted, unless the disk is full. */
-export async function keepProducers(log: OpenLog, offset: number): Promise<void> {
-  const { producers, snapshots } = log.state
-  if (producers.size === 0) return
-  try {
-    const isCurrent = producers.mapEndOffset === offset
-    if (!isCurrent && !snapshots.includes(offset)) return
-    const bytes = isCurrent ? producers.snapshot() : await readIfThere(log, snapshotPath(log, offset))
-    if (bytes !== undefined) await saveProducerSnapshot(log, offset, bytes, { sync: true })
-  } catch (error) {
-    if (!isDiskFull(error)) throw error
-  }
+/** True if the log has epochs that recovery would not read from the last segment. */
+export function hasEarlierEpochs({ state: { epochs, activeSegment } }: OpenLog): boolean {
+  return epochs.entries.length > 0 && epochs.entries[0].startOffset < activeSegment.baseOffset
 }
 
 /**
@@ -188,14 +175,10 @@ export async function saveEpochs(log: OpenLog, mustSync: boolean): Promise<void>
   const content = formatEpochCheckpoint(entries)
   if (files.hasStartMoved) await saveLogStart(log)
   // The epochs of remote records are in no local batch, and the store may be unavailable when followers request them.
-  const sync = mustSync || log.config.tier !== undefined
-  const hasEarlierEpochs = entries.length > 0 && entries[0].startOffset < log.state.activeSegment.baseOffset
-  const path = `${log.path}/${LEADER_EPOCH_CHECKPOINT}`
-  const write = (): Promise<void> =>
-    log.node.world.disk.writeFileAtomic(path, content, { sync: sync || hasEarlierEpochs })
-  await (hasEarlierEpochs && !sync ? log.directory.epochSyncs.run(write) : write())
+  const sync = mustSync || log.config.tier !== undefined || hasEarlierEpochs(log)
+  await log.node.world.disk.writeFileAtomic(`${log.path}/${LEADER_EPOCH_CHECKPOINT}`, content, { sync })
   files.epochsVersion = version
-  if (sync || hasEarlierEpochs) files.syncedEpochsVersion = version
+  if (sync) files.syncedEpochsVersion = version
 }
 
 /**

@@ -27,6 +27,7 @@ import {
   closeLog,
   completeActiveFiles,
   flushLog,
+  hasEarlierEpochs,
   needsOnlySegmentSync,
   saveEpochs,
   saveProducerSnapshot,
@@ -474,8 +475,14 @@ export class PartitionLog implements OpenLog, DirectoryLog {
     if (epochs.version !== version) this.#saveEpochsSoon()
   }
 
+  /** A log waits for its turn to sync outside its tasks, so that its flushes and truncations do not wait too. */
   #saveEpochsSoon(): void {
-    if (!this.isAboutToMove) this.#runBesideJournal(() => saveEpochs(this, false)).catch(() => undefined)
+    const save = async (): Promise<void> => {
+      if (!this.isAboutToMove) await this.#runBesideJournal(() => saveEpochs(this, false)).catch(() => undefined)
+    }
+    void (hasEarlierEpochs(this) && this.config.tier === undefined
+      ? this.#within(this.directory.epochSyncs, save)
+      : save())
   }
 
   /** Restores the epochs of remote records after leader-epoch-checkpoint was lost. */

@@ -13,7 +13,7 @@ import type { Segment } from '../segment/segment.ts'
 import { unlinkIfThere } from '../segment/segment-files.ts'
 import { scanSegment } from '../segment/segment-scan.ts'
 import { localRetention, mayHaveDelayedRecords } from './log-config.ts'
-import { keepProducers, saveEpochs, saveLogStart, saveProducerSnapshot } from './log-flush.ts'
+import { flushLog, saveEpochs, saveLogStart, saveProducerSnapshot } from './log-flush.ts'
 import { ensureMaxTimestamp, settled } from './log-lookup.ts'
 import type { LogStateView } from './log-state.ts'
 import { producerSnapshotAt } from './log-tier.ts'
@@ -177,7 +177,7 @@ async function deleteInTask(log: PartitionLog, countIn: (state: LogStateView) =>
     count = countIn(state)
     if (count === 0) return
     if (count === state.segments.length) log.roll(clock.now())
-    if (log.config.tier === undefined) await keepProducers(log, state.segments[count].baseOffset)
+    if (log.config.tier === undefined) await keepProducers(log, count)
     await keepEnd(log, state.segments[count])
 
     if (log.config.tier !== undefined) {
@@ -217,6 +217,25 @@ export async function keepEnd(log: PartitionLog, next: Segment): Promise<void> {
   if (next.file.isCreated) return
   await next.file.create()
   await log.node.world.disk.syncDir(log.path)
+}
+
+/** Makes the producer state durable before the first `count` segments are deleted, unless the disk is full. */
+async function keepProducers(log: PartitionLog, count: number): Promise<void> {
+  const { producers, segments } = log.state
+  if (producers.size === 0) return
+  const offset = segments[count].baseOffset
+  try {
+    const bytes = producers.mapEndOffset === offset ? producers.snapshot() : await producerSnapshotAt(log, offset)
+    await saveProducerSnapshot(log, offset, bytes, { sync: true })
+    if (count === 1) return
+
+    // A power loss may undo only the later deletions. A recovery that began at one of those segments would discard this
+    // snapshot, and might find no earlier one.
+    await flushLog(log, offset)
+    await log.directory.keepRecoveryPoints()
+  } catch (error) {
+    if (!isDiskFull(error)) throw error
+  }
 }
 
 /**

@@ -10,7 +10,7 @@ import type { Simulation } from '@odradek/world/sim'
 import { Cleaner } from '../../src/cleaner/cleaner.ts'
 import type { PartitionLog } from '../../src/log/partition-log.ts'
 import { deleteOldSegments } from '../../src/log/retention.ts'
-import { append, batchOf, createLog, logConfig, NOW, openManager } from '../support.ts'
+import { batchOf, createLog, logConfig, NOW, openManager } from '../support.ts'
 
 const SYNC = logConfig({ durability: 'sync', fileDeleteDelayMs: 0 })
 const PARTITION_COUNT = 1000
@@ -31,7 +31,9 @@ function onThreads<T extends Disk | DiskFile>(target: T, threads: Semaphore): T 
 }
 
 function write(log: PartitionLog, value = 'small'): Promise<void> {
-  const { lastOffset } = append(log, batchOf([{ key: 'key', value }]))
+  const options = { origin: 'client', leaderEpoch: Math.max(log.latestEpoch, 0), now: NOW } as const
+  const { lastOffset, errorCode } = log.append(batchOf([{ key: 'key', value }]), options)
+  assert.equal(errorCode, 0)
   return new Promise((resolve, onFailed) => {
     const onWritten = (offset: number): void => {
       log.updateHighWatermark(offset)
@@ -68,6 +70,14 @@ async function measureWaits(sim: Simulation): Promise<Map<string, number>> {
     'first writes': () => all((log) => write(log)),
     'one roll': async () => logs[0].roll(NOW),
     'all rolls': () => all(async (log) => log.roll(NOW)),
+    // The last logs do not wait until the epochs of all others are synced.
+    async 'a change of leaders'() {
+      const startMs = sim.nowMs
+      for (const log of logs) log.assignEpoch(1, log.logEndOffset)
+      const [leader, follower] = logs.slice(-2)
+      await Promise.all([write(leader, 'x'.repeat(70_000)), follower.truncateTo(follower.logEndOffset - 1)])
+      waits.set('a new leader and a follower', Math.ceil(sim.nowMs - startMs))
+    },
     async retention() {
       for (const log of some) log.advanceLogStartOffset(log.state.activeSegment.baseOffset)
       for (const log of some) assert.ok((await deleteOldSegments(log)) > 0)

@@ -105,6 +105,33 @@ const STEPS: Record<string, Step> = {
       await deleteOldSegments(log)
     }
   },
+  'the retention of segments above the checkpointed recovery point': {
+    config: { fileDeleteDelayMs: 0 },
+    async prepare(scene) {
+      for (let count = 0; count < 2; count++) {
+        scene.log.roll(NOW)
+        write(scene.log)
+      }
+      await sync(scene)
+    },
+    async run({ log }) {
+      log.advanceLogStartOffset(log.state.activeSegment.baseOffset)
+      await deleteOldSegments(log)
+    }
+  },
+  'a roll while retention waits for its turn': {
+    config: { retentionBytes: 1, fileDeleteDelayMs: 0 },
+    async run({ log }) {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      void log.runTask(() => promise)
+      const deleted = deleteOldSegments(log)
+      await new Promise<void>((resolve) => log.node.world.timers.schedule(1, resolve))
+      log.roll(NOW)
+      write(log)
+      resolve()
+      await deleted
+    }
+  },
   'the retention of all segments': {
     config: { retentionMs: 1, fileDeleteDelayMs: 0 },
     run: ({ log }) => deleteOldSegments(log)
