@@ -170,7 +170,8 @@ test('each file makes the cluster as Strimzi reads it, or is refused', { skip: !
   await using brokers = await startKafka({ brokers: 3, config: SECURED, logLevel: 'ERROR' })
   await using kafka = new Kafka({ brokers: brokers.bootstrapServers })
   const admin = kafka.admin()
-  const clients = { admin, world: createNodeWorld({ logLevel: 'OFF' }), openQueue: kafka.queue.bind(kafka) }
+  const openQueue = (name: string) => assert.fail(`Strimzi's files declare no queue, but ${name} was opened`)
+  const clients = { admin, world: createNodeWorld({ logLevel: 'OFF' }), openQueue }
   const files = readdirSync(folder).map((name) => resolve(folder, name))
   const byFile = Map.groupBy(judge(files), ({ file }) => file)
 

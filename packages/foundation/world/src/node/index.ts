@@ -14,15 +14,15 @@ import {
   realTimers,
   realTurnBudget
 } from './clock.ts'
-import { NodeCodecThreads } from './codec-threads.ts'
 import { createNodeDisk } from './disk.ts'
-import { NodeHeartbeatThread } from './heartbeat-thread.ts'
 import { environmentProperties } from './java-properties.ts'
 import type { KerberosProcess } from './kerberos/kerberos-process.ts'
 import { readKernelId } from './kernel.ts'
 import { createNodeLogger } from './logger.ts'
 import type { LoopWatch } from './loop-watch.ts'
 import { createNodeNetwork } from './network.ts'
+import { NodeCodecThreads } from './threads/codec-threads.ts'
+import { NodeHeartbeatThread } from './threads/heartbeat-thread.ts'
 
 export type { MemoryDisk, MemoryDiskOptions } from '../memory/memory-disk.ts'
 export { threadCpuMs } from './clock.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { deflateRawSync, zstdCompressSync } from 'node:zlib'
-import { NodeCodecThreads } from '../../src/node/codec-threads.ts'
+import { NodeCodecThreads } from '../../src/node/threads/codec-threads.ts'
 
 test('an input that is invalid, too large or followed by bytes has no output, and does not spoil the next one', async () => {
   await new NodeCodecThreads().run(0, async (thread) => {

@@ -6,7 +6,7 @@ import { compileFunction } from 'node:vm'
 import threads from 'node:worker_threads'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { partial } from '@odradek/testkit/partial'
-import { NodeHeartbeatThread } from '../../src/node/heartbeat-thread.ts'
+import { NodeHeartbeatThread } from '../../src/node/threads/heartbeat-thread.ts'
 import { fakeTime, replaceBuiltin, turn } from './mocks.ts'
 
 const ROUTE = { host: 'b', port: 1, timeoutMs: 5000 }

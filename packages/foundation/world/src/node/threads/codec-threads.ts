@@ -1,7 +1,7 @@
 // Runs gzip and zstd on the libuv thread pool, which the whole process shares. One thread is reserved for disk I/O.
 import { availableParallelism } from 'node:os'
 import { constants, createInflateRaw, createZstdDecompress, gzip, type InflateRaw, zstdCompress } from 'node:zlib'
-import type { CodecThread, CodecThreads } from '../ports.ts'
+import type { CodecThread, CodecThreads } from '../../ports.ts'
 
 /** The size of the reused output buffer. Larger outputs need additional temporary buffers. */
 const ROOM_BYTES = 1280 * 1024

@@ -11,7 +11,7 @@ import type {
   StandIn,
   StandInHeartbeat,
   StandInListener
-} from '../ports.ts'
+} from '../../ports.ts'
 import { HEARTBEAT_THREAD_SOURCE } from './heartbeat-thread-source.ts'
 
 type ThreadEvent =
