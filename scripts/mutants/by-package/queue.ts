@@ -15,11 +15,18 @@ export const queueMutants: readonly Mutant[] = [
     file: 'packages/foundation/protocol/src/queues/failed-jobs.ts',
     edits: [
       [
-        'this.#letters.entries().find(([id]) => !this.#resolutions.has(id))?.[1].offset',
+        'this.#letters.values().find(({ id }) => !this.#isResolved(id, others))?.offset',
         'this.listFailed().at(0)?.offset'
       ]
     ],
-    killedBy: { file: 'packages/libraries/queue/test/cleanup.sim.ts', title: 'a removed job is unreadable at once' }
+    killedBy: { file: 'packages/libraries/queue/test/cleanup.sim.ts', title: 'a removed job is erased in time' }
+  },
+  {
+    name: 'erasure: a resolution record is deleted before its dead letter in another partition',
+    breaks: 'a retried or removed job is never failed again',
+    file: 'packages/foundation/protocol/src/queues/failed-jobs.ts',
+    edits: [['if (isElsewhere || ', 'if (']],
+    killedBy: { file: 'packages/libraries/queue/test/failed-jobs.sim.ts', title: 'failed jobs follow the model' }
   },
   {
     name: 'adding: a call does not wait for its turn',

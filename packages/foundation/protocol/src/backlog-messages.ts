@@ -36,6 +36,29 @@ export interface BacklogQuery {
   breaksDown?: boolean
   /** With `breaksDown`, lists only this group. */
   jobGroup?: string
+  /** With one element, asks only for `failedPages`, and for up to `limit` of their dead letters as `unfinishedRecords`. */
+  failedQueries?: readonly FailedQuery[]
+}
+
+/** Selects failed jobs. An empty string or list matches every job. */
+export interface FailedQuery {
+  group: string
+  batch: string
+  customId: string
+  ids: readonly string[]
+  /** The page has up to `length` of the matching jobs, after the first `skip`. */
+  skip: number
+  length: number
+  isNewestFirst: boolean
+}
+
+export interface FailedPage {
+  /** The number of matching jobs. */
+  count: number
+  ids: readonly string[]
+  /** The page reflects the records before this offset. An open transaction keeps it below `highWatermark`. */
+  stableOffset: number
+  highWatermark: number
 }
 
 export interface BacklogRecord {
@@ -92,6 +115,8 @@ export interface BacklogReport {
   /** The largest groups of jobs, largest first. */
   jobGroups?: readonly JobGroupCounts[]
   jobGroupCount?: number
+  /** Empty unless the leader has answered `failedQueries`. */
+  failedPages?: readonly FailedPage[]
 }
 
 const field = (name: string, type: string) => ({ name, type, versions: '0+' })
@@ -125,7 +150,17 @@ export const BacklogQuery = extensionCodec<BacklogQuery>('BacklogQuery', [
   tagged(8, 'fromOffset', 'int64'),
   { ...tagged(9, 'commands', '[]Command'), fields: [field('id', 'string'), field('offset', 'int64')] },
   tagged(16, 'breaksDown', 'bool'),
-  tagged(17, 'jobGroup', 'string')
+  tagged(17, 'jobGroup', 'string'),
+  {
+    ...tagged(40, 'failedQueries', '[]FailedQuery'),
+    fields: [
+      ...['group', 'batch', 'customId'].map((name) => field(name, 'string')),
+      field('ids', '[]string'),
+      field('skip', 'int64'),
+      field('length', 'int64'),
+      field('isNewestFirst', 'bool')
+    ]
+  }
 ])
 
 export const BacklogReport = extensionCodec<BacklogReport>('BacklogReport', [
@@ -151,5 +186,14 @@ export const BacklogReport = extensionCodec<BacklogReport>('BacklogReport', [
     ...tagged(17, 'jobGroups', '[]JobGroup'),
     fields: [field('group', 'string'), ...['waiting', 'acquired', 'delayed'].map((name) => field(name, 'int64'))]
   },
-  optionalCount(18, 'jobGroupCount')
+  optionalCount(18, 'jobGroupCount'),
+  {
+    ...tagged(40, 'failedPages', '[]FailedPage'),
+    fields: [
+      field('count', 'int64'),
+      field('ids', '[]string'),
+      field('stableOffset', 'int64'),
+      field('highWatermark', 'int64')
+    ]
+  }
 ])

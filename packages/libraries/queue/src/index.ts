@@ -1,6 +1,7 @@
 // The client with job queues. The build publishes this entry point as `@odradek/client`, and `odradek` re-exports it.
 
 export * from '@odradek/client'
+export type { FailedJobFilter, FailedJobSelection, ListFailedOptions } from './failed/options.ts'
 export type {
   DelayedJob,
   FailedJob,
@@ -18,11 +19,9 @@ export type {
   AddManyOptions,
   AddOptions,
   CountsOptions,
-  FailedJobSelection,
   JobIdOptions,
   JobOptions,
   LimitChanges,
-  ListFailedOptions,
   ListJobsOptions,
   ListSchedulesOptions,
   NewJob,

@@ -121,16 +121,6 @@ export interface ListSchedulesOptions extends CallOptions {
   readonly after?: string
 }
 
-export interface ListFailedOptions extends ListJobsOptions {
-  /** The number of jobs to skip. Default 0. */
-  readonly offset?: number
-  /** Whether to list the oldest or the newest failures first. Default 'oldest'. */
-  readonly order?: 'oldest' | 'newest'
-}
-
-/** All failed jobs, or those with these ids. */
-export type FailedJobSelection = 'all' | readonly string[]
-
 const callNames: NamesOf<CallOptions> = { signal: true, timeoutMs: true }
 const queueNames: NamesOf<QueueOptions & { results: unknown }> = {
   results: true,
@@ -255,21 +245,6 @@ export function checkListSchedulesOptions(options: ListSchedulesOptions) {
   if (after !== undefined && typeof after !== 'string')
     throw invalidConfig(`after must be the id of a schedule, or '' for the first page, not ${quoted(after)}`)
   return { ...checkListOptions('listSchedules()', rest), limit: options.limit, after }
-}
-
-export function checkListFailedOptions(options: ListFailedOptions) {
-  requireNames('listFailed()', options, { ...callNames, limit: true, offset: true, order: true })
-  const { offset = 0, order = 'oldest', ...rest } = options
-  if (!Number.isInteger(offset) || offset < 0)
-    throw invalidConfig(`offset must be a non-negative integer, not ${quoted(offset)}`)
-  if (order !== 'oldest' && order !== 'newest')
-    throw invalidConfig(`order must be 'oldest' or 'newest', not ${quoted(order)}`)
-  return { ...checkListOptions('listFailed()', rest), offset, order }
-}
-
-export function checkSelection(what: string, selection: FailedJobSelection): void {
-  const isList = Array.isArray(selection) && selection.every((id) => typeof id === 'string')
-  if (selection !== 'all' && !isList) throw invalidConfig(`${what} takes 'all', or a list of ids from listFailed()`)
 }
 
 export function requireCount(name: string, value: number | undefined): void {

@@ -35,15 +35,10 @@ import { BACKLOG_LIMIT_MAX, ErrorCode } from '@odradek/protocol'
 import { type AddHost, addJobs, type Ticketing } from './add.ts'
 import { type Command, checkId, toScheduleCommand } from './commands.ts'
 import { hasErrorCode, type QueueContext } from './context.ts'
-import {
-  countFailedJobs,
-  type FailedJobSummary,
-  indexFailedJobs,
-  readFailedRecords,
-  SCAN_FAILED,
-  scanFailedJobs
-} from './failed/failed-log.ts'
+import { type FailedJobSummary, SCAN_FAILED, scanFailedJobs } from './failed/failed-log.ts'
+import { checkListFailedOptions, type FailedJobSelection, type ListFailedOptions } from './failed/options.ts'
 import { type Resolution, resolveFailedJobs } from './failed/resolve-failed.ts'
+import { countFailedJobs, selectFailedJobs } from './failed/selection.ts'
 import {
   type DelayedJob,
   type FailedJob,
@@ -77,16 +72,12 @@ import {
   checkCallOptions,
   checkCountsOptions,
   checkJobIdOptions,
-  checkListFailedOptions,
   checkListOptions,
   checkListSchedulesOptions,
   checkQueueOptions,
-  checkSelection,
-  type FailedJobSelection,
   type JobIdOptions,
   jobHints,
   type LimitChanges,
-  type ListFailedOptions,
   type ListJobsOptions,
   type ListSchedulesOptions,
   type NewJob,
@@ -372,21 +363,18 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     return Promise.all(jobs)
   }
 
-  /** Lists one page of failed jobs with their errors: `{ limit, offset, order }`. By default, the oldest 100. */
+  /**
+   * Lists one page of failed jobs with their errors: `{ limit, offset, order }`, and the filter `{ group, batch, id }`.
+   * By default, the oldest 100.
+   */
   async listFailed(options: ListFailedOptions = {}): Promise<FailedJob<V>[]> {
-    const { limit, offset, order, ...call } = checkListFailedOptions(options)
-    const inOrder = <T>(list: T[]): T[] => (order === 'newest' ? list.reverse() : list)
-
+    const { page, call } = checkListFailedOptions(options)
     return this.#within('listFailed()', call, async (signal) => {
-      const { index } = await indexFailedJobs(this.#context, signal)
-      const page = inOrder(inOrder(index.listFailed()).slice(offset, offset + limit))
-      const failedRecords = readFailedRecords(this.#context, page, signal)
-      return inOrder(
-        await Array.fromAsync(failedRecords, async ({ lineage: _, ...failedRecord }) => ({
-          ...failedRecord,
-          ...(await this.#toListed(failedRecord))
-        }))
-      )
+      const selected = await selectFailedJobs(this.#context, { ...page, needsRecords: true }, signal)
+      return Array.fromAsync(selected.read(), async ({ lineage: _, ...failedRecord }) => ({
+        ...failedRecord,
+        ...(await this.#toListed(failedRecord))
+      }))
     })
   }
 
@@ -396,14 +384,17 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   }
 
   /**
-   * Requeues failed jobs: `'all'`, or a list of ids. Resolves to the number of requeued jobs, and ignores ids that are
-   * not currently failed. Each job is requeued exactly once, even if calls overlap or are interrupted.
+   * Requeues failed jobs: `'all'`, a list of ids, or `{ group, batch, id }`. Resolves to the number of requeued jobs,
+   * and ignores ids that are not currently failed. Each job is requeued exactly once, even if calls overlap or are interrupted.
    */
   retryFailed(selection: FailedJobSelection, options: CallOptions = {}): Promise<number> {
     return this.#resolveFailed('retry', selection, options)
   }
 
-  /** Deletes failed jobs: `'all'`, or a list of ids. Resolves to the number of deleted jobs. */
+  /**
+   * Deletes failed jobs: `'all'`, a list of ids, or `{ group, batch, id }`. Resolves to the number of deleted jobs. Their
+   * records are erased after 30 s, or by `close`.
+   */
   removeFailed(selection: FailedJobSelection, options: CallOptions = {}): Promise<number> {
     return this.#resolveFailed('remove', selection, options)
   }
@@ -456,6 +447,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     } finally {
       this.#isReleased = true
       for (const call of this.#calls) call.abort(closedError())
+      await this.#pool.cleanups.finish(leftMs(), this.#context)
       if (this.#lease !== undefined) await this.#pool.release(leftMs())
       this.#addHost.interceptors?.close()
     }
@@ -531,10 +523,15 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   #resolveFailed(action: Resolution['action'], selection: FailedJobSelection, options: CallOptions): Promise<number> {
     const what = `${action}Failed()`
     return this.#within(what, options, (signal) => {
-      checkSelection(what, selection)
       const prepareRetrying: Resolution['prepareRetrying'] = (kind) =>
         unlessAborted(this.#setup.prepareAdding(kind), signal)
-      return resolveFailedJobs(this.#context, { action, selection, signal, prepareRetrying })
+      return resolveFailedJobs(this.#context, {
+        action,
+        selection,
+        cleanups: this.#pool.cleanups,
+        signal,
+        prepareRetrying
+      })
     })
   }
 

@@ -4,6 +4,8 @@ import { createHash } from 'node:crypto'
 import { type Kafka, PermanentError, type Queue } from 'odradek'
 import { scenario } from './support/queue-scenario.ts'
 
+const ERASURE_MS = 35_000
+
 async function failAll(queue: Queue<string>, values: readonly string[]): Promise<void> {
   await queue.addMany(values.map((value) => ({ value })))
   const stop = new AbortController()
@@ -20,7 +22,7 @@ async function readFailedTopic(kafka: Kafka): Promise<string[]> {
   return records.flatMap(({ rawValue }) => (rawValue === null ? [] : JSON.parse(String(rawValue)))).sort()
 }
 
-scenario('a removed job is unreadable at once, and the others keep their ids, times and order', async (scene) => {
+scenario('a removed job is erased in time, and the others keep their ids, times and order', async (scene) => {
   const { kafka, queue, warnings } = scene
   await failAll(queue, ['a', 'b', 'c', 'd', 'e'])
   const unreported = ['"x"', '"y"'].map((value) => ({ value, headers: { own: 'header' } }))
@@ -31,6 +33,8 @@ scenario('a removed job is unreadable at once, and the others keep their ids, ti
     const job = expected.find(({ value }) => value === removed)
     assert.equal(await queue.removeFailed([String(job?.id)]), 1)
     expected = expected.filter((each) => each !== job)
+    assert.deepEqual(await queue.listFailed(), expected)
+    await scene.sleep(ERASURE_MS)
     assert.deepEqual(await queue.listFailed(), expected)
     assert.deepEqual(await queue.listFailed({ order: 'newest', limit: 2 }), expected.slice(-2).reverse())
     assert.equal((await queue.counts()).failed, expected.length)
@@ -55,6 +59,7 @@ scenario('removing a job also erases the dead letter of its earlier failure', as
   await failAll(queue, ['newer', 'newest'])
   const { id } = (await queue.listFailed())[1]
   await queue.removeFailed([id])
+  await queue.close()
   assert.ok(!(await readFailedTopic(kafka)).includes('erased'))
 })
 
@@ -62,6 +67,7 @@ scenario('one call erases several jobs between those that stay failed', async ({
   await failAll(queue, ['a', 'b', 'c', 'd', 'e'])
   const [, second, , fourth] = await queue.listFailed()
   await queue.removeFailed([second.id, fourth.id])
+  await queue.close()
   assert.deepEqual(await readFailedTopic(kafka), ['a', 'c', 'e'])
 })
 
@@ -69,19 +75,63 @@ scenario('with a retention, a removal copies no job, which would then be kept lo
   const queue = kafka.queue<string>('mail', { failedRetentionMs: 3_600_000 })
   await failAll(queue, ['older', 'removed'])
   await queue.removeFailed([(await queue.listFailed())[1].id])
+  await queue.close()
   assert.deepEqual(await readFailedTopic(kafka), ['older', 'removed'])
 })
 
-scenario('a removal warns if several partitions keep the job readable', async ({ kafka, queue, warnings }) => {
-  await queue.setUp()
-  await kafka.admin().createPartitions({ 'mail.jobs.failed': 2 })
-  await kafka.producer().sendBatch(
-    'mail.jobs.failed',
-    ['"older"', '"removed"'].map((value) => ({ partition: 0, value }))
+scenario('many removals share one copy of the older jobs, which no call waits for', async ({ kafka, queue, sleep }) => {
+  await failAll(
+    queue,
+    Array.from({ length: 50 }, (_, n) => `${n}`)
   )
-  assert.equal(await queue.removeFailed([(await queue.listFailed())[1].id]), 1)
+  const readEnd = async () => {
+    const ends = await kafka.admin().listOffsets([{ topic: 'mail.jobs.failed', partition: 0, spec: 'latest' }])
+    return Number(ends.get('mail.jobs.failed-0')?.offset)
+  }
+
+  for (const { id } of await queue.listFailed({ order: 'newest', limit: 10 })) await queue.removeFailed([id])
+  assert.equal((await queue.counts()).failed, 40)
+  assert.equal(await readEnd(), 50 + 2 * 10, 'a resolution record and a commit marker for each removal')
+  await sleep(ERASURE_MS)
+  assert.equal(await readEnd(), 70 + 40 + 1)
+  assert.equal((await readFailedTopic(kafka)).length, 40)
+})
+
+scenario('closing the client erases a removed job, even if its queue was never closed', async (scene) => {
+  await failAll(scene.queue, ['older', 'removed'])
+  const other = scene.connect()
+  await other.queue('mail').removeFailed([(await scene.queue.listFailed())[1].id])
+  await other.close()
+  assert.deepEqual(await readFailedTopic(scene.kafka), ['older'])
+  assert.deepEqual(
+    scene.warnings.filter((text) => text.includes('stay on the disk')),
+    []
+  )
+})
+
+scenario('an erasure that close() cuts short warns, and the next removal completes it', async (scene) => {
+  const { kafka, queue, warnings } = scene
+  await failAll(queue, ['older', 'removed'])
+  const other = kafka.queue('mail')
+  await other.removeFailed([(await queue.listFailed())[1].id])
+  await other.close({ timeoutMs: 0 })
+  await scene.sleep(ERASURE_MS)
   assert.deepEqual(await readFailedTopic(kafka), ['older', 'removed'])
-  assert.equal(warnings.filter((text) => /stay on the disk.*several partitions/.test(text)).length, 1)
+  assert.equal(warnings.filter((text) => text.includes('until the next removeFailed()')).length, 1)
+
+  assert.equal(await queue.removeFailed([]), 0)
+  await queue.close()
+  assert.deepEqual(await readFailedTopic(kafka), ['older'])
+})
+
+scenario('an erasure outlasts an outage of the broker', async ({ kafka, queue, brokers, sleep }) => {
+  await failAll(queue, ['older', 'removed'])
+  await queue.removeFailed([(await queue.listFailed())[1].id])
+  brokers[0].kill()
+  await sleep(200_000)
+  brokers[0].start()
+  await sleep(2 * ERASURE_MS)
+  assert.deepEqual(await readFailedTopic(kafka), ['older'])
 })
 
 for (const { jobs, bytes, rate } of [

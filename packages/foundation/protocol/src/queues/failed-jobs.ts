@@ -4,7 +4,9 @@
 //   or while it is being moved to the end of the topic, so that removed jobs behind it can be deleted.
 // - A resolution record states that a job was retried, removed, or completed by another worker after all.
 //
-// A job is failed while it has a dead letter and no resolution record, in either order.
+// A job is failed while it has a dead letter and no resolution record, in either order and in any partitions.
+import { readJobId } from './job-ids.ts'
+import { isInScope, type JobName, type JobScope, parseJobName } from './job-order.ts'
 
 export const RESOLUTION_HEADER = 'queue.resolved'
 /** Has the attempt count of a job, which starts over when the failed job is retried. */
@@ -60,73 +62,129 @@ export function parseFailedJob(record: FailedTopicRecord) {
   return { headers, readReport, id: parts.join('-'), timestamp, firstOffset }
 }
 
+/** `id` is the one that `add` gave the job. Without `group`, it matches in every group. */
+export interface FailedJobFilter extends JobScope {
+  readonly id?: string | undefined
+}
+
+export function matchesFailedJob(name: JobName, filter: FailedJobFilter): boolean {
+  return isInScope(name, filter) && (filter.id === undefined || name.id === filter.id)
+}
+
+/** Empty for a job without an id, a group or a batch. */
+export function readFailedJobName({ headers }: Pick<FailedTopicRecord, 'headers'>): JobName {
+  const name = readJobId(headers)
+  return name === undefined ? {} : parseJobName(name)
+}
+
+/** The latest dead letter of a job. */
+export interface FailedLetter extends Position {
+  readonly id: string
+  /** The offset before any move, by which lists are sorted. */
+  readonly firstOffset: number
+  /** Set only in an index with a listener. */
+  readonly name: JobName | undefined
+}
+
+/** Learns of each change to the failed jobs of an index. A moved letter is deleted and added again. */
+export interface FailedJobListener {
+  add(letter: FailedLetter): void
+  delete(letter: FailedLetter): void
+}
+
 /** Takes the committed records in log order, and keeps only ids and positions. */
 export class FailedJobIndex {
-  /** Only a moved dead letter has `firstOffset`. */
-  readonly #letters = new Map<string, Position & { readonly firstOffset?: number }>()
-  readonly #resolutions = new Map<string, Position>()
+  readonly #letters = new Map<string, FailedLetter>()
+  /** The offset of each job's latest resolution record. */
+  readonly #resolutions = new Map<string, number>()
+  readonly #listener: FailedJobListener | undefined
+  #failedCount = 0
+
+  constructor(listener?: FailedJobListener) {
+    this.#listener = listener
+  }
 
   get entryCount(): number {
     return this.#letters.size + this.#resolutions.size
   }
 
   get failedCount(): number {
-    return this.#resolutions.keys().reduce((count, id) => count - Number(this.#letters.has(id)), this.#letters.size)
+    return this.#failedCount
   }
 
   add(record: FailedTopicRecord): void {
     const { partition, offset, headers } = record
     const kind = classifyFailedRecord(record)
-    if (kind === 'report') return
+    if (kind === 'resolution') this.#replace(this.#resolutions, String(headers[0].value), offset)
+    if (kind !== 'letter') return
 
-    const isResolution = kind === 'resolution'
-    const { id, firstOffset } = isResolution
-      ? { id: String(headers[0].value), firstOffset: offset }
-      : parseFailedJob(record)
-    const position = firstOffset === offset ? { partition, offset } : { partition, offset, firstOffset }
-    const entries = isResolution ? this.#resolutions : this.#letters
-    // Deleting first keeps the map in log order.
-    entries.delete(id)
-    entries.set(id, position)
+    const { id, firstOffset } = parseFailedJob(record)
+    const name = this.#listener && readFailedJobName(record)
+    this.#replace(this.#letters, id, { id, partition, offset, firstOffset, name })
   }
 
-  /** The latest dead letter of each failed job, oldest first. */
-  listFailed(): (Position & { readonly id: string })[] {
-    const failed = [...this.#letters].filter(([id]) => !this.#resolutions.has(id)).map(([id, at]) => ({ id, ...at }))
-    return failed.sort((a, b) => a.partition - b.partition || (a.firstOffset ?? a.offset) - (b.firstOffset ?? b.offset))
+  /** Undefined unless the job is failed. */
+  find(id: string): FailedLetter | undefined {
+    return this.#resolutions.has(id) ? undefined : this.#letters.get(id)
   }
 
-  /** In a single partition, the failed jobs that prevent deleting a resolved one. `alsoResolved` count as resolved. */
-  listBeforeResolved(alsoResolved: ReadonlySet<string>): (Position & { readonly id: string })[] {
-    const isResolved = (id: string) => this.#resolutions.has(id) || alsoResolved.has(id)
-    const letters = [...this.#letters]
-    const last = letters.findLastIndex(([id]) => isResolved(id))
-    return letters.slice(0, last + 1).flatMap(([id, at]) => (isResolved(id) ? [] : { id, ...at }))
+  /** Oldest first. */
+  listFailed(): FailedLetter[] {
+    const failed = this.#letters.values().filter(({ id }) => !this.#resolutions.has(id))
+    return failed.toArray().sort((a, b) => a.partition - b.partition || a.firstOffset - b.firstOffset)
   }
 
   /** True if the job is failed, and its latest dead letter is at this position. */
   isFailedAt(id: string, { partition, offset }: Position): boolean {
-    const letter = this.#letters.get(id)
-    return letter?.partition === partition && letter.offset === offset && !this.#resolutions.has(id)
+    const letter = this.find(id)
+    return letter?.partition === partition && letter.offset === offset
   }
 
-  /** Follows the log start offset of a single partition. */
+  // The remaining methods need an index of a single partition. `others` are the indexes of the other partitions.
+
+  /** The failed jobs that prevent deleting the dead letter of a resolved one. */
+  listBeforeResolved(others: readonly FailedJobIndex[] = []): FailedLetter[] {
+    const letters = [...this.#letters.values()]
+    const last = letters.findLastIndex(({ id }) => this.#isResolved(id, others))
+    return letters.slice(0, last + 1).filter(({ id }) => !this.#isResolved(id, others))
+  }
+
+  /** Follows the log start offset. */
   forgetBefore(logStartOffset: number): void {
-    for (const entries of [this.#letters, this.#resolutions]) {
-      for (const [id, { offset }] of entries) {
-        if (offset >= logStartOffset) break
-        entries.delete(id)
-      }
+    for (const { id, offset } of this.#letters.values()) {
+      if (offset >= logStartOffset) break
+      this.#replace(this.#letters, id, undefined)
+    }
+    for (const [id, offset] of this.#resolutions) {
+      if (offset >= logStartOffset) break
+      this.#replace(this.#resolutions, id, undefined)
     }
   }
 
-  /** In a single partition, deleting the records before this offset changes no job's state. */
-  findFirstNeededOffset(endOffset: number): number {
-    let first = this.#letters.entries().find(([id]) => !this.#resolutions.has(id))?.[1].offset ?? endOffset
-    // A resolution record must stay as long as a later dead letter of its job, or the job would be failed again.
-    for (const [id, { offset }] of [...this.#resolutions].reverse()) {
-      if ((this.#letters.get(id)?.offset ?? -1) >= first) first = Math.min(first, offset)
+  /** Deleting the records before this offset changes no job's state. */
+  findFirstNeededOffset(endOffset: number, others: readonly FailedJobIndex[] = []): number {
+    let first = this.#letters.values().find(({ id }) => !this.#isResolved(id, others))?.offset ?? endOffset
+    // A resolution record must stay as long as any dead letter of its job, or the job would be failed again.
+    for (const [id, offset] of [...this.#resolutions].reverse()) {
+      const isElsewhere = others.some((other) => other.#letters.has(id))
+      if (isElsewhere || (this.#letters.get(id)?.offset ?? -1) >= first) first = Math.min(first, offset)
     }
     return first
+  }
+
+  #isResolved(id: string, others: readonly FailedJobIndex[]): boolean {
+    return this.#resolutions.has(id) || others.some((other) => other.#resolutions.has(id))
+  }
+
+  #replace<T>(entries: Map<string, T>, id: string, entry: T | undefined): void {
+    const before = this.find(id)
+    // Deleting first keeps the map in log order.
+    entries.delete(id)
+    if (entry !== undefined) entries.set(id, entry)
+
+    const after = this.find(id)
+    this.#failedCount += Number(after !== undefined) - Number(before !== undefined)
+    if (before !== undefined) this.#listener?.delete(before)
+    if (after !== undefined) this.#listener?.add(after)
   }
 }

@@ -1,5 +1,6 @@
-// Erases removed jobs. Only the start of a log can be deleted, so the dead letters of older jobs that stay failed are
-// first copied to its end. A copy has the job's id, time and position in the list, so an interrupted call changes nothing.
+// Deletes the dead letters of resolved jobs. Only the start of a log can be deleted, so to erase a removed job, the dead
+// letters of older jobs that stay failed are first copied to the end of their partition. A copy has the job's id, time
+// and position in the list, so an interruption changes no job, and the next erasure continues from there.
 
 import { readTopicDurationMs } from '@odradek/base'
 import type { ConsumerRecord, Producer } from '@odradek/client'
@@ -8,28 +9,52 @@ import { ErrorCode, type FailedJobIndex, toMovedHeaders } from '@odradek/protoco
 import { hasErrorCode, type QueueContext } from '../context.ts'
 import type { LogRange } from '../progress.ts'
 import { beginTrim } from '../trim.ts'
-import { readLetters } from './failed-log.ts'
-import { measureRecord, type Pacing } from './pacing.ts'
+import { repeatIfFenced, withTransactionalId } from './exclusive.ts'
+import { indexFailedJobs, readFailedRanges, readLetters } from './failed-log.ts'
+import { measureRecord, Pacing } from './pacing.ts'
 
-export interface Move {
-  /** Holds the queue's transactional id since before `index` was read, so no other call has resolved these jobs. */
-  readonly producer: Producer
-  readonly pacing: Pacing
-  readonly ranges: readonly LogRange[]
+interface IndexedPartition extends LogRange {
   readonly index: FailedJobIndex
-  /** The jobs that were removed after `index` was read. */
-  readonly removed: ReadonlySet<string>
-  readonly signal: AbortSignal
 }
 
-/** Resolves to true if it has moved any. */
-export async function moveOlderFailedJobs(context: QueueContext, move: Move): Promise<boolean> {
-  const { producer, pacing, ranges, index, removed, signal } = move
-  const [{ topic, partition, logStartOffset }] = ranges
-  const older = index.listBeforeResolved(removed)
-  if (older.length === 0 || ranges.length > 1 || (await hasRetention(context, signal))) return false
+/** Makes the dead letters of all resolved jobs unreadable, unless a retention does that. */
+export async function eraseResolvedJobs(context: QueueContext, signal: AbortSignal): Promise<void> {
+  if (!(await hasRetention(context, signal))) {
+    const pacing = new Pacing(context.cluster.world.clock)
+    const move = (producer: Producer) => moveOlderFailedJobs(context, { producer, pacing, signal })
+    await repeatIfFenced(context, signal, () => withTransactionalId(context, { pacing, signal }, move))
+  }
+  await trimResolvedJobs(context, signal)
+}
+
+/** Deletes what it can without copying. */
+export async function trimResolvedJobs(context: QueueContext, signal: AbortSignal): Promise<void> {
+  const deleteRecords = await beginTrim(context, context.layout.failedTopic, { signal })
+  const partitions = await indexPartitions(context, signal)
+
+  // The first partition has the resolution records, so it comes last: they must outlast their dead letters.
+  for (const { topic, partition, logStartOffset, endOffset, index } of partitions.toReversed()) {
+    const beforeOffset = index.findFirstNeededOffset(endOffset, listOthers(partitions, partition))
+    if (beforeOffset <= logStartOffset) continue
+
+    await deleteRecords([{ topic, partition, beforeOffset }])
+    index.forgetBefore(beforeOffset)
+  }
+}
+
+/** The producer holds the queue's transactional id, so no other call resolves a job between its read and its copy. */
+async function moveOlderFailedJobs(
+  context: QueueContext,
+  { producer, pacing, signal }: { readonly producer: Producer; readonly pacing: Pacing; readonly signal: AbortSignal }
+): Promise<void> {
+  const partitions = await indexPartitions(context, signal)
+  const older = partitions.flatMap(({ partition, index }) =>
+    index.listBeforeResolved(listOthers(partitions, partition))
+  )
+  if (older.length === 0) return
 
   // This deletes nothing. It fails without the permission, before useless copies are written.
+  const [{ topic, partition, logStartOffset }] = partitions
   const deleteRecords = await beginTrim(context, topic, { signal })
   await deleteRecords([{ topic, partition, beforeOffset: logStartOffset }])
 
@@ -41,7 +66,21 @@ export async function moveOlderFailedJobs(context: QueueContext, move: Move): Pr
       await unlessAborted(committing, signal)
     })
   }
-  return true
+}
+
+async function indexPartitions(context: QueueContext, signal: AbortSignal): Promise<IndexedPartition[]> {
+  const read = async () => (await readFailedRanges(context, signal)).sort((a, b) => a.partition - b.partition)
+  const [first, ...others] = await read()
+  // The other ends are read later, so that they include the dead letter of each resolution record in the first range.
+  const ranges = others.length === 0 ? [first] : (await read()).with(0, first)
+
+  const partitions: IndexedPartition[] = []
+  for (const range of ranges) partitions.push({ ...range, index: await indexFailedJobs(context, [range], { signal }) })
+  return partitions
+}
+
+function listOthers(partitions: readonly IndexedPartition[], own: number): FailedJobIndex[] {
+  return partitions.filter(({ partition }) => partition !== own).map(({ index }) => index)
 }
 
 function toCopy(letter: ConsumerRecord) {

@@ -1,17 +1,21 @@
 // Reads the failed-jobs topic (its format is in protocol/src/queues/failed-jobs.ts). A first pass indexes the ids, and a second
-// one reads only the range with the wanted jobs.
+// one reads only the range with the wanted jobs. Most calls ask the leader instead (selection.ts).
 
 import type { ConsumerRecord } from '@odradek/client'
-import { CAUSE_HEADER, describeBacklog, readRanges, STACK_HEADER } from '@odradek/client/internal'
+import { CAUSE_HEADER, readRanges, STACK_HEADER } from '@odradek/client/internal'
 import {
+  classifyFailedRecord,
   DELIVER_AT_HEADER,
-  ErrorCode,
+  type FailedJobFilter,
   FailedJobIndex,
+  type FailedLetter,
+  matchesFailedJob,
   parseFailedJob,
   parseOccurrenceMs,
-  RESOLUTION_HEADER
+  RESOLUTION_HEADER,
+  readFailedJobName
 } from '@odradek/protocol'
-import { explainDenial, hasErrorCode, type QueueContext } from '../context.ts'
+import { explainDenial, type QueueContext } from '../context.ts'
 import type { FailedJob, RawJob } from '../jobs.ts'
 import { LINEAGE_REPORT_HEADER, type Lineage, parseLineage } from '../lineage.ts'
 import { type LogRange, readLogRanges } from '../progress.ts'
@@ -36,32 +40,30 @@ export function createResolutionRecord(id: string) {
   return { partition: 0, value: null, headers: { [RESOLUTION_HEADER]: id } }
 }
 
-/** Uses the leader's count if it has one, and otherwise reads the topic. */
-export async function countFailedJobs(context: QueueContext, signal: AbortSignal): Promise<number> {
+export function readFailedRanges(context: QueueContext, signal: AbortSignal): Promise<LogRange[]> {
   const { failedTopic } = context.layout
-  try {
-    const { partitions } = await describeBacklog(context.cluster, failedTopic, { isQueue: true, signal })
-    if (partitions.length === 1 && partitions[0].failedJobs !== undefined) return partitions[0].failedJobs
-  } catch (error) {
-    // An empty topic can be counted without the Read permission.
-    if (!hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION, ErrorCode.TOPIC_AUTHORIZATION_FAILED)) throw error
-  }
-  return (await indexFailedJobs(context, signal)).index.failedCount
+  return explainDenial(context, `Read on the topic ${failedTopic}`, readLogRanges(context, failedTopic, { signal }))
 }
 
-export async function indexFailedJobs(context: QueueContext, signal: AbortSignal) {
-  const { failedTopic } = context.layout
-  const reading = readLogRanges(context, failedTopic, { signal })
-  const ranges = await explainDenial(context, `Read on the topic ${failedTopic}`, reading)
+/** Leaves out the dead letters that do not match the filter. */
+export async function indexFailedJobs(
+  context: QueueContext,
+  ranges: readonly LogRange[],
+  { filter, signal }: { readonly filter?: FailedJobFilter | undefined; readonly signal: AbortSignal }
+): Promise<FailedJobIndex> {
+  const isWanted = (record: ConsumerRecord) =>
+    filter === undefined ||
+    classifyFailedRecord(record) !== 'letter' ||
+    matchesFailedJob(readFailedJobName(record), filter)
 
   const index = new FailedJobIndex()
   for await (const records of readRecords(context, ranges, signal)) {
-    for (const record of records) index.add(record)
+    for (const record of records.filter(isWanted)) index.add(record)
   }
-  return { ranges, index }
+  return index
 }
 
-type Entries = ReturnType<FailedJobIndex['listFailed']>
+type Entries = FailedLetter[]
 
 /** Yields the jobs of index entries, in the same order. Those deleted in the meantime are skipped. */
 export async function* readFailedRecords(
@@ -114,7 +116,8 @@ export async function scanFailedJobs(
   visit: (job: FailedJobSummary) => void,
   signal: AbortSignal
 ): Promise<void> {
-  const { ranges, index } = await indexFailedJobs(context, signal)
+  const ranges = await readFailedRanges(context, signal)
+  const index = await indexFailedJobs(context, ranges, { signal })
   for await (const records of readRecords(context, ranges, signal)) {
     for (const record of records) {
       const { id, error, failedAt } = parseFailedRecord(record)
@@ -152,15 +155,19 @@ export function readError(readReport: (name: string) => string | undefined) {
   }
 }
 
-function parseFailedRecord(record: ConsumerRecord): FailedRecord {
-  const { id, timestamp, headers, readReport } = parseFailedJob(record)
+export function parseFailedRecord(
+  record: Pick<ConsumerRecord, 'partition' | 'offset' | 'timestamp' | 'headers' | 'rawKey' | 'rawValue'>
+): FailedRecord {
+  const { partition, offset, rawValue: value } = record
+  const stored = { partition, offset, value, timestamp: record.timestamp, headers: record.headers }
+  const { id, timestamp, headers, readReport } = parseFailedJob(stored)
   const stack = readReport(STACK_HEADER)
   const cause = readReport(CAUSE_HEADER)
 
   return {
     id,
     key: record.rawKey,
-    value: record.rawValue,
+    value,
     headers: headers.filter(({ key }) => key !== DELIVER_AT_HEADER),
     timestamp: parseOccurrenceMs(readReport(LINEAGE_REPORT_HEADER)) ?? timestamp,
     lineage: parseLineage(readReport(LINEAGE_REPORT_HEADER), timestamp),

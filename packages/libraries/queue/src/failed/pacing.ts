@@ -27,7 +27,7 @@ export class Pacing {
   }
 
   /** Yields the items of each transaction. */
-  async *inChunks<T>(items: AsyncIterable<T>, measure: (item: T) => number): AsyncGenerator<T[]> {
+  async *inChunks<T>(items: AsyncIterable<T> | Iterable<T>, measure: (item: T) => number): AsyncGenerator<T[]> {
     let chunk: T[] = []
     let bytes = 0
 

@@ -1,11 +1,10 @@
 // Retries or removes failed jobs, each exactly once.
 //
 // A job and its resolution record are written in one transaction, so an interrupted call has written both or neither.
-// All callers use the same transactional id, and read the topic only after acquiring it, so a caller with a stale view
-// is fenced.
+// Their dead letters are deleted later (cleanups.ts), so a call costs the same anywhere in the list.
 import { errorText } from '@odradek/base'
 import { KafkaError, type Producer } from '@odradek/client'
-import { backoffMs, isTooLarge, sleep, unlessAborted } from '@odradek/client/internal'
+import { isTooLarge, unlessAborted } from '@odradek/client/internal'
 import {
   DELIVER_AT_HEADER,
   ErrorCode,
@@ -14,63 +13,48 @@ import {
   readJobId,
   toCommandHeaders
 } from '@odradek/protocol'
-import { ANY_SIZE, explainDenial, hasErrorCode, type QueueContext, warn } from '../context.ts'
+import { explainDenial, hasErrorCode, type QueueContext } from '../context.ts'
 import { toLineageHeaders } from '../lineage.ts'
-import type { FailedJobSelection } from '../options.ts'
-import { beginTrim } from '../trim.ts'
-import { type Move, moveOlderFailedJobs } from './erasure.ts'
-import { createResolutionRecord, type FailedRecord, indexFailedJobs, readFailedRecords } from './failed-log.ts'
+import type { FailedJobCleanups } from './cleanups.ts'
+import { repeatIfFenced, withTransactionalId } from './exclusive.ts'
+import { createResolutionRecord, type FailedRecord } from './failed-log.ts'
+import { type FailedJobSelection, readSelection } from './options.ts'
 import { measureRecord, OVERHEAD_BYTES, Pacing } from './pacing.ts'
+import { selectFailedJobs } from './selection.ts'
 
 export interface Resolution {
   readonly action: 'retry' | 'remove'
   readonly selection: FailedJobSelection
+  readonly cleanups: FailedJobCleanups
   readonly signal: AbortSignal
   /** Checks the jobs topic, which may have been altered or deleted since the jobs failed. */
   readonly prepareRetrying: (kind: 'retried' | 'identified') => Promise<unknown>
 }
 
 interface Progress {
-  /** 'all' becomes a list with the first read, so that it does not include retried jobs that fail again. */
-  wanted: ReadonlySet<string> | undefined
-  /** False while the topic's first record is a job that stays failed, because nothing can be deleted then. */
-  canTrim: boolean
+  /** Becomes a list of ids with the first read, so that it does not include retried jobs that fail again. */
+  wanted: ReturnType<typeof readSelection>
   count: number
   readonly pacing: Pacing
 }
 
-const CLOSE_TIMEOUT_MS = 2000
-/** A fenced caller backs off exponentially, so that the other one can finish. */
-const FENCED_BACKOFF = { initialMs: 200, maxMs: 10_000 }
-const FENCED = [ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.INVALID_TXN_STATE]
-
 /** Resolves to the number of resolved jobs. Retries until the signal aborts. */
 export async function resolveFailedJobs(context: QueueContext, resolution: Resolution): Promise<number> {
-  const { cluster } = context
-  const { selection, signal } = resolution
-  const wanted = selection === 'all' ? undefined : new Set(selection)
-  const progress: Progress = { wanted, canTrim: false, count: 0, pacing: new Pacing(cluster.world.clock) }
+  const { action, selection, cleanups, signal } = resolution
+  const wanted = readSelection(`${action}Failed()`, selection)
+  const progress: Progress = { wanted, count: 0, pacing: new Pacing(context.cluster.world.clock) }
 
-  for (let failures = 0; ; failures++) {
-    try {
+  return cleanups.inTurn(context, signal, async () => {
+    await repeatIfFenced(context, signal, async () => {
       // A topic limits the compressed size, so one job may fit only with compression, and incompressible data only
       // without it.
       const hasSkipped = await resolvePass(context, resolution, progress, 'none')
       if (hasSkipped) await resolvePass(context, resolution, progress, 'gzip')
-      break
-    } catch (error) {
-      if (!hasErrorCode(error, ...FENCED)) throw error
-    }
-    await sleep(cluster.world, backoffMs(FENCED_BACKOFF, failures, cluster.world), signal)
-  }
-
-  if (!progress.canTrim) return progress.count
-  await trimResolvedJobs(context, signal).catch((error) => warnOfKeptJobs(context, error))
-  return progress.count
-}
-
-function warnOfKeptJobs(context: QueueContext, error: unknown): void {
-  warn(context, `Resolved jobs stay on the disk in ${context.layout.failedTopic}: ${errorText(error)}`)
+    })
+    // No older job is left to copy, so waiting would save nothing.
+    if (selection === 'all') await cleanups.runNow(context, signal)
+    return progress.count
+  })
 }
 
 /**
@@ -82,81 +66,54 @@ async function resolvePass(
   progress: Progress,
   compressionType: 'none' | 'gzip'
 ): Promise<boolean> {
-  const { transactionalId, topic } = context.layout
-  const { signal } = resolution
+  const { action, cleanups, signal } = resolution
   const { pacing } = progress
-  const { transactionTimeoutMs } = pacing
-  const producer = context.clients.producer({ ...ANY_SIZE, transactionalId, transactionTimeoutMs, compressionType })
   const tooLarge: string[] = []
 
-  const commitWhatFits = async (failedRecords: readonly FailedRecord[]): Promise<void> => {
+  const commitWhatFits = async (producer: Producer, ids: readonly string[], retried: readonly FailedRecord[]) => {
     try {
       const write = (holdsIds: boolean) =>
-        pacing.time(() => commit(context, producer, failedRecords, { ...resolution, holdsIds }))
+        pacing.time(() => commit(context, producer, { ids, retried }, { ...resolution, holdsIds }))
       await write(true).catch((error) => (cannotHoldIds(error) ? write(false) : Promise.reject(error)))
-      progress.count += failedRecords.length
+      progress.count += ids.length
     } catch (error) {
       if (!isTooLarge(error)) throw error
-      if (failedRecords.length === 1) {
-        const [only] = failedRecords
-        if (only.lineage === undefined) tooLarge.push(only.id)
-        else await commitWhatFits([{ ...only, lineage: undefined }])
+      if (ids.length === 1) {
+        const only = retried.at(0)
+        if (only?.lineage === undefined) tooLarge.push(ids[0])
+        else await commitWhatFits(producer, ids, [{ ...only, lineage: undefined }])
         return
       }
 
-      const half = Math.ceil(failedRecords.length / 2)
-      await commitWhatFits(failedRecords.slice(0, half))
-      await commitWhatFits(failedRecords.slice(half))
+      const half = Math.ceil(ids.length / 2)
+      await commitWhatFits(producer, ids.slice(0, half), retried.slice(0, half))
+      await commitWhatFits(producer, ids.slice(half), retried.slice(half))
     }
   }
 
-  try {
-    await explainDenial(
-      context,
-      `Write on the transactional id ${transactionalId}`,
-      producer.initTransactions({ signal })
-    )
-    const { ranges, index } = await indexFailedJobs(context, signal)
-    const failed = index.listFailed()
+  await withTransactionalId(context, { pacing, compressionType, signal }, async (producer) => {
+    const selected = await selectFailedJobs(context, { ...progress.wanted, needsRecords: action === 'retry' }, signal)
+    progress.wanted = { ids: selected.ids }
+    cleanups.request(context, action === 'retry' ? 'trim' : 'erase')
 
-    progress.wanted ??= new Set(failed.map(({ id }) => id))
-    const { wanted } = progress
-    const entries = failed.filter(({ id }) => wanted.has(id))
-    const isStartNeeded = failed.some(({ id, offset }) => !wanted.has(id) && offset === ranges[0].logStartOffset)
-    // With several partitions the trim fails, which warns that the resolved jobs stay readable.
-    progress.canTrim ||= !isStartNeeded || ranges.length > 1
-    if (resolution.action === 'retry' && entries.length > 0) await resolution.prepareRetrying('retried')
-
-    const measure = resolution.action === 'retry' ? measureRecord : () => OVERHEAD_BYTES
-    for await (const chunk of pacing.inChunks(readFailedRecords(context, entries, signal), measure)) {
-      await commitWhatFits(chunk)
+    if (action === 'remove') {
+      for await (const ids of pacing.inChunks(selected.ids, () => OVERHEAD_BYTES))
+        await commitWhatFits(producer, ids, [])
+      return
     }
-    if (resolution.action === 'remove') await prepareErasure(context, progress, { producer, ranges, index, signal })
-  } finally {
-    await producer.close({ timeoutMs: CLOSE_TIMEOUT_MS })
-  }
+    if (selected.count > 0) await resolution.prepareRetrying('retried')
+    for await (const retried of pacing.inChunks(selected.read(), measureRecord)) {
+      const ids = retried.map(({ id }) => id)
+      await commitWhatFits(producer, ids, retried)
+    }
+  })
 
   if (tooLarge.length > 0 && compressionType === 'gzip') {
     throw new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, {
-      message: `${progress.count} jobs were retried. ${tooLarge.length} stay failed, such as ${tooLarge[0]}, because they are too large: raise max.message.bytes of ${topic}`
+      message: `${progress.count} jobs were retried. ${tooLarge.length} stay failed, such as ${tooLarge[0]}, because they are too large: raise max.message.bytes of ${context.layout.topic}`
     })
   }
   return tooLarge.length > 0
-}
-
-/** The jobs are removed by now, so only a rival or the caller's signal makes this reject. */
-async function prepareErasure(
-  context: QueueContext,
-  progress: Progress,
-  move: Pick<Move, 'producer' | 'ranges' | 'index' | 'signal'>
-): Promise<void> {
-  const { pacing, wanted: removed = new Set<string>() } = progress
-  try {
-    if (await moveOlderFailedJobs(context, { ...move, pacing, removed })) progress.canTrim = true
-  } catch (error) {
-    if (move.signal.aborted || hasErrorCode(error, ...FENCED)) throw error
-    warnOfKeptJobs(context, error)
-  }
 }
 
 /** Apache Kafka has no ids, and a leader of release 0.11 rejects the command. The jobs then run as ordinary records. */
@@ -167,14 +124,14 @@ function cannotHoldIds(error: unknown): boolean {
 async function commit(
   context: QueueContext,
   producer: Producer,
-  resolved: readonly FailedRecord[],
-  { action, signal, prepareRetrying, holdsIds }: Resolution & { readonly holdsIds: boolean }
+  { ids, retried }: { readonly ids: readonly string[]; readonly retried: readonly FailedRecord[] },
+  { signal, prepareRetrying, holdsIds }: Resolution & { readonly holdsIds: boolean }
 ): Promise<void> {
   const { topic, failedTopic } = context.layout
   const timestamp = Math.floor(context.cluster.world.clock.now())
-  const jobs = action === 'retry' ? toRetriedJobs(resolved, timestamp, holdsIds) : []
+  const jobs = toRetriedJobs(retried, timestamp, holdsIds)
   if (jobs.some((job) => 'partition' in job)) await prepareRetrying('identified')
-  const marks = resolved.map(({ id }) => createResolutionRecord(id))
+  const marks = ids.map(createResolutionRecord)
 
   const committing = producer.transaction(
     async (tx) => {
@@ -202,16 +159,4 @@ function toRetriedJobs(failedRecords: readonly FailedRecord[], timestamp: number
     const all = [...headers, ...atOnce, ...toCommandHeaders('keep-retry')]
     return { key, value, timestamp, partition: JOB_ID_PARTITION, headers: all }
   })
-}
-
-async function trimResolvedJobs(context: QueueContext, signal: AbortSignal): Promise<void> {
-  const deleteRecords = await beginTrim(context, context.layout.failedTopic, { signal })
-  const { ranges, index } = await indexFailedJobs(context, signal)
-  const [{ topic, partition, logStartOffset, endOffset }] = ranges
-  const firstNeededOffset = index.findFirstNeededOffset(endOffset)
-  if (ranges.length > 1)
-    throw new Error('it has several partitions, where a resolution record could be deleted before its dead letter')
-  if (firstNeededOffset <= logStartOffset) return
-
-  await deleteRecords([{ topic, partition, beforeOffset: firstNeededOffset }])
 }

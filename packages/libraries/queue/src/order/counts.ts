@@ -1,7 +1,7 @@
 // Counts a queue's jobs by priority and by group.
-import { ErrorCode, type JobGroupCounts, parseJobName, readJobId } from '@odradek/protocol'
+import { ErrorCode, type JobGroupCounts } from '@odradek/protocol'
 import { hasErrorCode, type QueueContext } from '../context.ts'
-import { indexFailedJobs, readFailedRecords } from '../failed/failed-log.ts'
+import { countFailedJobs } from '../failed/selection.ts'
 import type { JobBreakdown, JobCounts } from '../jobs.ts'
 import { askLeader } from '../lookups.ts'
 import { noJobOrder } from './options.ts'
@@ -16,15 +16,9 @@ export async function readBreakdown(context: QueueContext, signal: AbortSignal):
   }
 }
 
-/** The failed jobs are read, because the leader does not know their groups. */
 export async function countGroup(context: QueueContext, group: string, signal: AbortSignal): Promise<JobCounts> {
   const { jobGroups = [] } = await ask(context, group, signal)
-  const { index } = await indexFailedJobs(context, signal)
-
-  let failed = 0
-  for await (const { headers } of readFailedRecords(context, index.listFailed(), signal)) {
-    if (parseJobName(readJobId(headers) ?? '').group === group) failed++
-  }
+  const failed = await countFailedJobs(context, signal, { group })
   return { ...toCounts(jobGroups.at(0)), failed, isExact: true }
 }
 

@@ -199,7 +199,11 @@ function forFailedJobs(action: FailedJobsAction['action'], about: string): Queue
       if (errorGroup !== undefined) selections.push({ errorGroup: String(errorGroup) })
       if (selections.length !== 1) throw new HttpError(400, 'Give either id or all: true, or an errorGroup')
 
-      return { body: { count: await resolveFailedJobs(clients, { queue, action, selection: selections[0] }) } }
+      return {
+        body: {
+          count: await resolveFailedJobs(clients, { queue, action, selection: selections[0], defersErasure: true })
+        }
+      }
     }
   }
 }

@@ -385,7 +385,7 @@ async function resolve(
   await requireAsShown(form, `the queue ${queue} was deleted or recreated`, () =>
     readTopicId(clients.admin, queueLayout(queue).failedTopic)
   )
-  const count = await resolveFailedJobs(clients, { queue, action, selection, ends })
+  const count = await resolveFailedJobs(clients, { queue, action, selection, ends, defersErasure: true })
   return { location: `${statePath(queue, errorGroup === null ? 'failed' : 'errors')}&${action}=${count}` }
 }
 

@@ -1,4 +1,5 @@
 // Lists the errors of a queue's failed jobs, and retries or removes failed jobs.
+import type { Queue } from '@odradek/queue'
 import { type FailedJobSummary, queueLayout, SCAN_FAILED } from '@odradek/queue/internal'
 import { Refusal } from '../refusal.ts'
 import { ERROR_GROUPS_MAX, ErrorCounter, type ErrorGroups, matchErrorGroup } from './error-groups.ts'
@@ -13,6 +14,8 @@ export interface FailedJobsAction {
   readonly ends?: readonly number[] | undefined
   /** Only counts the jobs. */
   readonly isDryRun?: boolean
+  /** For a server: returns before the jobs are erased, so that the removals of many requests share one erasure. */
+  readonly defersErasure?: boolean
 }
 
 /** A million jobs can take longer than the client's default timeout. */
@@ -36,9 +39,17 @@ export async function listErrorGroups(
 
 /** Returns the number of affected jobs. Jobs that are no longer failed are skipped, so the call is idempotent. */
 export async function resolveFailedJobs(clients: QueueClients, wanted: FailedJobsAction): Promise<number> {
-  const { action, selection, ends, isDryRun } = wanted
-  await using queue = await openExisting(clients, wanted.queue)
+  const queue = await openExisting(clients, wanted.queue)
+  try {
+    return await resolveSelection(clients, queue, wanted)
+  } finally {
+    // A queue that stays open has only the connections that its `Kafka` object shares.
+    if (!wanted.defersErasure) await queue.close({ timeoutMs: ALL_JOBS_TIMEOUT_MS })
+  }
+}
 
+async function resolveSelection(clients: QueueClients, queue: Queue, wanted: FailedJobsAction): Promise<number> {
+  const { action, selection, ends, isDryRun } = wanted
   const resolve = (ids: readonly string[] | 'all', options = {}) =>
     action === 'retry' ? queue.retryFailed(ids, options) : queue.removeFailed(ids, options)
   if (!isDryRun && ends === undefined && (selection === 'all' || !('errorGroup' in selection))) {

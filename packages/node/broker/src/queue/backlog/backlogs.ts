@@ -21,7 +21,7 @@ import { findDelivery } from '../delivery/deliveries.ts'
 import type { HeldGroup } from '../delivery/held-group.ts'
 import type { QueueLimiters } from '../limits/queue-limiters.ts'
 import { DelayedRecords, isDecided, listInOrder, listSoonest } from './delayed-records.ts'
-import { FailedJobCounter } from './failed-jobs.ts'
+import { FailedJobTables } from './failed-jobs.ts'
 import { EMPTY_REPORT, isRunning, selectSchedules, sortHeld } from './held-jobs.ts'
 import { breakDownJobs, countBeyondLimit, reportBreakdown } from './job-breakdown.ts'
 import { type ListLimits, type LogView, limitMet, measureBytesBefore, viewLog } from './log-view.ts'
@@ -38,7 +38,7 @@ interface BacklogSources {
 export interface BacklogOptions
   extends ListLimits,
     Pick<LogView, 'pause'>,
-    Pick<BacklogQuery, 'findsTickets' | 'tickets' | 'fromOffset' | 'commands'> {
+    Pick<BacklogQuery, 'findsTickets' | 'tickets' | 'fromOffset' | 'commands' | 'failedQueries'> {
   /** Empty for none. */
   readonly groupId: string
   /** See `BacklogQuery`. */
@@ -78,7 +78,7 @@ const NO_GROUP: Progress = { hasBegun: false, listUnfinished: () => [] }
 const NOT_REPORTED = -1
 
 export class Backlogs {
-  readonly failedJobs = new FailedJobCounter()
+  readonly failedJobs = new FailedJobTables()
   readonly #sources: BacklogSources
   #tickets: TicketLookups | undefined
   readonly #delayed = new DelayedRecords()
@@ -110,6 +110,8 @@ export class Backlogs {
     if (options.breaksDown) return this.#breakDown(partition, options)
     // This comes first, because its caller may lack the permission for the others.
     if (options.commands?.length) return findCommandEffects(partition, options.commands)
+    const [failedQuery] = options.failedQueries ?? []
+    if (failedQuery) return { ...EMPTY_REPORT, ...(await this.failedJobs.list(partition, failedQuery, options)) }
     if (options.jobId || options.listsSchedules) return this.#lookUp(partition, options)
     if (!options.findsTickets) return this.#report(partition, options)
 
