@@ -66,10 +66,20 @@ export const storageJournalMutants: readonly Mutant[] = [
     ...step('a journal that a copy has kept')
   },
   {
+    name: 'journal: the replay mixes the entries of two topics with one name',
+    breaks: 'O1',
+    file: REPLAY,
+    edits: [['{ topicId, folder }: JournalEntry', "{ folder }: JournalEntry, topicId = ''"]],
+    killedBy: {
+      file: 'packages/node/storage/test/recovery/journal-steps.sim.ts',
+      title: 'does not affect its successor'
+    }
+  },
+  {
     name: 'journal: the replay ignores fences',
     breaks: 'O1',
     file: REPLAY,
-    edits: [['byFolder.delete(entry.folder)', 'continue']],
+    edits: [['byLog.delete(logKey(entry))', 'continue']],
     ...MODEL
   },
   {

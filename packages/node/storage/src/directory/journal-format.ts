@@ -4,7 +4,7 @@
 // frame:  size of its entries (4), their CRC-32C (4), header, entries
 // entry:  segment base offset (8), position (4), size of the folder name (2), size of the records (4), topic id as text
 //         (22), folder name, records
-// fence:  an entry without records. It cancels the earlier entries of its folder, also in a file with a lower salt.
+// fence:  an entry without records. It cancels the earlier entries of its log, also in a file with a lower salt.
 // header: an entry without a folder. Its position is the size of the file's acknowledged frames, its topic id is the
 //         file's signature, and its records are zeros that pad the frame. Release 0.12 wrote no headers or fences.
 //

@@ -54,7 +54,7 @@ export async function replayJournal(
   const found = { checkpoints, wasClean }
   const { disk, logger } = directory.node.world
   const files: { path: string; isDamaged: boolean }[] = []
-  const byFolder = new Map<string, JournalEntry[]>()
+  const byLog = new Map<string, JournalEntry[]>()
 
   for (const salt of names.flatMap((name) => parseJournalName(name) ?? []).sort((a, b) => a - b)) {
     const path = `${directory.path}/${journalName(salt)}`
@@ -63,12 +63,12 @@ export async function replayJournal(
     if (damagedPosition !== undefined) logger.log('WARN', LOGGER, describeDamage(path, damagedPosition))
 
     for (const entry of entries) {
-      if (isFence(entry)) byFolder.delete(entry.folder)
-      else byFolder.getOrInsert(entry.folder, []).push(entry)
+      if (isFence(entry)) byLog.delete(logKey(entry))
+      else byLog.getOrInsert(logKey(entry), []).push(entry)
     }
   }
 
-  const bySegment = Map.groupBy([...byFolder.values()].flat(), ({ folder, baseOffset }) => `${folder}/${baseOffset}`)
+  const bySegment = Map.groupBy([...byLog.values()].flat(), (entry) => `${logKey(entry)}/${entry.baseOffset}`)
   await atMost(SEGMENTS_AT_ONCE, [...bySegment.values()], (entries) => replaySegment(directory, entries, found))
 
   // A fence must outlast the entries that it cancels.
@@ -76,6 +76,11 @@ export async function replayJournal(
     await (isDamaged ? disk.rename(path, path + DAMAGED_SUFFIX) : disk.unlink(path))
     await directory.syncNames()
   }
+}
+
+/** An old journal may have entries and fences of a deleted topic with the same name. */
+function logKey({ topicId, folder }: JournalEntry): string {
+  return `${topicId}/${folder}`
 }
 
 function describeDamage(path: string, position: number): string {

@@ -8,8 +8,8 @@ import type { SimNode, Simulation } from '@odradek/world/sim'
 import { Cleaner } from '../../src/cleaner/cleaner.ts'
 import { formatPartitionMetadata } from '../../src/directory/checkpoints.ts'
 import { writeRecoveryPoints } from '../../src/directory/directory-files.ts'
-import { parseJournalName } from '../../src/directory/journal-format.ts'
-import { JOURNAL_MARKER, OLD_JOURNAL_MARKER } from '../../src/directory/own-files.ts'
+import { createFence, encodeFrame, parseJournalName } from '../../src/directory/journal-format.ts'
+import { JOURNAL_MARKER, journalName, OLD_JOURNAL_MARKER } from '../../src/directory/own-files.ts'
 import type { PartitionLog } from '../../src/log/partition-log.ts'
 import { deleteOldSegments } from '../../src/log/retention.ts'
 import type { LogManager } from '../../src/manager/log-manager.ts'
@@ -496,6 +496,28 @@ test('the records of a topic that another program has recreated are neither repl
     )
   })
 })
+
+for (const [order, salt] of [
+  ['lower', 0],
+  ['higher', 2 ** 32 - 1]
+] as const) {
+  for (const kind of ['entry', 'fence']) {
+    test(`a deleted topic's ${kind} in an old journal with a ${order} salt does not affect its successor`, async () => {
+      await simulate({ seed: 1 }, async (sim) => {
+        const { node, logs, write } = await warmLogs(sim, 1)
+        await write('c')
+        cutPower(node, logs)
+
+        const fence = createFence('AAAAAAAAQACAAAAAAAAAAQ', 'topic-0')
+        const entry = kind === 'fence' ? fence : { ...fence, records: batchOf(['of the deleted topic']) }
+        const frame = encodeFrame([entry], { salt, position: 0, acknowledgedSize: 0, blockBytes: 1 })
+        const world = node.restart()
+        await sim.complete(world.disk.writeFileAtomic(`/data/${journalName(salt)}`, frame))
+        assert.deepEqual(await restart(sim, logs, world), { found: [['a', 'b', 'c']], warnings: [] })
+      })
+    })
+  }
+}
 
 test('the replay syncs the segments before it removes the journal', async () => {
   await simulate({ seed: 1 }, async (sim) => {
