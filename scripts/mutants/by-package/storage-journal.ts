@@ -76,6 +76,13 @@ export const storageJournalMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'journal: an idle node keeps its journal',
+    breaks: 'O1',
+    file: 'packages/node/storage/src/manager/log-scheduler.ts',
+    edits: [['directory.journal.drain().then(', 'Promise.resolve().then(']],
+    killedBy: { file: 'packages/node/storage/test/recovery/journal-steps.sim.ts', title: 'an idle node removes' }
+  },
+  {
     name: 'journal: the replay ignores fences',
     breaks: 'O1',
     file: REPLAY,

@@ -5,7 +5,7 @@ import { partial } from '@odradek/testkit/partial'
 import type { BrokerContext } from '../../src/context/broker-context.ts'
 import { ReplicatedLog } from '../../src/groups/replicated-log.ts'
 import { appendRestored } from '../../src/produce/restored-batches.ts'
-import type { Partition } from '../../src/replica/partition.ts'
+import type { Partition, PartitionHost } from '../../src/replica/partition.ts'
 import { writeMarker } from '../../src/transactions/write-marker.ts'
 import { appendTo, committed, openPartitions, UNWANTED, written } from '../support/partitions.ts'
 
@@ -38,6 +38,20 @@ test('a written record is neither acknowledged nor visible to consumers until it
   partitions.host.ineligible.add(2)
   partition.setState({ ...TOGETHER, isr: [1], partitionEpoch: 6 })
   assert.deepEqual([responses, partition.endFor('highWatermark')], [[ErrorCode.NONE], 1])
+})
+
+test('a partition syncs from the announced departure of a replica until that replica is back in the ISR', async () => {
+  await using partitions = await openPartitions()
+  const host: PartitionHost = partitions.host
+  host.chooseDurability = (_, isr) => (isr.length > 1 ? 'page-cache' : 'sync')
+  const partition = await partitions.open(TOGETHER)
+  partition.expectDeparture(2)
+
+  const seen = [[1, 2], [1], [1, 2]].map((isr, step) => {
+    partition.setState({ ...TOGETHER, isr, partitionEpoch: 6 + step })
+    return partition.log.config.durability
+  })
+  assert.deepEqual(seen, ['sync', 'sync', 'page-cache'])
 })
 
 test('a follower confirms no write or deletion, and reports its high watermark to no listener', async () => {

@@ -123,6 +123,34 @@ test('with flush.messages=1, each segment is synced before the acknowledgement',
   })
 })
 
+test('a round that ends before the write to the segment is acknowledged after that write', async () => {
+  await simulate({ seed: 1 }, async (sim) => {
+    const { node, logs } = await warmLogs(sim, 1)
+    const [log] = logs
+    const { file } = log.state.activeSegment
+    const [stall, write] = [Promise.withResolvers<void>(), file.write.bind(file)]
+    file.write = (...given) => stall.promise.then(() => write(...given))
+
+    append(log, batchOf(['slow']))
+    await sim.advance(1000)
+    assert.deepEqual([isInJournal(node, 'slow'), log.ackOffset], [true, 2])
+    stall.resolve()
+    await sim.advance(1000)
+    assert.equal(log.ackOffset, 3)
+  })
+})
+
+test('an idle node removes its journal at the next checkpoint', async () => {
+  await simulate({ seed: 1 }, async (sim) => {
+    const { node, manager, logs, write } = await warmLogs(sim, 1)
+    manager.start()
+    await write('c')
+    assert.equal(journals(node).length, 1)
+    await sim.advance(61_000)
+    assert.deepEqual([journals(node), isSynced(node, logs[0])], [[], true])
+  })
+})
+
 test('a clean stop leaves no journal and no marker', async () => {
   await simulate({ seed: 1 }, async (sim) => {
     const { node, manager, write } = await warmLogs(sim, 2)
