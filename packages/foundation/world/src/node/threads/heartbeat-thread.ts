@@ -146,7 +146,7 @@ function plainRoute({ host, port, timeoutMs = CONNECT_TIMEOUT_MS }: ConnectOptio
 async function tlsRoute(options: ConnectOptions): Promise<object> {
   const { host, tls } = options
   if (tls === undefined) return plainRoute(options)
-  const { checkServerIdentity: _, ...context } = (await import('./tls/tls.ts')).tlsContextOptions(tls)
+  const { checkServerIdentity: _, ...context } = (await import('../tls/tls.ts')).tlsContextOptions(tls)
   const name = tls.servername ?? host
   const checks = { name, servername: isIP(name) === 0 ? name : '', checksHostName: tls.checksHostName ?? true }
   return { ...plainRoute(options), tls: { ...context, ...checks } }
