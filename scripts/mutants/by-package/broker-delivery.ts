@@ -36,7 +36,7 @@ export const brokerDeliveryMutants: readonly Mutant[] = [
     name: 'queue: a job is released although it cannot overtake',
     breaks: 'the cancellation of a job that has not started',
     file: 'packages/node/broker/src/queue/delivery/job-releases.ts',
-    edits: [['this.#progress?.isFragmented !== true', 'true']],
+    edits: [['this.#progress?.gapCount ?? 0', '0']],
     killedBy: {
       file: 'packages/node/broker/test/queue/delivery/job-races.test.ts',
       title: 'a due job stays pending while it could not overtake'

@@ -137,6 +137,31 @@ scenario('with pauseQueue, no job starts during the delay, not even a prefetched
   assert.deepEqual([starts, done.size], [201, 200])
 })
 
+test('a job that arrives while its worker pauses the queue does not exceed the rate later', async () => {
+  for (const leadMs of [0, 1, 2]) {
+    await simulateKafka({ brokers: 1, config, seeds: [1 + leadMs] }, async ({ kafka, sleep, now }) => {
+      const queue = kafka().queue<number>('sms', { limits: { rate: { jobs: 3, perMs: 1000 } } })
+      const starts: number[] = []
+      const handle = async () => {
+        if (starts.push(now()) > 1) return
+        await sleep(30)
+        void queue.add(1)
+        await sleep(leadMs)
+        throw new RetryLater({ afterMs: 50, pauseQueue: true })
+      }
+      void queue.work(handle, { concurrency: 5 })
+      await sleep(3000)
+      await queue.add(0)
+      await sleep(400)
+      await queue.addMany([2, 3, 4].map((value) => ({ value })))
+      await sleep(4000)
+
+      assert.equal(starts.length, 6)
+      for (const at of [3, 4, 5]) assert.ok(starts[at] - starts[at - 3] > 950, `${starts.map((ms) => ms - starts[0])}`)
+    })
+  }
+})
+
 test('pauseQueue stops other workers before the place of the job is freed', () =>
   withCluster({ settings: SHARE_SETTINGS }, async (cluster) => {
     const { sim } = cluster

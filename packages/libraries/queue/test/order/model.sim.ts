@@ -2,6 +2,7 @@
 // knows every pending job, and then empties it: with one handler to check the order, or with failures and limits.
 import assert from 'node:assert/strict'
 import type { Prng } from '@odradek/base'
+import { RetryLater } from '@odradek/client'
 import { type Job, Kafka, type Queue } from '@odradek/queue'
 import { sweepSeeds } from '@odradek/testkit'
 import { hostOf, PORT, SimCluster } from '../../../../../test/cluster/sim-cluster.ts'
@@ -59,6 +60,7 @@ class Scenario {
 
     await this.#fill()
     await this.#checkOrder()
+    await this.#checkPositions()
     await this.#fill()
     await this.#checkEndings()
   }
@@ -135,6 +137,42 @@ class Scenario {
       this.#pending.delete(job.value)
     }
     assert.deepEqual([...this.#pending.keys()], [])
+  }
+
+  /** The first jobs of a group fail or are postponed, and become due in any order while no worker runs. */
+  async #checkPositions(): Promise<void> {
+    const random = this.#random
+    const queue = this.#queue
+    const ids = Array.from({ length: 12 }, (_, at) => `page${at}`)
+    await queue.addMany(ids.map((id) => ({ value: id, id, group: 'a' })))
+
+    const thrown = new Map<string, Error>()
+    const stop = new AbortController()
+    const handle = ({ value }: Job<string>) => {
+      const isPostponed = thrown.size % 2 === 0
+      thrown.set(value, isPostponed ? new RetryLater({ afterMs: random.between(2000, 4000) }) : new Error('again'))
+      if (thrown.size === 5) stop.abort()
+      throw thrown.get(value)
+    }
+    await queue.setLimits({ concurrencyPerGroup: 1 })
+    await queue.work(handle, { attempts: ATTEMPTS, backoff: { initialMs: 3000 }, signal: stop.signal })
+    if (random.chance(0.5)) await queue.trim()
+    await this.#failOver()
+    await this.#sleep(4000)
+
+    // Only a postponed job is replaced. Each replacement is the newest job of the group.
+    const replaced = [random.pick(['page0', 'page2', 'page4']), random.pick(['page1', 'page3'])]
+    for (const id of replaced) await queue.add(`new ${id}`, { id, group: 'a', ifPending: 'replace' })
+    const retries = [...thrown.keys()].filter((id) => id !== replaced[0])
+    const others = [...ids.filter((id) => !thrown.has(id)), ...replaced.map((id) => `new ${id}`)]
+
+    const runs: string[] = []
+    await this.#drain(1, async ({ value }) => void runs.push(value))
+    assert.deepEqual(runs.toSorted(), [...retries, ...others].sort())
+    // The last worker may have returned a job that was already released.
+    if (runs[0] === others[0]) for (const list of [runs, others]) list.shift()
+    const alternating = others.flatMap((other, at) => (at < retries.length ? [retries[at], other] : other))
+    assert.deepEqual(runs, alternating)
   }
 
   async #checkEndings(): Promise<void> {

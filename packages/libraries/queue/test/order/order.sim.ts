@@ -1,6 +1,6 @@
 // Priorities and groups on a real broker in virtual time.
 import assert from 'node:assert/strict'
-import { PermanentError } from '@odradek/client'
+import { PermanentError, RetryLater } from '@odradek/client'
 import { EMPTY, type Scene, scenario } from '../support/queue-scenario.ts'
 
 const createJobs = (length: number, name: string, options: object = {}) =>
@@ -177,4 +177,24 @@ scenario('invalid priorities and groups are refused, and nothing is added', asyn
     { value: 'v', group, id: 'y'.repeat(26) }
   ])
   assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 2 })
+})
+
+scenario('jobs that poll take every second start, and starve no later retry', async (scene) => {
+  const { queue, sleep } = scene
+  const options = { group: 'a' }
+  await queue.setLimits({ concurrencyPerGroup: 1 })
+  await queue.addMany([...createJobs(4, 'poll', options), ...createJobs(1, 'flaky', options)])
+  await queue.addMany(createJobs(30, 'healthy', options))
+  const runs: string[] = []
+  void queue.work(async ({ value }) => {
+    const isFirstRun = !runs.includes(value)
+    runs.push(value)
+    await sleep(100)
+    if (value.startsWith('poll') || (value === 'flaky 0' && isFirstRun)) throw new RetryLater({ afterMs: 10 })
+  })
+  await until(scene, () => runs.includes('healthy 29'))
+
+  const isRetry = runs.slice(0, runs.indexOf('healthy 29')).map((value, at) => runs.indexOf(value) < at)
+  assert.ok(!isRetry.some((each, at) => each && isRetry[at - 1]), `${runs}`)
+  assert.ok(runs.slice(0, runs.indexOf('healthy 6')).filter((value) => value === 'flaky 0').length === 2, `${runs}`)
 })

@@ -47,12 +47,17 @@ export interface WorkerProgress {
   isFinished(offset: number): boolean
   /** True if the record waits for a worker. */
   isAvailable(offset: number): boolean
-  /** True while the group's state has no room for another job that overtakes the backlog. */
-  readonly isFragmented?: boolean
+  /** The number of gaps in the group's state. It may be 0 below `GAPS_MAX`. */
+  readonly gapCount?: number
   /** The number of jobs that the queue's pause and limits allow to start now. */
   readonly allowance?: number
   readonly concurrencyPerGroup?: number | undefined
 }
+
+/** A job that overtakes a backlog leaves a gap of undelivered offsets before it, and so two ranges in the state. */
+export const GAPS_MAX = 1000
+/** The limit for jobs with a priority. The state must fit into one record of the coordinator. */
+export const URGENT_GAPS_MAX = 10_000
 
 /** A release normally takes one round of replication. After this long, fetches take the backlog instead. */
 export const TURN_WAIT_MS_MAX = 500

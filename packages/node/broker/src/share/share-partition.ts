@@ -7,7 +7,14 @@ import type { TimerHandle, World } from '@odradek/world'
 import type { DelayedFetch, FetchSource } from '../replica/delayed-fetch.ts'
 import type { Partition } from '../replica/partition.ts'
 import { ActiveWorkers, extendOffer } from './offers.ts'
-import type { Allowance, Limiter, Releases, Starts, WorkerProgress } from './queue-hooks.ts'
+import {
+  type Allowance,
+  GAPS_MAX,
+  type Limiter,
+  type Releases,
+  type Starts,
+  type WorkerProgress
+} from './queue-hooks.ts'
 import type { ShareSettings } from './share-settings.ts'
 import {
   type Acknowledgement,
@@ -63,8 +70,6 @@ const WORKER_SPARE_DELIVERIES = 20
 const DELIVERIES_TO_TRUST_UNSEEN = 5
 /** A new leader does not know the previous leader's locks. Workers get this long to reclaim them. */
 const RECLAIM_PERIOD_MS = 3000
-/** A job that overtakes a backlog leaves a gap of undelivered offsets before it, and so two ranges in the state. */
-const GAPS_MAX = 1000
 /** The end of a pause is a wall-clock time, so a long wait is checked again in case the clock was changed. */
 const ALLOWANCE_WAIT_MS_MAX = 3_600_000
 /** With these actions, a worker announces that it runs the job. */
@@ -215,8 +220,8 @@ export class SharePartition implements FetchSource, WorkerProgress {
     this.#allowanceTimer = { handle, atMs }
   }
 
-  get isFragmented(): boolean {
-    return this.#findShortestGap() !== undefined
+  get gapCount(): number {
+    return this.#listExcessGaps().length
   }
 
   /**
@@ -238,11 +243,17 @@ export class SharePartition implements FetchSource, WorkerProgress {
 
   /** Undefined below the limit of gaps. */
   #findShortestGap(): OffsetRange | undefined {
-    if (this.#records === undefined || this.#records.spanCount < GAPS_MAX) return undefined
+    const gaps = this.#listExcessGaps()
+    if (gaps.length === 0) return undefined
+    return gaps.reduce((a, b) => (b.lastOffset - b.firstOffset < a.lastOffset - a.firstOffset ? b : a))
+  }
+
+  /** All gaps, if there are at least `GAPS_MAX`. */
+  #listExcessGaps(): OffsetRange[] {
+    if (this.#records === undefined || this.#records.spanCount < GAPS_MAX) return []
 
     const gaps = this.#records.listGaps({ reservedEnd: this.#reservedEnd })
-    if (gaps.length < GAPS_MAX) return undefined
-    return gaps.reduce((a, b) => (b.lastOffset - b.firstOffset < a.lastOffset - a.firstOffset ? b : a))
+    return gaps.length < GAPS_MAX ? [] : gaps
   }
 
   #workerLimits(memberId: string): Limits {

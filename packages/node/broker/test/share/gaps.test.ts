@@ -27,10 +27,10 @@ async function load(gapCount: number): Promise<SharePartition> {
 test('at the limit of gaps, a worker gets a released job first, and otherwise the shortest gap', async () => {
   const nothingReleased = { findPreferred: () => undefined }
   const below = await load(999)
-  assert.deepEqual([below.isFragmented, below.findNextWorkerOffset('m', nothingReleased)], [false, 0])
+  assert.deepEqual([below.gapCount, below.findNextWorkerOffset('m', nothingReleased)], [0, 0])
 
   const full = await load(1000)
-  assert.deepEqual([full.isFragmented, full.findNextWorkerOffset('m', nothingReleased)], [true, 501])
+  assert.deepEqual([full.gapCount, full.findNextWorkerOffset('m', nothingReleased)], [1000, 501])
   const released = { findPreferred: () => ({ firstOffset: 20_000, lastOffset: 20_000 }) }
   assert.equal(full.findNextWorkerOffset('m', released), 20_000)
 })

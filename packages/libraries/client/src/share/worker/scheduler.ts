@@ -108,6 +108,8 @@ export class Scheduler {
   /** Assigns a handler to the next job that `mayStart` allows. The caller must call `onEnd` for it. */
   take(nowMs: number, mayStart: (delivery: Delivery) => boolean): Delivery | undefined {
     if (nowMs - (this.#turnStartMs ?? nowMs) > TURN_MS_MAX) this.#mustFlush = true
+    // The leader has counted these jobs, so starting them after the pause could exceed the queue's rate.
+    if (this.#isLimited && this.isPaused(nowMs)) this.#returnJobs(this.#ready)
     if (this.#mustFlush || this.#busyHandlers >= this.#options.concurrency) return undefined
     if (this.isPaused(nowMs)) return undefined
     this.#isYielding = this.#ready.length + this.#due.length > 0 && this.#options.mustYield?.() === true
@@ -156,7 +158,11 @@ export class Scheduler {
     if (surplus.length === 0) return
 
     this.#prefetch.reset()
-    for (const delivery of surplus.filter(isCheapToRequeue)) this.#options.evict(delivery)
+    this.#returnJobs(surplus)
+  }
+
+  #returnJobs(deliveries: readonly Delivery[]): void {
+    for (const delivery of deliveries.filter(isCheapToRequeue)) this.#options.evict(delivery)
     this.#ready = this.#ready.filter(({ job }) => job.state === 'ready')
   }
 

@@ -2,27 +2,21 @@
 //
 // An entry waits in a heap until it is due, and then in the lane of its priority and group. The lanes of a priority
 // form a ring. Removed and blocked entries leave a heap when they reach its top, and an entry may be in it twice.
-import { Heap } from '@odradek/base'
+import type { Heap } from '@odradek/base'
 import { findJobGroup, JOB_PRIORITY_MAX } from '@odradek/protocol'
 import type { JobEntry } from './held-group.ts'
+import { createHeap, isRetry, Lane } from './lane.ts'
 
 /** After this many jobs in a row have overtaken a lower priority, one job of a lower priority is next. */
 export const OVERTAKES_MAX = 9
-/** The heaps are rebuilt when they have this many more elements than twice the number of entries. */
+/** The heaps are rebuilt when they have this many more elements than three times the number of entries. */
 const STALE_MAX = 1024
-
-interface Lane {
-  readonly group: string
-  heap: Heap<JobEntry>
-}
 
 interface Rules {
   isBlocked(entry: JobEntry): boolean
   /** The number of further jobs that the group may start. */
   countPlaces(group: string): number
 }
-
-const createHeap = () => new Heap<JobEntry>((a, b) => a.dueMs - b.dueMs || a.offset - b.offset)
 
 export class DueEntries {
   readonly byId = new Map<string, JobEntry>()
@@ -47,7 +41,7 @@ export class DueEntries {
   enqueue(entry: JobEntry): void {
     this.#place(entry)
     // An id that is replaced again and again with a long delay would otherwise fill the memory.
-    if (this.#elementCount > 2 * this.byId.size + STALE_MAX) this.#rebuild()
+    if (this.#elementCount > 3 * this.byId.size + STALE_MAX) this.#rebuild()
   }
 
   /** Moves the entries that are due into their lanes, or back if the clock was set back. */
@@ -55,10 +49,13 @@ export class DueEntries {
     this.#nowMs = nowMs
     if (nowMs < this.#latestDueMs) this.#rebuild()
 
-    for (let first = this.#findFirst(this.#upcoming); first && first.dueMs <= nowMs;) {
+    for (
+      let first = this.#findFirst(this.#upcoming);
+      first && first.dueMs <= nowMs;
+      first = this.#findFirst(this.#upcoming)
+    ) {
       this.#take(this.#upcoming)
       this.#place(first)
-      first = this.#findFirst(this.#upcoming)
     }
   }
 
@@ -79,7 +76,7 @@ export class DueEntries {
       if (this.#rings[priority].size === 0) continue
 
       const lane = this.#listLanes(priority).find(({ group }) => this.#rules.countPlaces(group) > 0)
-      if (lane !== undefined) return lane.heap.first
+      if (lane !== undefined) return lane.findNext(this.#findFirst)
     }
     return undefined
   }
@@ -88,16 +85,20 @@ export class DueEntries {
   listDue(nowMs: number, countMax: number): JobEntry[] {
     this.advance(nowMs)
     const starts = new Map<string, number>()
+    const listed = new Map<JobEntry, number>()
+    const wasRetry = new Map<Lane, boolean>()
+    const findNext = (lane: Lane) => lane.findNext((heap) => this.#findFirst(heap, listed), wasRetry.get(lane))
     const hasPlace = ({ group }: Lane) => this.#rules.countPlaces(group) > (starts.get(group) ?? 0)
+    const canStart = (lane: Lane) => hasPlace(lane) && findNext(lane) !== undefined
     const levels = this.#rings
-      .flatMap((ring, priority) => (ring.size === 0 ? [] : { priority, turns: this.#listTurns(priority, hasPlace) }))
+      .flatMap((ring, priority) => (ring.size === 0 ? [] : { priority, turns: this.#listTurns(priority, canStart) }))
       .map((level) => ({ ...level, lane: level.turns.next().value }))
       .reverse()
 
     const byWait = new Set(this.#byWait)
     let overtakes = this.#overtakes
-    this.#listed = new Map()
-    while (this.#listed.size < countMax) {
+    this.#listed = listed
+    while (listed.size < countMax) {
       // A job of another priority may have taken the group's last place.
       for (const level of levels) {
         if (level.lane !== undefined && !hasPlace(level.lane)) level.lane = level.turns.next().value
@@ -106,20 +107,20 @@ export class DueEntries {
       const priorities = waiting.map(({ priority }) => priority)
       const choice = choosePriority(priorities, { overtakes, byWait })
       const level = waiting.find(({ priority }) => priority === choice.priority)
-      const entry = level?.lane?.heap.first
+      const entry = level?.lane && findNext(level.lane)
       if (level?.lane === undefined || entry === undefined) break
 
-      const { group, heap } = level.lane
-      while (this.#findFirst(heap) === entry) this.#take(heap)
+      const { group } = level.lane
       overtakes = choice.overtakes
-      this.#listed.set(entry, overtakes)
+      listed.set(entry, overtakes)
+      wasRetry.set(level.lane, isRetry(entry))
       starts.set(group, (starts.get(group) ?? 0) + 1)
       moveToEnd(byWait, level.priority)
       level.lane = level.turns.next().value
     }
 
-    const due = [...this.#listed.keys()]
-    for (const entry of due) this.#place(entry)
+    const due = [...listed.keys()]
+    for (const entry of due) this.enqueue(entry)
     return due
   }
 
@@ -131,17 +132,18 @@ export class DueEntries {
 
     const ring = this.#rings[priority]
     const lane = ring.get(findJobGroup(entry.id))
+    lane?.onReleased(entry, this.#nowMs)
     if (lane === undefined || ring.size === 1) return
     ring.delete(lane.group)
     ring.set(lane.group, lane)
   }
 
-  /** Yields the lanes of a ring, round after round. The caller takes an entry from each. */
-  *#listTurns(priority: number, hasPlace: (lane: Lane) => boolean): Generator<Lane, undefined> {
+  /** Yields the lanes of a ring, round after round. The caller lists an entry of each. */
+  *#listTurns(priority: number, canStart: (lane: Lane) => boolean): Generator<Lane, undefined> {
     for (let round: Iterable<Lane> = this.#listLanes(priority); ;) {
       const served: Lane[] = []
       for (const lane of round) {
-        if (!hasPlace(lane) || this.#findFirst(lane.heap) === undefined) continue
+        if (!canStart(lane)) continue
         served.push(lane)
         yield lane
       }
@@ -154,7 +156,7 @@ export class DueEntries {
   *#listLanes(priority: number): Generator<Lane> {
     const ring = this.#rings[priority]
     for (const lane of ring.values()) {
-      if (this.#findFirst(lane.heap) === undefined) ring.delete(lane.group)
+      if (lane.findNext(this.#findFirst) === undefined) ring.delete(lane.group)
       else yield lane
     }
   }
@@ -168,9 +170,9 @@ export class DueEntries {
 
     const ring = this.#rings[entry.priority ?? 0]
     const group = findJobGroup(entry.id)
-    const lane = ring.get(group) ?? { group, heap: createHeap() }
-    ring.set(group, lane)
-    lane.heap.add(entry)
+    ring.getOrInsertComputed(group, () => new Lane(group)).add(entry)
+    // A retry is in two heaps.
+    if (isRetry(entry)) this.#elementCount++
     this.#latestDueMs = Math.max(this.#latestDueMs, entry.dueMs)
   }
 
@@ -179,19 +181,20 @@ export class DueEntries {
     this.#upcoming = createHeap()
     this.#elementCount = 0
     this.#latestDueMs = -Infinity
-    for (const lane of this.#rings.flatMap((ring) => [...ring.values()])) lane.heap = createHeap()
+    for (const lane of this.#rings.flatMap((ring) => [...ring.values()])) lane.clear()
     for (const entry of this.byId.values()) this.#place(entry)
 
     for (const ring of this.#rings) {
-      for (const { group, heap } of ring.values()) {
-        if (heap.first === undefined) ring.delete(group)
+      for (const lane of ring.values()) {
+        if (lane.findNext(this.#findFirst) === undefined) ring.delete(lane.group)
       }
     }
   }
 
-  #findFirst(heap: Heap<JobEntry>): JobEntry | undefined {
+  readonly #findFirst = (heap: Heap<JobEntry>, listed?: ReadonlyMap<JobEntry, unknown>): JobEntry | undefined => {
     for (let first = heap.first; first !== undefined; first = heap.first) {
-      if (this.byId.get(first.id) === first && first.producerId < 0 && !this.#rules.isBlocked(first)) return first
+      const isHeld = this.byId.get(first.id) === first && first.producerId < 0
+      if (isHeld && !listed?.has(first) && !this.#rules.isBlocked(first)) return first
       this.#take(heap)
     }
     return undefined

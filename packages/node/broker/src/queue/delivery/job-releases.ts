@@ -3,7 +3,13 @@
 // limit. During a backlog, the jobs with ids get a turn: a fetch waits for their release, and takes them first.
 
 import { iterateBatches, RecordBatchBuilder, toReleasedHeaders, withJobPriority } from '@odradek/protocol'
-import { type Releases, TURN_WAIT_MS_MAX, type WorkerProgress } from '../../share/queue-hooks.ts'
+import {
+  GAPS_MAX,
+  type Releases,
+  TURN_WAIT_MS_MAX,
+  URGENT_GAPS_MAX,
+  type WorkerProgress
+} from '../../share/queue-hooks.ts'
 import { deliveryOptions } from './deliver-at.ts'
 import { OVERTAKES_MAX } from './due-entries.ts'
 import { APPEND_BYTES, APPEND_GROUPS, type HeldRecords } from './held-records.ts'
@@ -213,7 +219,8 @@ export class JobReleases implements Releases {
 
   /** While this is false, due jobs stay pending, and their credit accumulates. */
   get #canOvertake(): boolean {
-    return this.#progress?.isFragmented !== true
+    const gapCount = this.#progress?.gapCount ?? 0
+    return gapCount < GAPS_MAX || (gapCount < URGENT_GAPS_MAX && this.#isUrgent)
   }
 
   #countUnreadable(): number {

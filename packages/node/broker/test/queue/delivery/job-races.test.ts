@@ -430,7 +430,7 @@ test('a due job stays pending while it could not overtake the backlog', async ()
   }
   bench.send('keep', 'first')
   bench.send('keep', 'second', { id: 'b' })
-  assert.deepEqual(await isPending({ ...FINISHED, isFragmented: true }), [true, true])
+  assert.deepEqual(await isPending({ ...FINISHED, gapCount: 1000 }), [true, true])
   assert.deepEqual(await isPending(FINISHED), [false, false])
 })
 
