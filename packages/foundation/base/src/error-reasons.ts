@@ -16,6 +16,8 @@ export interface ErrorReasons {
   JOB_FAILED: { readonly queue: string; readonly error: { readonly name: string; readonly message: string } }
   /** A queue has reached its limit of pending ids, schedules and delivery times. Nothing was stored for `id`. */
   JOB_IDS_FULL: { readonly queue: string; readonly id?: string; readonly group?: string }
+  /** The reason of a job's aborted signal: its group or its batch was cancelled. */
+  JOB_CANCELLED: { readonly topic: string; readonly partition: number; readonly offset: number }
   /** The reason of a job's aborted signal: the worker has lost the lock of this record. */
   JOB_LOCK_LOST: { readonly topic: string; readonly partition: number; readonly offset: number }
   /** The job of a ticket has left its queue without an outcome, for example because it was cancelled or replaced. */

@@ -314,6 +314,9 @@ const ofTopics = {
   'odradek.queue.group.concurrency': text(
     'The most jobs of one group, such as a tenant, that the queue with this topic runs at once.'
   ),
+  'odradek.queue.groups': text(
+    'The pauses and concurrencies of single groups of the queue, as JSON, such as {"acme":{"concurrency":5,"pause":true}}. A change keeps the groups and fields that it omits, and null removes a field.'
+  ),
   'odradek.queue.rate': text(
     'JOBS/MS: the most records that the share group with the name of the topic may acquire in any window of MS milliseconds. The topic must have one partition.'
   ),

@@ -150,6 +150,18 @@ export const ExtensionTag = {
    */
   JOB_ORDER: 20_335,
   /**
+   * DescribeConfigs response, empty, together with JOB_IDS: the broker has batches of jobs, and cancels groups.
+   * Writer: a broker. Reader: a queue.
+   * Without it: the queue refuses both.
+   */
+  JOB_BATCHES: 20_336,
+  /**
+   * ShareFetch response, beside SHARE_LOCKS: for each lock request, whether its job is cancelled (int8).
+   * Writer: the leader of a queue, if any of those jobs is. Reader: a worker.
+   * Without it: the signal of a cancelled job does not abort.
+   */
+  CANCELLED_JOBS: 20_337,
+  /**
    * A partition of a Fetch response, for a compacted log: the offset below which tombstones or markers were removed, an
    * id that changes with each removal, and the offset up to which the log is cleaned (int64 each). Fetch request,
    * empty: a consumer asks for it, and may get an offset that leaves out the markers.

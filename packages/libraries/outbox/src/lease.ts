@@ -1,9 +1,11 @@
 // The lease, and every statement that needs it. Each script first locks the relay's row, and changes nothing unless the
 // epoch is still its own. Clocks only decide when another relay may take over.
 
+import { JOB_ID_HEADER } from '@odradek/protocol'
 import { type Database, literal, lockedTransaction, randomId, runScript, transaction } from './database.ts'
 import { type Floor, moveFloor, NO_FLOOR, searchStart } from './floor.ts'
 import type { History } from './history.ts'
+import { toHeaderPattern } from './messages.ts'
 import { decodeBytes, type Encoded, KEY_AND_VALUE, SCAN_MS, scanPauseMs } from './scans.ts'
 import { SCHEMA_VERSION, schemaError, TOPIC_CONFIG_HEADER } from './schema.ts'
 
@@ -63,8 +65,9 @@ const EXPIRY = "clock_timestamp() + interval '5 seconds'"
 const SERVER_START = 'extract(epoch FROM pg_postmaster_start_time())::text'
 const IS_DECLARING = `starts_with(headers, '[["${TOPIC_CONFIG_HEADER}",')`
 const BATCH_ROWS_MAX = 500
-/** Rows with the same value keep their order. It is null for jobs, and for records without a key. */
-const ORDER_KEY = "CASE WHEN queue IS NULL THEN sha256(convert_to(topic || ' ', 'UTF8') || key) END"
+/** Rows with the same value keep their order. It is null for jobs without a batch, and for records without a key. */
+const ORDER_KEY = `sha256(convert_to(topic || ' ', 'UTF8') || CASE WHEN queue IS NULL THEN key
+  ELSE convert_to(substring(headers FROM '${toHeaderPattern(JOB_ID_HEADER)}'), 'UTF8') END)`
 /** The constant stands for the message id and the framing of a record. */
 const ROW_BYTES = '64 + coalesce(octet_length(key), 0) + coalesce(octet_length(value), 0) + octet_length(headers)'
 /** The batch id is removed, because the rest of the batch may still be committed. */

@@ -23,16 +23,28 @@ import {
   requireNames,
   toHeaders
 } from '@odradek/client/internal'
-import { JOB_COMMAND_HEADER } from '@odradek/protocol'
+import { JOB_COMMAND_HEADER, JOB_ID_HEADER, toBatchKey } from '@odradek/protocol'
 import type { JobOptions, QueueOptions } from '@odradek/queue'
-import { checkOrder, isOrdered, jobHints, queueLayout, toDueTime, toRecord } from '@odradek/queue/internal'
+import {
+  CALL_ID,
+  checkOrder,
+  createCallIds,
+  isOrdered,
+  jobHints,
+  queueLayout,
+  toDueTime,
+  toRecord
+} from '@odradek/queue/internal'
 import type { World } from '@odradek/world'
 import { type Transaction, toQuery } from './adapters.ts'
 import { type Database, randomId } from './database.ts'
 import { Inserter, type NewRow } from './inserts.ts'
 import { MESSAGE_ID_HEADER, TOPIC_CONFIG_HEADER } from './schema.ts'
 
-export type OutboxJobOptions = Pick<JobOptions, 'key' | 'headers' | 'delayMs' | 'at' | 'priority' | 'group'>
+export type OutboxJobOptions = Pick<
+  JobOptions,
+  'key' | 'headers' | 'delayMs' | 'at' | 'priority' | 'group' | 'batch' | 'isLast'
+>
 
 export interface OutboxJob<In> extends OutboxJobOptions {
   readonly value: In
@@ -51,6 +63,7 @@ interface JobColumns {
 interface Message extends NewRow {
   readonly id: string
   readonly metadata: RecordMetadata
+  readonly isLast?: boolean | undefined
 }
 
 /** A message before its interceptors have run. */
@@ -65,7 +78,16 @@ interface WriterOptions {
   readonly notify: boolean
 }
 
-const JOB_NAMES = { key: true, headers: true, delayMs: true, at: true, priority: true, group: true } as const
+const JOB_NAMES = {
+  key: true,
+  headers: true,
+  delayMs: true,
+  at: true,
+  priority: true,
+  group: true,
+  batch: true,
+  isLast: true
+} as const
 
 export class MessageWriter {
   readonly #world: World
@@ -109,6 +131,7 @@ export class MessageWriter {
     const name = queueLayout(queue.name).topic
     const definition = encodeQueue(queue.name, settings)
     const serde = settings.value ?? json()
+    const findCallId = createCallIds(this.#world)
     const drafts = jobs.map((job): Draft => {
       const due = toDueTime(job, nowMs)
       const columns = {
@@ -120,8 +143,8 @@ export class MessageWriter {
         record: { key: job.key, value: job.value, headers: job.headers },
         prepare: (_, changed) => {
           const record = toRecord(changed as AnyRecord & OutboxJobOptions, serde, name)
-          const headers = [...(record.headers ?? []), ...encodeOrder(job)]
-          return this.#prepare(topic(name), { ...record, headers }, columns)
+          const headers = [...(record.headers ?? []), ...encodeOrder(job, findCallId(job))]
+          return { ...this.#prepare(topic(name), { ...record, headers }, columns), isLast: job.isLast }
         }
       }
     })
@@ -143,7 +166,9 @@ export class MessageWriter {
         })
       )
     )
-    inserted.resolve(messages.length < drafts.length ? outcomes : this.#inserter.insert(tx, query, messages))
+    // The relay may split a batch, so its last jobs follow the others.
+    const rows = messages.toSorted((a, b) => Number(a.isLast ?? false) - Number(b.isLast ?? false))
+    inserted.resolve(messages.length < drafts.length ? outcomes : this.#inserter.insert(tx, query, rows))
     await Promise.all([outcomes, inserted.promise])
     return messages.map(({ id }) => id)
   }
@@ -184,17 +209,37 @@ function checkJob(call: string, job: OutboxJobOptions, names: Record<string, tru
   checkOrder(job)
 }
 
-/** No job can have this header of its own. A relay of release 0.11 therefore parks the row, and does not ignore it. */
-function encodeOrder({ priority, group }: OutboxJobOptions): { key: string; value: string }[] {
-  return isOrdered({ priority, group }) ? [{ key: JOB_COMMAND_HEADER, value: JSON.stringify({ priority, group }) }] : []
+/** No job can have these headers of its own. An earlier relay therefore parks the row, and does not ignore them. */
+function encodeOrder(job: OutboxJobOptions, callId: string | undefined): { key: string; value: string }[] {
+  const { priority, group, batch } = job
+  if (!isOrdered(job)) return []
+
+  const value = JSON.stringify({ priority, group, batch, isLast: job.isLast || undefined, callId })
+  const order = { key: JOB_COMMAND_HEADER, value }
+  return batch === undefined ? [order] : [order, { key: JOB_ID_HEADER, value: toBatchKey({ group, batch }) }]
 }
 
-/** Separates the priority and the group of a job from its headers. */
+/** The same for all jobs of a batch, and undefined for other rows. */
+export function findStoredBatch(headers: string): string | undefined {
+  return new RegExp(toHeaderPattern(JOB_ID_HEADER)).exec(headers)?.[1]
+}
+
+/** Captures the value of a stored header, as base64. It works in JavaScript and in SQL. */
+export function toHeaderPattern(name: string): string {
+  return `[[]"${name.replaceAll('.', '[.]')}","([^"]*)"`
+}
+
+/** Separates the priority, the group and the batch of a job from its headers. */
 export function decodeOrder<Header extends { key: string; value: Bytes }>(
   stored: readonly Header[]
-): Pick<JobOptions, 'priority' | 'group'> & { headers: Header[] } {
+): Pick<JobOptions, 'priority' | 'group' | 'batch' | 'isLast'> & { headers: Header[] } {
   const order = stored.find(({ key }) => key === JOB_COMMAND_HEADER)
-  return { ...(order && JSON.parse(String(order.value))), headers: stored.filter((header) => header !== order) }
+  const { callId, ...options } = order === undefined ? {} : JSON.parse(String(order.value))
+  return {
+    ...options,
+    [CALL_ID]: callId,
+    headers: stored.filter((header) => header !== order && header.key !== JOB_ID_HEADER)
+  }
 }
 
 function toBuffer(bytes: Bytes): Buffer | null {

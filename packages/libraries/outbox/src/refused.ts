@@ -1,8 +1,9 @@
 // Lists, retries and discards the rows that Kafka has refused. Any instance may do so, without the lease.
 import { invalidConfig, requireNames } from '@odradek/client/internal'
+import { JOB_COMMAND_HEADER } from '@odradek/protocol'
 import { type Database, literal, lockedTransaction, runScript, transaction } from './database.ts'
 import { QUEUE_FULL, TOPIC_UNAVAILABLE } from './lease.ts'
-import { decodeHeaders } from './messages.ts'
+import { decodeHeaders, toHeaderPattern } from './messages.ts'
 import { decodeBytes, type Encoded, KEY_AND_VALUE } from './scans.ts'
 
 export interface RefusedMessage {
@@ -33,6 +34,9 @@ const IS_REFUSED = 'is_parked AND error_code IS NOT NULL'
 /** The rows are older than all others, so each of them delays the other messages. */
 const FULL_ROWS_AT_ONCE = 2000
 const UNPARK = 'UPDATE odradek_outbox SET is_parked = false, parked_key = NULL, error_code = NULL, error = NULL'
+const IS_LAST_JOB = `CASE WHEN queue IS NOT NULL THEN position('"isLast":true' IN convert_from(decode(
+  substring(headers FROM '${toHeaderPattern(JOB_COMMAND_HEADER)}'), 'base64'), 'UTF8')) > 0 END`
+const INCOMPLETE = 'A job of this batch was discarded, so its last job was not added. Retry it to run it regardless'
 
 export async function listRefused(database: Database, options: ListRefusedOptions): Promise<RefusedMessage[]> {
   requireNames('listRefused()', options, { limit: true, offset: true })
@@ -59,8 +63,12 @@ export async function retryRefused(database: Database, selection: RefusedSelecti
   return resolve(database, `${UNPARK} WHERE ${isSelected(selection)}`)
 }
 
+/** The last job of a batch that loses a job becomes a refused message itself, so that it does not run unasked. */
 export async function discardRefused(database: Database, selection: RefusedSelection): Promise<number> {
-  return resolve(database, `DELETE FROM odradek_outbox WHERE ${isSelected(selection)}`)
+  const refuseLastJobs = `UPDATE odradek_outbox SET error_code = 'BATCH_INCOMPLETE', error = '${INCOMPLETE}'
+    WHERE is_parked AND error_code IS NULL AND ${IS_LAST_JOB}
+      AND parked_key IN (SELECT parked_key FROM changed)`
+  return resolve(database, `DELETE FROM odradek_outbox WHERE ${isSelected(selection)}`, refuseLastJobs)
 }
 
 export async function retryTopic(database: Database, topic: string): Promise<void> {
@@ -88,9 +96,11 @@ function isSelected(selection: RefusedSelection): string {
  * Also releases the rows that are held behind others; the relay parks those again that must still wait. It ends the
  * lease, because the relay's search has passed these positions, and would let newer rows overtake them.
  */
-async function resolve(database: Database, change: string): Promise<number> {
-  const script = `WITH changed AS (${change} RETURNING 1),
-    released AS (${UNPARK} WHERE is_parked AND error_code IS NULL AND EXISTS (TABLE changed)),
+async function resolve(database: Database, change: string, refuse?: string): Promise<number> {
+  const refused = refuse === undefined ? 'SELECT 0::bigint AS position WHERE false' : `${refuse} RETURNING position`
+  const script = `WITH changed AS (${change} RETURNING parked_key), refused AS (${refused}),
+    released AS (${UNPARK} WHERE is_parked AND error_code IS NULL AND EXISTS (TABLE changed)
+      AND position NOT IN (TABLE refused)),
     ended AS (UPDATE odradek_relay SET epoch = NULL, until = now() WHERE one AND EXISTS (TABLE changed))
     SELECT count(*)::text AS result FROM changed`
   const [[{ result }]] = await runScript<[{ result: string }[]]>(database, lockedTransaction(script))

@@ -1,6 +1,7 @@
 // Finds the rows that Kafka refuses, with transactions that are always aborted. Only the rows of topics with a recent
 // refusal are screened, so the others are written once.
 import type { Refusal, Row } from './lease.ts'
+import { findStoredBatch } from './messages.ts'
 
 /** Why the writes of a transaction have failed. Its commit was never requested. */
 export interface Rejection {
@@ -28,7 +29,7 @@ export async function findRefused(rows: readonly Row[], trial: Trial): Promise<[
 
 const halve = <T>(list: readonly T[]): T[][] => [list.slice(0, list.length >> 1), list.slice(list.length >> 1)]
 
-/** Divides the rows into those to send and those to park. A row behind a refused row of its key is held, without an error. */
+/** Divides the rows into those to send and those to park. A row behind a refused row of its key or batch is held, without an error. */
 export function sortOut(rows: readonly Row[], refused: ReadonlyMap<Row, Refusal>) {
   const free: Row[] = []
   const parked = new Map<Row, Refusal | undefined>()
@@ -46,6 +47,7 @@ export function sortOut(rows: readonly Row[], refused: ReadonlyMap<Row, Refusal>
 }
 
 /** Rows have the same value if they have the same `ORDER_KEY` in lease.ts. */
-function orderKey({ topic, queue, key }: Row): string | undefined {
-  return queue === null && key !== null ? `${topic} ${key.toString('latin1')}` : undefined
+function orderKey({ topic, queue, key, headers }: Row): string | undefined {
+  const own = queue === null ? key?.toString('latin1') : findStoredBatch(headers)
+  return own === undefined ? undefined : `${topic} ${own}`
 }

@@ -9,12 +9,13 @@ import {
   withOutcome,
   writeError
 } from '@odradek/client/internal'
-import { ErrorCode, TICKET_HEADER } from '@odradek/protocol'
+import { CANCEL_ALL, ErrorCode, TICKET_HEADER } from '@odradek/protocol'
 import { endsWithin, unlessAborted } from '@odradek/world'
 import { type AddProgress, type Command, type Turn, toAddCommand, withId } from './commands.ts'
 import { hasErrorCode, type QueueContext } from './context.ts'
 import { type JobRecord, toDueTime, toRecord, withDueTime } from './new-jobs.ts'
 import type { NewJob } from './options.ts'
+import { createCallIds } from './order/batches.ts'
 import { isOrdered } from './order/options.ts'
 import type { QueuePool } from './pool.ts'
 import type { Placement } from './results/records.ts'
@@ -48,9 +49,11 @@ const CANCELLATION: JobRecord = { key: undefined, value: null, headers: undefine
 const AT_ONCE = { ms: 0, isRelative: false }
 const SLOW_WRITE_MS = 500
 
+const isCancellation = (command: Command | undefined) => command?.text === 'cancel' || command?.text === CANCEL_ALL
+
 export async function addJobs<In>(host: AddHost<In>, jobs: readonly NewJob<In>[], call: AddCall): Promise<void> {
   const { interceptors, context } = host
-  if (interceptors === undefined || call.command?.text === 'cancel') return void (await writeInTime(host, jobs, call))
+  if (interceptors === undefined || isCancellation(call.command)) return void (await writeInTime(host, jobs, call))
 
   const written = Promise.withResolvers<RecordMetadata[]>()
   const intercepted = [...jobs]
@@ -105,16 +108,21 @@ async function write<In>(
   const { context, setup, pool } = host
   const { producer, isOwnProducer, signal, ticketing } = call
   const nowMs = context.cluster.world.clock.now()
-  const commands = jobs.map((job) => call.command ?? toAddCommand(job, () => pool.nextLineageId()))
+  const findCallId = createCallIds(context.cluster.world)
+  const commands = jobs.map((job) => call.command ?? toAddCommand(job, () => pool.nextLineageId(), findCallId(job)))
   const hasIds = commands.some((command) => command !== undefined)
-  const heldKind = jobs.some(isOrdered) ? 'ordered' : 'identified'
+  const heldKind = commands.some((command) => command?.needsBatches)
+    ? 'batched'
+    : jobs.some(isOrdered)
+      ? 'ordered'
+      : 'identified'
   // A generated id is unique, so an open transaction that holds it delays no other call.
   if (!isOwnProducer && jobs.some(({ id }) => id !== undefined))
     throw invalidConfig('A job with an id cannot be added in a transaction')
 
   const serialized = jobs.map((job, at) => {
     const command = commands[at]
-    const record = command?.text === 'cancel' ? CANCELLATION : toRecord(job, host.serde, context.layout.topic)
+    const record = isCancellation(command) ? CANCELLATION : toRecord(job, host.serde, context.layout.topic)
     return command === undefined ? record : withId(record, command)
   })
   const dueTimes = jobs.map(

@@ -19,6 +19,8 @@ import {
   describeAmbiguity,
   describeOtherReadings,
   ErrorCode,
+  formatBatchCommand,
+  formatBatchToken,
   formatJobName,
   formatScheduleRule,
   JOB_COMMAND_BYTES_MAX,
@@ -34,7 +36,7 @@ import {
 import { hasErrorCode, type QueueContext } from './context.ts'
 import type { JobRecord } from './new-jobs.ts'
 import type { JobOptions, ScheduleOptions } from './options.ts'
-import { checkOrder, isOrdered, nameJob } from './order/options.ts'
+import { checkOrder, isOrdered, nameJob, noJobBatches } from './order/options.ts'
 
 export interface Command {
   /** The job's name, which includes its group. */
@@ -42,6 +44,10 @@ export interface Command {
   readonly priority?: number | undefined
   /** The value of the command header. */
   readonly text: string
+  /** True if a leader without batches rejects the command. */
+  readonly needsBatches?: boolean
+  /** True for the last job of a batch. */
+  readonly isLast?: boolean | undefined
   readonly onWritten?: (offset: number) => void
 }
 
@@ -73,13 +79,28 @@ export function checkId(id: unknown): string {
   throw invalidConfig(`The id of a job has at most ${JOB_ID_BYTES_MAX} bytes, not ${bytes}: use a hash of a longer one`)
 }
 
-/** Undefined for a job that the leader does not hold. */
-export function toAddCommand(job: JobOptions, createToken: () => string): Command | undefined {
-  const { id, ifPending, priority, group } = job
+/** Undefined for a job that the leader does not hold. A job of a batch has a `callId`. */
+export function toAddCommand(
+  job: JobOptions,
+  createToken: () => string,
+  callId: string | undefined
+): Command | undefined {
   checkOrder(job)
+  if (callId === undefined) return toHeldCommand(job, createToken)
+
+  const command = toHeldCommand(job, () => formatBatchToken(callId, createToken()))
+  return (
+    command && { ...command, text: formatBatchCommand(command.text, callId), needsBatches: true, isLast: job.isLast }
+  )
+}
+
+function toHeldCommand(job: JobOptions, createToken: () => string): Command | undefined {
+  const { id, ifPending, priority, group, batch, isLast } = job
   if (id === undefined) {
     if (ifPending !== undefined) throw invalidConfig('ifPending needs an id')
-    return isOrdered(job) ? { id: formatJobName({ group, token: createToken() }), priority, text: 'keep' } : undefined
+    return isOrdered(job)
+      ? { id: formatJobName({ group, batch, isLast, token: createToken() }), priority, text: 'keep' }
+      : undefined
   }
   if (ifPending !== undefined && !IF_PENDING.includes(ifPending)) {
     throw invalidConfig(`ifPending must be 'keep', 'replace' or 'update', not ${quoted(ifPending)}`)
@@ -188,11 +209,15 @@ function explainRefusal(cause: unknown, queue: string, command: Command, progres
 
   const outcome = progress.writes > 0 ? 'unknown' : 'not-done'
   const refusal = parseJobRefusal(cause.message)
+  // The client builds only valid commands, so the leader does not know this one.
+  if (refusal?.kind === 'invalid' && command.needsBatches)
+    return withOutcome(noJobBatches('the leader of the queue'), outcome)
   if (refusal?.kind === 'invalid') {
     return withOutcome(new KafkaError(ErrorCode.INVALID_CONFIG, { message: refusal.message, cause }), outcome)
   }
   if (refusal?.kind === 'full' || refusal?.kind === 'crowded') {
-    const details = { queue, ...parseJobName(command.id) }
+    const { batch: _, isLast: __, ...name } = parseJobName(command.id)
+    const details = { queue, ...name }
     const job = details.id === undefined ? 'the job' : `the id ${JSON.stringify(details.id)}`
     const problem =
       refusal.kind === 'full'

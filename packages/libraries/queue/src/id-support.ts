@@ -1,5 +1,5 @@
-// Checks that every broker supports job ids, or priorities and groups, because any of them may become the leader of the queue. It skips a
-// broker that does not respond, so that a broker's outage does not stop the queue.
+// Checks that every broker supports job ids, groups or batches, because any of them may become the leader of the queue.
+// It skips a broker that does not respond, so that a broker's outage does not stop the queue.
 
 import type { Cluster } from '@odradek/client/internal'
 import {
@@ -10,7 +10,7 @@ import {
   hasExtension
 } from '@odradek/protocol'
 import { noJobIds } from './commands.ts'
-import { noJobOrder } from './order/options.ts'
+import { noJobBatches, noJobOrder } from './order/options.ts'
 
 const TIMEOUT_MS = 2000
 /** A broker that does not respond is asked again after this time, so that it does not delay every call. */
@@ -25,7 +25,9 @@ interface Feature {
 
 const IDS: Feature = { tag: ExtensionTag.JOB_IDS, refuse: noJobIds, checksByClient: new WeakMap() }
 const ORDER: Feature = { tag: ExtensionTag.JOB_ORDER, refuse: noJobOrder, checksByClient: new WeakMap() }
+const BATCHES: Feature = { tag: ExtensionTag.JOB_BATCHES, refuse: noJobBatches, checksByClient: new WeakMap() }
 
+export const requireJobBatches = (cluster: Cluster): Promise<void> => requireFeature(cluster, BATCHES)
 export const requireJobIds = (cluster: Cluster): Promise<void> => requireFeature(cluster, IDS)
 export const requireJobOrder = (cluster: Cluster): Promise<void> => requireFeature(cluster, ORDER)
 

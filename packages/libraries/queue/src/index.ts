@@ -14,7 +14,14 @@ export type {
   WaitingJob
 } from './jobs.ts'
 export { Kafka } from './kafka.ts'
-export type { PauseOptions, QueueLimits, QueuePause } from './limits/options.ts'
+export type {
+  GroupLimitChanges,
+  GroupLimits,
+  GroupOptions,
+  PauseOptions,
+  QueueLimits,
+  QueuePause
+} from './limits/options.ts'
 export type {
   AddManyOptions,
   AddOptions,
@@ -28,6 +35,7 @@ export type {
   QueueOptions,
   ScheduleOptions
 } from './options.ts'
+export type { CancelOptions } from './order/batches.ts'
 export type { Queue } from './queue.ts'
 export type {
   ResultContext,

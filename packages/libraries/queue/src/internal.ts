@@ -16,6 +16,7 @@ export {
 } from './lineage.ts'
 export { toDueTime, toRecord } from './new-jobs.ts'
 export { jobHints } from './options.ts'
+export { CALL_ID, createCallIds } from './order/batches.ts'
 export { checkOrder, isOrdered } from './order/options.ts'
 export { callerHeaders, countRetries, type JobOrigin, readRetryState, toRetryHeaders } from './retry-header.ts'
 export { failedTopicSettings, IS_OPERATOR, KEEP_RECORDS, READ_ALL_JOBS, resultsTopicSettings } from './settings.ts'

@@ -22,6 +22,9 @@ export interface Job<V> {
   /** Absent for the default of 0. */
   readonly priority?: number
   readonly group?: string
+  readonly batch?: string
+  /** Set for a job that has waited for the others of its batch. */
+  readonly isLast?: true
   /** The ticket that `submit` has returned for the job. */
   readonly ticket?: string
   /** The name of the queue. A worker always sets it. */
@@ -39,7 +42,10 @@ export interface Job<V> {
 export type Message = ConsumerRecord<unknown, unknown> | Job<unknown>
 
 export interface ListedJob<V>
-  extends Pick<Job<V>, 'customId' | 'priority' | 'group' | 'ticket' | 'key' | 'rawKey' | 'headers' | 'timestamp'> {
+  extends Pick<
+    Job<V>,
+    'customId' | 'priority' | 'group' | 'batch' | 'isLast' | 'ticket' | 'key' | 'rawKey' | 'headers' | 'timestamp'
+  > {
   /** Undefined if the queue's serde cannot deserialize the value. */
   readonly value: V | undefined
   readonly rawValue: Buffer | null
@@ -133,20 +139,20 @@ export async function toListedJob<V>(raw: RawJob, serde: Deserializer<V>, topic:
   return withTicket(withCustomId({ key: toKeyText(key), rawKey: key, value, rawValue, headers, timestamp }))
 }
 
-/** Moves the id, group and priority out of the headers, so that a handler can pass them on to a different job. */
+/** Moves the id, group, batch and priority out of the headers, so that a handler can pass them on to a different job. */
 export function withCustomId<T extends Pick<Job<unknown>, 'headers'>>(
   job: T
-): T & Pick<Job<unknown>, 'customId' | 'priority' | 'group'> {
+): T & Pick<Job<unknown>, 'customId' | 'priority' | 'group' | 'batch' | 'isLast'> {
   const name = readJobId(job.headers)
   if (name === undefined) return job
 
-  const { id: customId, group } = parseJobName(name)
+  const { id: customId, ...scope } = parseJobName(name)
   const priority = readJobPriority(job.headers)
   return {
     ...job,
     ...(customId !== undefined && { customId }),
     ...(priority && { priority }),
-    ...(group !== undefined && { group }),
+    ...scope,
     headers: job.headers.filter(({ key }) => key !== JOB_ID_HEADER && key !== JOB_PRIORITY_HEADER)
   }
 }

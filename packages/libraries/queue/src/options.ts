@@ -67,12 +67,17 @@ export interface JobOptions {
    * Apache Kafka, where the call rejects.
    */
   readonly group?: string | undefined
+  /**
+   * Names a set of jobs in the `group`, which is counted and cancelled as one, and has its own ids. The group and the
+   * batch together have up to 85 bytes. Not supported on Apache Kafka, where the call rejects.
+   */
+  readonly batch?: string | undefined
+  /** If true, the job starts only when the other jobs of its `batch` have ended, in any way. */
+  readonly isLast?: boolean | undefined
 }
 
-export interface JobIdOptions extends CallOptions {
-  /** The `group` with which the job was added. */
-  readonly group?: string | undefined
-}
+/** The options with which the job was added. */
+export interface JobIdOptions extends CallOptions, Pick<JobOptions, 'group' | 'batch' | 'isLast'> {}
 
 export interface ScheduleOptions extends Pick<JobOptions, 'key' | 'headers'>, CallOptions {
   /** A cron expression with five fields, or six if it starts with the seconds. */
@@ -139,7 +144,9 @@ const jobNames: NamesOf<JobOptions> = {
   id: true,
   ifPending: true,
   priority: true,
-  group: true
+  group: true,
+  batch: true,
+  isLast: true
 }
 
 export const newJobNames: NamesOf<NewJob<unknown>> = { ...jobNames, value: true }
@@ -215,7 +222,7 @@ export function checkCallOptions(what: string, options: CallOptions): InMs<CallO
 }
 
 export function checkJobIdOptions(what: string, options: JobIdOptions): JobIdOptions {
-  requireNames(what, options, { ...callNames, group: true })
+  requireNames(what, options, { ...callNames, group: true, batch: true, isLast: true })
   return options
 }
 

@@ -55,12 +55,14 @@ import {
 import type { QueueLayout } from './layout.ts'
 import { changeLimits, readLimits } from './limits/calls.ts'
 import {
+  type GroupLimitChanges,
+  type GroupOptions,
   type PauseOptions,
   type QueueLimits,
-  RESUME,
   type SettingChanges,
-  toLimitSettings,
-  toPauseSettings
+  toLimitChanges,
+  toPauseSettings,
+  toResumeSettings
 } from './limits/options.ts'
 import { listSchedules, readJobStatus, readSchedule } from './lookups.ts'
 import {
@@ -88,6 +90,7 @@ import {
   scheduleHints,
   scheduleNames
 } from './options.ts'
+import { type CancelOptions, toCancelAllCommand } from './order/batches.ts'
 import { countGroup, readBreakdown } from './order/counts.ts'
 import { checkGroup, nameJob } from './order/options.ts'
 import { readParkedJobs } from './parked-jobs.ts'
@@ -198,30 +201,39 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
    * Removes the pending job and the schedule with this id. A running job continues. Resolves to true if it has removed
    * either, to false if there was none, and to undefined if the leader cannot tell, for example after a failover.
    */
-  async cancel(id: string, options: JobIdOptions = {}): Promise<boolean | undefined> {
+  cancel(id: string, options?: JobIdOptions): Promise<boolean | undefined>
+  /**
+   * Cancels all jobs of a group or a batch. Running jobs have their signals aborted, and are not retried. Failed jobs
+   * stay. Resolves to whether there was any job, or to undefined if the leader cannot tell.
+   */
+  cancel(scope: CancelOptions): Promise<boolean | undefined>
+  async cancel(target: string | CancelOptions, given?: JobIdOptions): Promise<boolean | undefined> {
+    const isScope = typeof target === 'object' && target !== null && given === undefined
+    const options = isScope ? target : (given ?? {})
     const readJobs = () => {
-      checkJobIdOptions('cancel()', options)
+      if (!isScope) checkJobIdOptions('cancel()', options)
       return [{ value: undefined as In }]
     }
-    const written = { id, offset: -1 }
+    const written = { id: '', offset: -1 }
     const onWritten = (offset: number) => {
       written.offset = offset
     }
     await this.#add(options, readJobs, () => {
-      written.id = nameJob(checkId(id), options)
-      return { id: written.id, text: 'cancel', onWritten }
+      const command = isScope ? toCancelAllCommand(target) : { id: nameJob(checkId(target), options), text: 'cancel' }
+      written.id = command.id
+      return { ...command, onWritten }
     })
 
     // The cancellation has taken effect, so a timeout or a signal ends only the lookup.
-    const { group: _, ...call } = options
+    const call = { signal: options.signal, timeoutMs: options.timeoutMs }
     const asking = this.#within('cancel()', call, (signal) => unlessAborted(readEffect(this.#context, written), signal))
     return (await asking.catch(() => undefined))?.hasRemoved
   }
 
   /** Reports the pending job with this id, and whether one is running. */
   async get(id: string, options: JobIdOptions = {}): Promise<JobStatus<V>> {
-    const { group, ...call } = checkJobIdOptions('get()', options)
-    const name = nameJob(checkId(id), { group })
+    const { group, batch, isLast, ...call } = checkJobIdOptions('get()', options)
+    const name = nameJob(checkId(id), { group, batch, isLast })
     return this.#within('get()', call, (signal) => readJobStatus(this.#lookup(signal), name))
   }
 
@@ -273,21 +285,23 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
 
   /**
    * Limits how many jobs run at once, and how many start in a time window, over all workers. Null removes a limit, and
-   * an omitted one stays. Creates the queue if it does not exist.
+   * an omitted one stays. Creates the queue if it does not exist. `{ group, concurrency }` gives one group a limit of
+   * its own, in place of `concurrencyPerGroup`.
    */
-  async setLimits(limits: LimitChanges, options: CallOptions = {}): Promise<void> {
-    await this.#changeLimits('setLimits()', toLimitSettings(limits), options)
+  async setLimits(limits: LimitChanges | GroupLimitChanges, options: CallOptions = {}): Promise<void> {
+    await this.#changeLimits('setLimits()', toLimitChanges(limits), options)
   }
 
-  /** Resolves when the brokers hand out no further job. Running jobs finish, and `add` still works. */
+  /** Resolves when the brokers hand out no further job, or none of `group`. Running jobs finish, and `add` still works. */
   async pause(options: PauseOptions = {}): Promise<void> {
     const { changes, call } = toPauseSettings(options)
     await this.#changeLimits('pause()', changes, call)
   }
 
-  /** Ends a pause, including one that a worker has requested. */
-  resume(options: CallOptions = {}): Promise<void> {
-    return this.#changeLimits('resume()', RESUME, options)
+  /** Ends the pause of the queue or of `group`, including one that a worker has requested. */
+  async resume(options: GroupOptions = {}): Promise<void> {
+    const { changes, call } = toResumeSettings(options)
+    await this.#changeLimits('resume()', changes, call)
   }
 
   /** Reports the current pause and limits, and which of them is holding jobs back. */

@@ -13,7 +13,14 @@ import {
   type Retry,
   toKafkaError
 } from '@odradek/client/internal'
-import { ErrorCode, JOB_ID_PARTITION, readJobId, toCommandHeaders, toReleasedHeaders } from '@odradek/protocol'
+import {
+  ErrorCode,
+  findJobGroup,
+  JOB_ID_PARTITION,
+  readJobId,
+  toCommandHeaders,
+  toReleasedHeaders
+} from '@odradek/protocol'
 import { type QueueContext, warn } from './context.ts'
 import { jobId } from './jobs.ts'
 import { pauseForWorker } from './limits/calls.ts'
@@ -37,6 +44,8 @@ export class RetryStore implements QueueStore {
   #suspendedUntilMs = -Infinity
   readonly #reportedPauseCodes = new Set(['CLIENT_CLOSED'])
   #pausing: { readonly forMs: number; readonly done: Promise<PauseOutcome> } | undefined
+  readonly #pausingGroups = new Map<string, { readonly forMs: number; readonly done: Promise<void> }>()
+  readonly #reportedGroupCodes = new Set(['CLIENT_CLOSED'])
 
   constructor(context: QueueContext, setup: Setup, results: ResultWriter | undefined) {
     this.#results = results
@@ -113,6 +122,31 @@ export class RetryStore implements QueueStore {
       if (!this.#reportedPauseCodes.has(code)) warn(this.#context, `${message}. Cause: ${errorText(error)}`)
       this.#reportedPauseCodes.add(code)
       return retriable ? 'unanswered' : 'refused'
+    }
+  }
+
+  /** Handlers share a request, as for the pause of the queue. */
+  async pauseGroup(record: AnyRecord, forMs: number): Promise<void> {
+    const group = findJobGroup(readJobId(record.headers) ?? '')
+    if (group === '') return
+
+    const pausing = this.#pausingGroups.get(group)
+    if (pausing !== undefined && pausing.forMs >= forMs) return pausing.done
+
+    const done = this.#pauseGroup(group, forMs)
+    this.#pausingGroups.set(group, { forMs, done })
+    await done
+    if (this.#pausingGroups.get(group)?.done === done) this.#pausingGroups.delete(group)
+  }
+
+  async #pauseGroup(group: string, forMs: number): Promise<void> {
+    try {
+      await pauseForWorker(this.#context, forMs, { group, timeoutMs: PAUSE_TIMEOUT_MS })
+    } catch (error) {
+      const { code } = toKafkaError(error)
+      const message = `RetryLater could not pause the group ${JSON.stringify(group)} of the queue ${this.#context.layout.name}, so only its job waits`
+      if (!this.#reportedGroupCodes.has(code)) warn(this.#context, `${message}. Cause: ${errorText(error)}`)
+      this.#reportedGroupCodes.add(code)
     }
   }
 

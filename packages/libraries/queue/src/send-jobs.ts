@@ -19,8 +19,34 @@ interface Sending extends Writer {
 
 const FALLBACK_MS = 60_000
 
-/** `commands` has an entry for each record with an id. */
+/**
+ * `commands` has an entry for each record with an id. The last jobs of batches are sent only when all other jobs are
+ * stored, so a partly added batch has none. A transaction stores all jobs or none.
+ */
 export async function sendJobs(
+  sending: Sending,
+  records: readonly JobRecord[],
+  commands: readonly (Command | undefined)[]
+): Promise<RecordMetadata[]> {
+  if (!sending.isOwnProducer || !commands.some((command) => command?.isLast))
+    return sendTogether(sending, records, commands)
+
+  const results: RecordMetadata[] = []
+  for (const isLast of [false, true]) {
+    const positions = commands.flatMap((command, at) => ((command?.isLast ?? false) === isLast ? at : []))
+    if (positions.length === 0) continue
+
+    const sent = await sendTogether(
+      sending,
+      positions.map((at) => records[at]),
+      positions.map((at) => commands[at])
+    )
+    for (const [index, at] of positions.entries()) results[at] = sent[index]
+  }
+  return results
+}
+
+async function sendTogether(
   sending: Sending,
   records: readonly JobRecord[],
   commands: readonly (Command | undefined)[]

@@ -22,14 +22,14 @@ import { DELAY_CLOCK_TOLERANCE_MS, ErrorCode, isRestoreMark, REMOVED_LIMIT, resu
 import { onAbort } from '@odradek/world'
 import { type ClockReading, describeWithClock, readClockOriginMs, readLeaderDelays } from './broker-clock.ts'
 import { explainDenial, hasErrorCode, permissionError, type QueueContext, REQUEST_BYTES_MAX, warn } from './context.ts'
-import { requireJobIds, requireJobOrder } from './id-support.ts'
+import { requireJobBatches, requireJobIds, requireJobOrder } from './id-support.ts'
 import { type SettingChanges, toLimitSettings } from './limits/options.ts'
 import type { QueueOptions } from './options.ts'
 import { failedTopicSettings, IS_OPERATOR, KEEP_RECORDS, READ_ALL_JOBS, resultsTopicSettings } from './settings.ts'
 
 type Settings = Readonly<Record<string, string>>
 type Entries = ReadonlyMap<string, ConfigEntry>
-type JobKind = 'immediate' | 'delayed' | 'identified' | 'ordered' | 'retried' | 'failed' | 'submitted'
+type JobKind = 'immediate' | 'delayed' | 'identified' | 'ordered' | 'batched' | 'retried' | 'failed' | 'submitted'
 type Shape = Pick<InMs<QueueOptions>, 'partitions' | 'replicationFactor' | 'failedRetentionMs' | 'limits'> & {
   readonly results?: { readonly retentionMs?: number }
   readonly [IS_OPERATOR]?: boolean
@@ -62,6 +62,7 @@ const CHECK_VALID_MS = {
   delayed: 0,
   identified: 0,
   ordered: 0,
+  batched: 0,
   retried: 0,
   failed: 0,
   submitted: 5000
@@ -122,7 +123,7 @@ export class Setup {
     if (last !== undefined && clock.monotonicMs() < last.untilMs) return last.done
 
     const reading = { clockLeadMs: 0, roundTripMs: Infinity, originMs: 0 }
-    const needsClock = kind === 'delayed' || kind === 'identified' || kind === 'ordered'
+    const needsClock = kind === 'delayed' || kind === 'identified' || kind === 'ordered' || kind === 'batched'
     const done = this.#checkForAdding(kind, needsClock ? reading : undefined).then(() => reading)
     this.#checks.set(kind, { done, untilMs: Infinity })
     done.then(
@@ -222,6 +223,7 @@ export class Setup {
     const { cluster } = this.#context
     if (kind === 'identified') await requireJobIds(cluster)
     if (kind === 'ordered') await requireJobOrder(cluster)
+    if (kind === 'batched') await requireJobBatches(cluster)
     if (!entries.has(DELAY_SETTING)) throw noDelays()
     await this.#correct(this.#jobs, entries, { required: DELAYS, preferred: {} })
     this.#guarded.set(kind, { check: reading, untilMs: cluster.world.clock.monotonicMs() + CHECK_VALID_MS.immediate })

@@ -10,6 +10,8 @@ export const JOB_COMMAND_HEADER = 'odradek.job.command'
 export const JOB_GUARD = 'a job command'
 /** Clients of release 0.12 end the command of a job with a priority or a group with this suffix. */
 const ORDERED_SUFFIX = ' ordered'
+/** The command that cancels the group or the batch in its name. */
+export const CANCEL_ALL = 'cancel-all'
 export const JOB_ID_BYTES_MAX = 128
 export const JOB_COMMAND_BYTES_MAX = 512
 /** All jobs with ids are in this partition of the queue's topic. */
@@ -21,6 +23,8 @@ export const JobLabel = {
   RULE: 'rule',
   PRIORITY: 'priority',
   RAISES: 'raises',
+  /** On HELD and OPEN: the running jobs and the calls that are cancelled, as JSON. */
+  CANCELLED: 'cancelled',
   /** The id of a kept retry. One of the next two follows it. */
   RETRY_OF: 'retryOf',
   FAILED_OFFSET: 'failedOffset',
@@ -37,7 +41,14 @@ export type ScheduleRule = { readonly cron: string; readonly timeZone: string } 
 
 /** The first three add a job, and differ in what happens to a pending one. `rule` is a formatted ScheduleRule. */
 export type JobCommand =
-  | { readonly action: 'keep' | 'replace' | 'update' | 'cancel'; readonly id: string }
+  | {
+      readonly action: 'keep' | 'replace' | 'update'
+      readonly id: string
+      /** Set for a job of a batch: the call that adds it. */
+      readonly callId?: string
+    }
+  /** With `isAll`, `id` names a group or a batch. */
+  | { readonly action: 'cancel'; readonly id: string; readonly isAll?: true }
   /**
    * Holds a job ahead of the id's pending one. `failedOffset` is that of the record whose handler threw. It is absent
    * if that record is finished already, as for a parked job and for `retryFailed`.
@@ -60,6 +71,11 @@ export function parseScheduleRule(text: string): ScheduleRule | undefined {
 
   const cron = /^cron (\S+) (.+)$/.exec(text)
   return cron === null ? undefined : { cron: cron[2], timeZone: cron[1] }
+}
+
+/** A leader without batches rejects this command. */
+export function formatBatchCommand(action: string, callId: string): string {
+  return `${action} batch ${callId}`
 }
 
 /** The headers that end a command. They follow the id, and the job's own `deliverAt`. */
@@ -114,6 +130,10 @@ export function parseJobCommand(headers: readonly Header[]): JobCommand | 'inval
   const text = value.toString()
   const action = text.endsWith(ORDERED_SUFFIX) ? text.slice(0, -ORDERED_SUFFIX.length) : text
   if (action === 'keep' || action === 'replace' || action === 'update' || action === 'cancel') return { action, id }
+  if (text === CANCEL_ALL) return { action: 'cancel', id, isAll: true }
+  const [, ifPending, callId] = /^(keep|replace|update) batch ([\w-]+)$/.exec(text) ?? []
+  if (ifPending === 'keep' || ifPending === 'replace' || ifPending === 'update')
+    return { action: ifPending, id, callId }
   if (text === 'keep-retry') {
     const failedOffset = parseFailedOffset(String(headers.findLast(({ key }) => key === RETRY_HEADER)?.value))
     return { action: 'retry', id, failedOffset }

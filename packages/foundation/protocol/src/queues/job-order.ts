@@ -9,6 +9,8 @@ export const JOB_PRIORITY_HEADER = 'odradek.job.priority'
 export const JOB_PRIORITY_MAX = 9
 /** Leaves room for a generated id in the job's name. */
 export const JOB_GROUP_BYTES_MAX = 100
+/** For a group and a batch together. Leaves room for a generated id with the id of its call. */
+export const JOB_BATCH_BYTES_MAX = 85
 
 /** Starts a compound name, and precedes the user's id in it. */
 const UNIT_SEPARATOR = '\x1f'
@@ -88,6 +90,18 @@ export function findBatchKey(entryName: string): string {
 
 export function toBatchKey({ group = '', batch }: JobScope & { readonly batch: string }): string {
   return group + UNIT_SEPARATOR + batch
+}
+
+/** The generated id of a job in a batch. It starts with the id of the call that adds the batch. */
+export function formatBatchToken(callId: string, token: string): string {
+  return `${callId}.${token}`
+}
+
+/** Undefined unless the entry is in a batch, and has a generated id. */
+export function findCallId(entryName: string): string | undefined {
+  const { batch, id } = parseEntryName(entryName)
+  if (batch === undefined || id !== undefined) return undefined
+  return /^([\w-]{1,32})\./.exec(entryName.slice(entryName.lastIndexOf(RECORD_SEPARATOR) + 1))?.[1]
 }
 
 function withoutRetryLabel(entryName: string): string {

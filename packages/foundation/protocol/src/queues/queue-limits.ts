@@ -7,17 +7,21 @@ export const QueueSetting = {
   GROUP_CONCURRENCY: 'odradek.queue.group.concurrency',
   RATE: 'odradek.queue.rate',
   PAUSE: 'odradek.queue.pause',
-  WORKER_PAUSE: 'odradek.queue.worker.pause'
+  WORKER_PAUSE: 'odradek.queue.worker.pause',
+  GROUPS: 'odradek.queue.groups'
 } as const
 
 export const QUEUE_SETTINGS: readonly string[] = Object.values(QueueSetting)
-export const PAUSE_SETTINGS: readonly string[] = [QueueSetting.PAUSE, QueueSetting.WORKER_PAUSE]
+/** The settings with pauses. A deployment neither declares nor resets them. */
+export const PAUSE_SETTINGS: readonly string[] = [QueueSetting.PAUSE, QueueSetting.WORKER_PAUSE, QueueSetting.GROUPS]
 /** The value of a limit that was removed on purpose. Unlike an absent limit, a worker does not set it again. */
 export const REMOVED_LIMIT = 'none'
 
 /** A broker that enforces the settings lists this feature in its registration. It is never finalized. */
 export const QUEUE_LIMITS_FEATURE = 'odradek.queue.limits'
-export const QUEUE_LIMITS_VERSIONS = { minVersion: 0, maxVersion: 2 } as const
+export const QUEUE_LIMITS_VERSIONS = { minVersion: 0, maxVersion: 3 } as const
+/** The first version of that feature with `QueueSetting.GROUPS`. */
+export const GROUP_SETTINGS_VERSION = 3
 
 const DAY_MS = 86_400_000
 /** The largest values. A leader remembers the time of each start in a window, so `jobs` bounds its memory. */
@@ -40,12 +44,26 @@ export interface PausePeriod {
   readonly untilMs: number
 }
 
+/** The fields of a group in `QueueSetting.GROUPS`, and the setting whose values each one takes. */
+export const GROUP_FIELDS = {
+  concurrency: QueueSetting.CONCURRENCY,
+  pause: QueueSetting.PAUSE,
+  workerPause: QueueSetting.WORKER_PAUSE
+} as const
+
+export type GroupField = keyof typeof GROUP_FIELDS
+/** In a request, null removes a field, and omitted groups and fields stay as they are. */
+export type GroupTexts = Map<string, { [Field in GroupField]?: string | null }>
+export type GroupSettings = Pick<QueueSettings, GroupField>
+
 export interface QueueSettings {
   readonly concurrency: number | undefined
   readonly concurrencyPerGroup?: number | undefined
   readonly rate: QueueRate | undefined
   readonly pause: PausePeriod | undefined
   readonly workerPause: PausePeriod | undefined
+  /** The groups with a pause or a concurrency of their own. */
+  readonly groups?: ReadonlyMap<string, GroupSettings>
 }
 
 export const HOLD_REASONS = ['pause', 'concurrency', 'rate', 'group'] as const
@@ -53,13 +71,55 @@ export type HoldReason = (typeof HOLD_REASONS)[number]
 
 /** Ignores invalid values, which the controller does not store. */
 export function readQueueSettings(texts: ReadonlyMap<string, string | null>): QueueSettings {
+  const groups = texts.get(QueueSetting.GROUPS)
   return {
+    ...(groups != null && { groups: readGroupSettings(groups) }),
     concurrency: parseConcurrency(texts.get(QueueSetting.CONCURRENCY) ?? ''),
     concurrencyPerGroup: parseConcurrency(texts.get(QueueSetting.GROUP_CONCURRENCY) ?? ''),
     rate: parseRate(texts.get(QueueSetting.RATE) ?? ''),
     pause: parsePause(texts.get(QueueSetting.PAUSE) ?? ''),
     workerPause: parsePause(texts.get(QueueSetting.WORKER_PAUSE) ?? '')
   }
+}
+
+function readGroupSettings(text: string): Map<string, GroupSettings> {
+  const groups = new Map<string, GroupSettings>()
+  for (const [group, { concurrency, pause, workerPause }] of parseGroupTexts(text) ?? []) {
+    groups.set(group, {
+      concurrency: parseConcurrency(concurrency ?? ''),
+      pause: parsePause(pause ?? ''),
+      workerPause: parsePause(workerPause ?? '')
+    })
+  }
+  return groups
+}
+
+/** JSON, such as `{"acme":{"concurrency":"5"}}`. Numbers and booleans count as strings. */
+export function parseGroupTexts(text: string): GroupTexts | undefined {
+  const isObject = (value: unknown): value is object =>
+    typeof value === 'object' && value !== null && !Array.isArray(value)
+  const isField = ([name, value]: [string, unknown]) =>
+    Object.hasOwn(GROUP_FIELDS, name) && (value === null || typeof value === 'string')
+  try {
+    const groups: unknown = JSON.parse(text, (_, value) => (typeof value === 'object' ? value : String(value)))
+    const isValid =
+      isObject(groups) &&
+      Object.values(groups).every((fields) => isObject(fields) && Object.entries(fields).every(isField))
+    return isValid ? new Map(Object.entries(groups)) : undefined
+  } catch {
+    return undefined
+  }
+}
+
+export function formatGroupTexts(groups: GroupTexts): string {
+  return JSON.stringify(Object.fromEntries(groups))
+}
+
+/** The most jobs of the group that may run now: 0 during its pause. */
+export function findGroupLimit(settings: QueueSettings | undefined, group: string, nowMs: number): number {
+  const own = settings?.groups?.get(group)
+  if (own !== undefined && findActivePause(own, nowMs) !== undefined) return 0
+  return own?.concurrency ?? settings?.concurrencyPerGroup ?? Infinity
 }
 
 function parseCount(text: string | undefined, max: number): number | undefined {

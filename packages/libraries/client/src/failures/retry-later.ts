@@ -7,6 +7,8 @@ export interface RetryLaterOptions {
   readonly afterMs: DurationInput
   /** If true, no other job of the queue starts during that time either. Default false. */
   readonly pauseQueue?: boolean | undefined
+  /** If true, the same holds only for the jobs of this job's `group`, if it has one. Default false. */
+  readonly pauseGroup?: boolean | undefined
 }
 
 /** A larger value is probably a point in time. */
@@ -17,26 +19,29 @@ export class RetryLater extends Error {
   override name = 'RetryLater'
   readonly afterMs: number
   readonly pauseQueue: boolean
+  readonly pauseGroup: boolean
 
   /** Throws INVALID_CONFIG for a bad value, which a handler then fails with as with any other error. */
   constructor(options: RetryLaterOptions) {
-    const { afterMs, pauseQueue = false } = checkOptions(options)
+    const { afterMs, pauseQueue = false, pauseGroup = false } = checkOptions(options)
     super(`The job is postponed for ${afterMs} ms`)
     this.afterMs = afterMs
     this.pauseQueue = pauseQueue
+    this.pauseGroup = pauseGroup
   }
 }
 
 function checkOptions(options: RetryLaterOptions): InMs<RetryLaterOptions> {
   if (typeof options !== 'object' || options === null) {
-    throw invalidConfig(`RetryLater takes { afterMs, pauseQueue }, not ${describeType(options)}`)
+    throw invalidConfig(`RetryLater takes { afterMs, pauseQueue, pauseGroup }, not ${describeType(options)}`)
   }
 
-  const { afterMs: given, pauseQueue = false, ...others } = options
+  const { afterMs: given, pauseQueue = false, pauseGroup = false, ...others } = options
   // A wrong header value is not an object, and gets its own advice below.
   const afterMs = typeof given === 'object' && given !== null ? readDuration('afterMs of RetryLater', given) : given
   const unknown = Object.keys(others).at(0)
-  if (unknown !== undefined) throw invalidConfig(`RetryLater has no option ${unknown}: use afterMs and pauseQueue`)
+  if (unknown !== undefined)
+    throw invalidConfig(`RetryLater has no option ${unknown}: use afterMs, pauseQueue and pauseGroup`)
 
   // With 0, a job would call the service in a tight loop, and never run out of attempts.
   if (typeof afterMs !== 'number' || !(afterMs > 0 && afterMs <= AFTER_MS_MAX)) {
@@ -45,5 +50,6 @@ function checkOptions(options: RetryLaterOptions): InMs<RetryLaterOptions> {
     )
   }
   if (typeof pauseQueue !== 'boolean') throw invalidConfig(`pauseQueue must be a boolean, not ${quoted(pauseQueue)}`)
-  return { afterMs, pauseQueue }
+  if (typeof pauseGroup !== 'boolean') throw invalidConfig(`pauseGroup must be a boolean, not ${quoted(pauseGroup)}`)
+  return { afterMs, pauseQueue, pauseGroup }
 }

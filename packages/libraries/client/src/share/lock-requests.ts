@@ -28,6 +28,7 @@ export interface Grant {
   /** The partition at the leader that has granted the lock. */
   readonly partition: SharePartition
   readonly deliveryCount: number
+  readonly isCancelled: boolean
 }
 
 interface Submission extends LockRequest, PartitionLocation {
@@ -90,6 +91,7 @@ export class LockRequests {
       this.clockLeadMs = nowMs < sentMs ? nowMs - sentMs : Math.max(0, nowMs - cluster.world.clock.now())
     }
 
+    const areCancelled = readExtension(response, ExtensionTag.CANCELLED_JOBS)
     const outdatedTopics = new Set<string>()
     for (const [index, request] of requests.entries()) {
       const { topic, topicId, partition } = request
@@ -99,7 +101,8 @@ export class LockRequests {
       else
         this.#resolve(request, {
           partition: openPartition({ nodeId, topic, topicId, partition }),
-          deliveryCount: result
+          deliveryCount: result,
+          isCancelled: areCancelled?.[index] === 1
         })
     }
     for (const topic of outdatedTopics) refresh(topic)

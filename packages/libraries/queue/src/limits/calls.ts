@@ -18,6 +18,7 @@ import {
   extensionField,
   findActivePause,
   formatPauseRequest,
+  type GroupSettings,
   HOLD_REASONS,
   IncrementalAlterConfigsRequest,
   IncrementalAlterConfigsResponse,
@@ -30,7 +31,7 @@ import {
   readQueueSettings
 } from '@odradek/protocol'
 import { explainDenial, hasErrorCode, type QueueContext } from '../context.ts'
-import { type QueueLimits, type SettingChanges, setsLimit } from './options.ts'
+import { type QueueLimits, type QueuePause, type SettingChanges, setsLimit, toGroupSettings } from './options.ts'
 
 type Report = QueueReport & { readonly settings: QueueSettings }
 
@@ -48,38 +49,49 @@ export async function changeLimits(context: QueueContext, changes: SettingChange
 }
 
 /**
- * Pauses the queue for `forMs`, at most a day, with only a worker's permissions. It never shortens another pause, and
- * resolves when every leader enforces it.
+ * Pauses the queue or one group for `forMs`, at most a day, with only a worker's permissions. It never shortens another
+ * pause, and resolves when every leader enforces it.
  */
 export async function pauseForWorker(
   context: QueueContext,
   forMs: number,
-  { onStored, ...options }: CallOptions & { onStored(): void }
+  { group, onStored, ...options }: CallOptions & { readonly group?: string; onStored?(): void }
 ): Promise<void> {
   const { cluster, layout } = context
   const boundedMs = Math.min(Math.max(1, Math.ceil(forMs)), QUEUE_LIMITS_MAX.workerPauseMs)
-  const changes = { [QueueSetting.WORKER_PAUSE]: formatPauseRequest(boundedMs) }
+  const workerPause = formatPauseRequest(boundedMs)
+  const changes =
+    group === undefined ? { [QueueSetting.WORKER_PAUSE]: workerPause } : toGroupSettings(group, { workerPause })
   const permission = `Read and Write on the topic ${layout.topic}, and Read on the group ${layout.groupId}`
 
   await cluster.within(`Pausing the queue ${layout.name}`, options, async (signal) => {
     const offset = await explainDenial(context, permission, alter(context, changes, signal))
-    onStored()
+    onStored?.()
     await askLeaders(context, offset, signal)
   })
 }
 
 export async function readLimits(context: QueueContext, signal: AbortSignal): Promise<QueueLimits> {
   const { settings, nowMs, heldBy } = await askLeaders(context, -1, signal)
-  const pause = findActivePause(settings, nowMs)
+  const pause = readPause(settings, nowMs)
+  const groups = Array.from(settings.groups ?? [], ([group, own]) => ({
+    group,
+    pause: readPause(own, nowMs),
+    concurrency: own.concurrency ?? null
+  })).filter((own) => (own.pause ?? own.concurrency) !== null)
   return {
-    pause: pause
-      ? { by: pause.by, since: pause.sinceMs, until: pause.untilMs < Infinity ? pause.untilMs : null }
-      : null,
+    pause,
     concurrency: settings.concurrency ?? null,
     concurrencyPerGroup: settings.concurrencyPerGroup ?? null,
     rate: settings.rate ?? null,
-    heldBy: pause ? 'pause' : (HOLD_REASONS.find((reason) => reason === heldBy) ?? null)
+    heldBy: pause ? 'pause' : (HOLD_REASONS.find((reason) => reason === heldBy) ?? null),
+    ...(groups.length > 0 && { groups })
   }
+}
+
+function readPause(settings: GroupSettings, nowMs: number): QueuePause | null {
+  const pause = findActivePause(settings, nowMs)
+  return pause ? { by: pause.by, since: pause.sinceMs, until: pause.untilMs < Infinity ? pause.untilMs : null } : null
 }
 
 /** Resolves to the metadata offset from which the changes apply. */
@@ -104,10 +116,7 @@ async function alter({ cluster, layout }: QueueContext, changes: SettingChanges,
     .catch((cause) => {
       // The values are valid, so a controller rejects them only if it, a broker or the topic cannot support them.
       if (!hasErrorCode(cause, ErrorCode.INVALID_CONFIG)) throw cause
-      const needs =
-        changes[QueueSetting.GROUP_CONCURRENCY] == null
-          ? '0.11 or later on every node, and for a limit one partition'
-          : '0.12 or later on every node'
+      const needs = describeNeeds(changes)
       const message = `The queue ${layout.name} cannot have this pause or limit, which needs Odradek ${needs}. ${cause.message}`
       throw new KafkaError(cause.errorCode, { message: setsLimit(changes) ? `${message} ${REMEDY}` : message, cause })
     })
@@ -170,6 +179,12 @@ async function ask(
   if (data === undefined) throw unsupported('node' in target ? `broker ${target.node}` : 'a broker')
   const settings = readQueueSettings(new Map(result.configs.map(({ name, value }) => [name, value])))
   return { ...QueueReport.decode(Buffer.from(data), 0), settings }
+}
+
+function describeNeeds(changes: SettingChanges): string {
+  if (QueueSetting.GROUPS in changes) return '0.13 or later on every node'
+  if (changes[QueueSetting.GROUP_CONCURRENCY] != null) return '0.12 or later on every node'
+  return '0.11 or later on every node, and for a limit one partition'
 }
 
 function unsupported(node: string): KafkaError {

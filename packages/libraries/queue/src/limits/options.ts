@@ -4,16 +4,30 @@ import type { DurationInput } from '@odradek/base'
 import type { CallOptions } from '@odradek/client'
 import { invalidConfig, quoted, readDuration, requireNames, withDurations } from '@odradek/client/internal'
 import {
+  formatGroupTexts,
   formatPauseRequest,
   formatRate,
+  type GroupField,
   type HoldReason,
   QUEUE_LIMITS_MAX,
   type QueueRate,
   QueueSetting
 } from '@odradek/protocol'
 import type { LimitChanges } from '../options.ts'
+import { checkGroup } from '../order/options.ts'
 
-export interface PauseOptions extends CallOptions {
+export interface GroupOptions extends CallOptions {
+  /** Applies the call to this group, and not to the whole queue. */
+  readonly group?: string | undefined
+}
+
+export interface GroupLimitChanges {
+  readonly group: string
+  /** The most jobs of this group that run at once. With null, `concurrencyPerGroup` applies again. */
+  readonly concurrency: number | null
+}
+
+export interface PauseOptions extends GroupOptions {
   /** Ends the pause after this time. Default: the pause lasts until `resume()`. */
   readonly forMs?: DurationInput | undefined
 }
@@ -27,6 +41,12 @@ export interface QueuePause {
   readonly until: number | null
 }
 
+export interface GroupLimits {
+  readonly group: string
+  readonly pause: QueuePause | null
+  readonly concurrency: number | null
+}
+
 export interface QueueLimits {
   readonly pause: QueuePause | null
   readonly concurrency: number | null
@@ -34,12 +54,39 @@ export interface QueueLimits {
   readonly rate: QueueRate | null
   /** The pause, or the limit that keeps a waiting job from starting now. */
   readonly heldBy: HoldReason | null
+  /** The groups with a pause or a concurrency of their own. Absent if there are none. */
+  readonly groups?: readonly GroupLimits[]
 }
 
 /** Null removes a setting. */
 export type SettingChanges = Readonly<Record<string, string | null>>
 
-export const RESUME: SettingChanges = { [QueueSetting.PAUSE]: null, [QueueSetting.WORKER_PAUSE]: null }
+export function toGroupSettings(group: string, fields: { [Field in GroupField]?: string | null }): SettingChanges {
+  checkGroup(group)
+  return { [QueueSetting.GROUPS]: formatGroupTexts(new Map([[group, fields]])) }
+}
+
+export function toResumeSettings(options: GroupOptions): { changes: SettingChanges; call: CallOptions } {
+  requireNames('resume()', options, { group: true, signal: true, timeoutMs: true })
+  const { group, ...call } = options
+  if (group !== undefined) return { changes: toGroupSettings(group, { pause: null, workerPause: null }), call }
+  return { changes: { [QueueSetting.PAUSE]: null, [QueueSetting.WORKER_PAUSE]: null }, call }
+}
+
+/** The changes of `setLimits`, for the queue or for one group. */
+export function toLimitChanges(limits: LimitChanges | GroupLimitChanges): SettingChanges {
+  if (!('group' in Object(limits))) return toLimitSettings(limits)
+
+  const { group, concurrency } = limits as GroupLimitChanges
+  requireNames(
+    'setLimits() of a group',
+    limits,
+    { group: true, concurrency: true },
+    { concurrencyPerGroup: 'concurrency' }
+  )
+  if (concurrency !== null) requireWithin('concurrency', concurrency, QUEUE_LIMITS_MAX.concurrency)
+  return toGroupSettings(group, { concurrency: concurrency === null ? null : String(concurrency) })
+}
 
 export function setsLimit(changes: SettingChanges): boolean {
   return changes[QueueSetting.CONCURRENCY] != null || changes[QueueSetting.RATE] != null
@@ -69,11 +116,12 @@ export function toLimitSettings(limits: LimitChanges, what = 'setLimits()'): Set
 }
 
 export function toPauseSettings(options: PauseOptions): { changes: SettingChanges; call: CallOptions } {
-  requireNames('pause()', options, { forMs: true, signal: true, timeoutMs: true })
-  const { forMs, ...call } = withDurations('pause()', options)
+  requireNames('pause()', options, { group: true, forMs: true, signal: true, timeoutMs: true })
+  const { group, forMs, ...call } = withDurations('pause()', options)
   if (options.forMs === null) throw invalidConfig('pause(): forMs is null. Omit it to pause until resume()')
   if (forMs !== undefined) requireWithin('forMs', forMs, QUEUE_LIMITS_MAX.pauseMs)
-  return { changes: { [QueueSetting.PAUSE]: formatPauseRequest(forMs ?? Infinity) }, call }
+  const pause = formatPauseRequest(forMs ?? Infinity)
+  return { changes: group === undefined ? { [QueueSetting.PAUSE]: pause } : toGroupSettings(group, { pause }), call }
 }
 
 function requireWithin(name: string, value: number, max: number): void {

@@ -99,7 +99,7 @@ function* describeResources(
   const unknownTaggedFields = [
     ...(hasExtension(request, ExtensionTag.CLOCK) ? [timeField(ExtensionTag.CLOCK, node.world.clock.now())] : []),
     ...(hasExtension(request, ExtensionTag.JOB_IDS)
-      ? [ExtensionTag.JOB_IDS, ExtensionTag.JOB_ORDER].map((tag) => extensionField(tag))
+      ? [ExtensionTag.JOB_IDS, ExtensionTag.JOB_ORDER, ExtensionTag.JOB_BATCHES].map((tag) => extensionField(tag))
       : [])
   ]
   let others = 0

@@ -8,6 +8,7 @@ import {
   IncrementalAlterConfigsRequest,
   IncrementalAlterConfigsResponse,
   type Input,
+  parseGroupTexts,
   parsePauseRequest,
   QueueSetting,
   readDeclarationRequest
@@ -60,16 +61,25 @@ export const incrementalAlterConfigsHandler = defineHandler<
   })
 })
 
-/** A worker may request a pause of its own queue. It may neither end a pause nor change any other setting. */
+/** A worker may request a pause of its own queue, or of a group in it. It may neither end a pause nor change any other setting. */
 function isWorkersPause({ resourceType, resourceName, configs }: Resource, gate: Gate): boolean {
   if (resourceType !== CONFIG_RESOURCE_TOPIC || configs.length !== 1) return false
 
   const [{ name, configOperation, value }] = configs
-  const isRequest = OPERATIONS[configOperation] === 'SET' && parsePauseRequest(value ?? '') !== undefined
-  if (name !== QueueSetting.WORKER_PAUSE || !isRequest) return false
+  const isRequest = parsePauseRequest(findWorkersPause(name, value ?? '') ?? '') !== undefined
+  if (OPERATIONS[configOperation] !== 'SET' || !isRequest) return false
 
   const mayUseTopic = gate.shows(READ, TOPIC, resourceName) && gate.shows(WRITE, TOPIC, resourceName)
   return mayUseTopic && gate.shows(READ, GROUP, resourceName)
+}
+
+/** Undefined if the change does anything else. */
+function findWorkersPause(name: string, value: string): string | undefined {
+  if (name !== QueueSetting.GROUPS) return name === QueueSetting.WORKER_PAUSE ? value : undefined
+
+  const [fields, ...others] = parseGroupTexts(value)?.values() ?? []
+  const isOnlyField = fields !== undefined && others.length === 0 && Object.keys(fields).length === 1
+  return isOnlyField ? (fields.workerPause ?? undefined) : undefined
 }
 
 /** A writer may ask whether its declaration is in force. `limitDeclaration` keeps that from changing a setting. */

@@ -92,7 +92,8 @@ async function handleShareFetch(
   const acknowledged = await (endDemand === undefined ? acknowledging : acknowledging.finally(endDemand))
   dropPartitions(request)
   if (locks.length > 0) broker.sharing.partitions.onLockRequest(session, broker.world.clock.monotonicMs())
-  const results = locks.length === 0 ? [] : await serveLockRequests(broker, session, locks, gate)
+  const { results = [], areCancelled = [] } =
+    locks.length === 0 ? {} : await serveLockRequests(broker, session, locks, gate)
 
   const isOvertaken = worker !== undefined && session.epoch !== epoch
   const isInterrupted = session.interruptedEpoch === request.shareSessionEpoch
@@ -117,6 +118,8 @@ async function handleShareFetch(
       extensionField(ExtensionTag.SHARE_LOCKS, encodeLockResults({ nowMs: broker.world.clock.now(), results }))
     )
   }
+  if (areCancelled.includes(true))
+    fields.push(extensionField(ExtensionTag.CANCELLED_JOBS, Buffer.from(areCancelled.map(Number))))
   if (fetch?.isLimited) fields.push(toLimitsField(fetch, reads))
   response.unknownTaggedFields = fields
   return response

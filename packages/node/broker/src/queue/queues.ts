@@ -48,6 +48,7 @@ export class Queues {
     partitions.queues = {
       openLimiter: (partition) => this.limiters.open(partition),
       findReleases: (partition) => findDelivery(partition)?.releases,
+      listCancelled: (partition) => findDelivery(partition)?.listCancelled() ?? [],
       onOpened: (partition, workers) => {
         // The leader of a queue drops the retries of records that its workers have finished.
         const delivery = findDelivery(partition)

@@ -8,6 +8,8 @@ export interface QueueHooks {
   openLimiter(partition: Partition): Limiter
   /** Defined for the partition that has the queue's jobs with ids. */
   findReleases(partition: Partition): Releases | undefined
+  /** The offsets of the released jobs that are cancelled. No member gets them any more. */
+  listCancelled(partition: Partition): readonly number[]
   /** Called whenever a member uses the partition. */
   onOpened(partition: Partition, workers: WorkerProgress & { readonly isLoaded: boolean }): void
 }
@@ -51,7 +53,7 @@ export interface WorkerProgress {
   readonly gapCount?: number
   /** The number of jobs that the queue's pause and limits allow to start now. */
   readonly allowance?: number
-  readonly concurrencyPerGroup?: number | undefined
+  readonly queueSettings?: QueueSettings | undefined
 }
 
 /** A job that overtakes a backlog leaves a gap of undelivered offsets before it, and so two ranges in the state. */

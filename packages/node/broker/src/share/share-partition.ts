@@ -1,7 +1,14 @@
 // One partition for one share group, at the partition's leader. It loads and saves the state of the group, and takes
 // records back from members that keep them too long. SharedRecords decides which member gets which records.
 import type { ShareStateStore, StateBatch } from '@odradek/coordinator'
-import { ErrorCode, type HoldReason, LockAction, type LockRequest, LockResult } from '@odradek/protocol'
+import {
+  ErrorCode,
+  type HoldReason,
+  LockAction,
+  type LockRequest,
+  LockResult,
+  type QueueSettings
+} from '@odradek/protocol'
 import type { TimeRecorder } from '@odradek/transport'
 import type { TimerHandle, World } from '@odradek/world'
 import type { DelayedFetch, FetchSource } from '../replica/delayed-fetch.ts'
@@ -39,6 +46,7 @@ export interface SharePartitionOptions {
   readonly settings: () => ShareSettings
   /** Set for the group that has the name of the topic. */
   readonly limiter?: Limiter | undefined
+  readonly listCancelled?: (() => readonly number[]) | undefined
   /** Resolves when the dead letters are written, have failed for good, or are no longer wanted. */
   readonly writeDeadLetters: (letters: readonly DeadLetter[], isWanted: () => boolean) => Promise<void>
   /** The time at which the worker that opens the partition began to run. */
@@ -175,8 +183,12 @@ export class SharePartition implements FetchSource, WorkerProgress {
     return count
   }
 
-  get concurrencyPerGroup(): number | undefined {
-    return this.#options.limiter?.settings?.concurrencyPerGroup
+  get queueSettings(): QueueSettings | undefined {
+    return this.#options.limiter?.settings
+  }
+
+  listCancelled(): readonly number[] {
+    return this.#options.listCancelled?.() ?? []
   }
 
   /** What keeps the next job from starting, whether or not there is one. */
@@ -268,8 +280,16 @@ export class SharePartition implements FetchSource, WorkerProgress {
     if (records === undefined || this.#isClosed) return undefined
 
     records.skipTo(this.partition.log.logStartOffset)
+    const cancelled = this.listCancelled()
+    if (cancelled.length > 0) this.#discard(records, cancelled)
     if (this.allowance === 0 || this.isStoringRate) return undefined
     return records.passReserved(limits) && records.canAcquire(limits) ? records.findNextOffset(limits) : undefined
+  }
+
+  /** A job from before the reclaim period may still run, and keeps its place until its worker has stopped it. */
+  #discard(records: SharedRecords, cancelled: readonly number[]): void {
+    const free = cancelled.filter((offset) => offset >= this.#reservedEnd && records.isAvailable(offset))
+    if (free.length > 0) void this.#track(this.#write(records, records.beginDiscard(free.sort((a, b) => a - b))))
   }
 
   /** The number of offsets before `readableEnd` that wait for a member. */

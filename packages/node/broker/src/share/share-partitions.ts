@@ -74,6 +74,7 @@ export class SharePartitions {
       store: this.#store,
       settings: followShareSettings(this.#cluster, groupId),
       limiter: groupId === partition.topic ? this.queues?.openLimiter(partition) : undefined,
+      listCancelled: groupId === partition.topic ? () => this.queues?.listCancelled(partition) ?? [] : undefined,
       writeDeadLetters: (letters, isWanted) => this.#deadLetters.write(groupId, partition, letters, isWanted),
       workerStartMs,
       loadTimes: this.loadTimes,

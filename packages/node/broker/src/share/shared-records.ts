@@ -592,6 +592,13 @@ export class SharedRecords {
     return this.#begin(parts, () => RecordState.ARCHIVED)
   }
 
+  /** Begins to archive available records, without dead letters. The offsets are in ascending order. */
+  beginDiscard(offsets: readonly number[]): Change {
+    this.extendTo(offsets[offsets.length - 1] + 1)
+    const parts = offsets.map((offset) => ({ firstOffset: offset, lastOffset: offset, type: AcknowledgeType.GAP }))
+    return this.#begin(parts, () => RecordState.ARCHIVED)
+  }
+
   #begin(
     parts: readonly (OffsetRange & { readonly type: number })[],
     stateOf: (span: Span, type: number) => number,

@@ -1,10 +1,17 @@
 // The controller's rules for the settings that pause and limit a queue (docs/internals/queue.md). It turns a
 // requested pause into a period of its own clock, and stores no setting that a leader would ignore.
 import {
+  formatGroupTexts,
   formatPause,
+  GROUP_FIELDS,
+  GROUP_SETTINGS_VERSION,
+  type GroupField,
+  type GroupTexts,
+  JOB_GROUP_BYTES_MAX,
   OLDEST_MIXED_RELEASE,
   PAUSE_SETTINGS,
   parseConcurrency,
+  parseGroupTexts,
   parsePause,
   parsePauseRequest,
   parseRate,
@@ -31,8 +38,11 @@ const EXPECTED: Readonly<Record<string, string>> = {
   [QueueSetting.GROUP_CONCURRENCY]: `an integer from 1 to ${concurrency}`,
   [QueueSetting.RATE]: `JOBS/MS, such as 100/60000, with 1 to ${jobs} jobs in 1 to ${perMs} ms`,
   [QueueSetting.PAUSE]: `true, false, or for:MS with 1 to ${pauseMs} ms`,
-  [QueueSetting.WORKER_PAUSE]: `for:MS with 1 to ${pauseMs} ms`
+  [QueueSetting.WORKER_PAUSE]: `for:MS with 1 to ${pauseMs} ms`,
+  [QueueSetting.GROUPS]: 'JSON with a concurrency or a pause for each group, such as {"acme":{"concurrency":5}}'
 }
+/** Kafka's limit for the value of any setting. */
+const VALUE_BYTES_MAX = 32_767
 const SHOWN_MAX = 40
 
 /** Turns each deletion of an existing limit into a stored removal. */
@@ -53,7 +63,12 @@ export function resolveQueueChanges(changes: Changes, circumstances: Circumstanc
     const text = changes.get(name)
     if (text == null) continue
 
-    const value = resolveValue({ name, text }, circumstances)
+    const value =
+      name === QueueSetting.GROUPS ? resolveGroups(text, circumstances) : resolveValue({ name, text }, circumstances)
+    if (value != null && Buffer.byteLength(value) > VALUE_BYTES_MAX) {
+      const message = `Too many groups have a pause or a concurrency of their own: ${name} has room for ${VALUE_BYTES_MAX} bytes. Remove some, and use ${QueueSetting.GROUP_CONCURRENCY} for the most common limit`
+      return apiError('POLICY_VIOLATION', message)
+    }
     if (value === undefined) {
       const message = `Invalid value ${text.slice(0, SHOWN_MAX)} for configuration ${name}: it must be ${EXPECTED[name]}`
       return apiError('INVALID_CONFIG', message)
@@ -61,6 +76,38 @@ export function resolveQueueChanges(changes: Changes, circumstances: Circumstanc
     resolved.set(name, value)
   }
   return resolved
+}
+
+/** Merges the request into the stored groups. Each field follows the rules of the same setting for a whole queue. */
+function resolveGroups(text: string, { existing, nowMs }: Circumstances): string | null | undefined {
+  const requested = parseGroupTexts(text)
+  if (requested === undefined) return undefined
+
+  const groups: GroupTexts = parseGroupTexts(existing.get(QueueSetting.GROUPS) ?? '') ?? new Map()
+  for (const [group, changes] of requested) {
+    if (!/^\P{Cc}+$/u.test(group) || Buffer.byteLength(group) > JOB_GROUP_BYTES_MAX) return undefined
+
+    const fields = groups.getOrInsert(group, {})
+    for (const field of Object.keys(changes) as GroupField[]) {
+      const [name, given] = [GROUP_FIELDS[field], changes[field] ?? null]
+      const before = { existing: new Map([[name, fields[field] ?? '']]), nowMs }
+      const value = given === null ? null : resolveValue({ name, text: given }, before)
+      if (value === undefined) return undefined
+      fields[field] = value === REMOVED_LIMIT ? null : value
+    }
+  }
+  return formatActiveGroups(groups, nowMs)
+}
+
+/** Omits removed fields and ended pauses. Null if no group is left. */
+export function formatActiveGroups(groups: GroupTexts, nowMs: number): string | null {
+  const isActive = (text: string | null) => text !== null && (parsePause(text)?.untilMs ?? Infinity) > nowMs
+  const active: GroupTexts = new Map()
+  for (const [group, fields] of groups) {
+    const kept = Object.entries(fields).filter(([, text]) => isActive(text))
+    if (kept.length > 0) active.set(group, Object.fromEntries(kept))
+  }
+  return active.size === 0 ? null : formatGroupTexts(active)
 }
 
 /** Null removes the setting, and undefined means that the value is invalid. */
@@ -93,13 +140,16 @@ function resolveValue(
 
 /** A fenced broker counts too, because it may return and become the leader. */
 export function queueSupportProblem(image: MetadataImage, changed: Changes): ApiError | undefined {
-  const name = QUEUE_SETTINGS.find((each) => changed.get(each) != null)
+  const name = QUEUE_SETTINGS.findLast((each) => changed.get(each) != null)
   if (name === undefined) return undefined
 
-  const old = image.brokers.values().find(({ supportedFeatures }) => !supportedFeatures.has(QUEUE_LIMITS_FEATURE))
+  const [version, release] = name === QueueSetting.GROUPS ? [GROUP_SETTINGS_VERSION, '0.13'] : [0, OLDEST_MIXED_RELEASE]
+  const old = image.brokers
+    .values()
+    .find(({ supportedFeatures }) => (supportedFeatures.get(QUEUE_LIMITS_FEATURE)?.maxVersion ?? -1) < version)
   if (!old) return undefined
 
-  const problem = `Broker ${old.id} would ignore ${name}, because it does not run Odradek ${OLDEST_MIXED_RELEASE} or later`
+  const problem = `Broker ${old.id} would ignore ${name}, because it does not run Odradek ${release} or later`
   return apiError('INVALID_CONFIG', `${problem}. Upgrade it, or unregister it if it no longer exists.`)
 }
 

@@ -110,7 +110,7 @@ export class JobExecutor {
     if (outcome === 'accept') history.onSuccess()
     if (outcome === 'accept' || outcome === 'reject')
       return this.#apply(delivery, { type: 'settled', verdict: outcome })
-    if (outcome === 'keep') return this.#apply(delivery, { type: 'kept' })
+    if (outcome === 'keep' || delivery.job.state === 'withdrawn') return this.#apply(delivery, { type: 'kept' })
 
     if (typeof outcome === 'object') {
       if (store.isPostponement(outcome.error)) return this.#postpone(delivery, outcome.error)
@@ -129,9 +129,10 @@ export class JobExecutor {
   }
 
   /** The job keeps its handler and its lock until the pause is in force, so that no other job takes its place. */
-  async #postpone(delivery: Delivery, { afterMs, pauseQueue }: RetryLater): Promise<void> {
+  async #postpone(delivery: Delivery, { afterMs, pauseQueue, pauseGroup }: RetryLater): Promise<void> {
     delivery.failure = undefined
     if (pauseQueue) await this.#options.pauseQueue(afterMs)
+    if (pauseGroup) await this.#options.store.pauseGroup(delivery.record, afterMs)
     this.send(delivery, { type: 'postponed', delayMs: afterMs })
   }
 
@@ -177,7 +178,9 @@ export class JobExecutor {
         this.#options.enqueue(delivery)
         break
       case 'abort':
-        delivery.cancellation?.abort(effect.cause === 'shutdown' ? drain.stopSignal.reason : lockLost(delivery.record))
+        delivery.cancellation?.abort(
+          effect.cause === 'shutdown' ? drain.stopSignal.reason : explainAbort(effect.cause, delivery.record)
+        )
         break
       case 'reportRetry':
         store.reportRetry(delivery)
@@ -337,12 +340,15 @@ export class JobExecutor {
   }
 }
 
-function lockLost(record: AnyRecord): KafkaError {
-  const message = `This worker has lost the lock of the job ${describeRecord(record)}, so another worker may run it`
+function explainAbort(cause: 'lockLost' | 'withdrawn', record: AnyRecord): KafkaError {
+  const message =
+    cause === 'withdrawn'
+      ? `The job ${describeRecord(record)} was cancelled with its group or batch`
+      : `This worker has lost the lock of the job ${describeRecord(record)}, so another worker may run it`
   const { topic, partition, offset } = record
   return new KafkaError(ErrorCode.INVALID_RECORD_STATE, {
     message,
-    reason: 'JOB_LOCK_LOST',
+    reason: cause === 'withdrawn' ? 'JOB_CANCELLED' : 'JOB_LOCK_LOST',
     details: { topic, partition, offset }
   })
 }

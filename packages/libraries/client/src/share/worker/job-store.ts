@@ -57,6 +57,8 @@ export interface QueueStore {
   storeRetry(retry: Retry, sender: Pick<DeadLetterSender, 'send'>): Promise<boolean>
   /** Never rejects. */
   pauseQueue(forMs: number): Promise<PauseOutcome>
+  /** Never rejects. */
+  pauseGroup(record: AnyRecord, forMs: number): Promise<void>
   prepareDeadLetter(record: AnyRecord, error: unknown): Promise<DeadLetterDetails>
   /** Runs between the write of the dead letter and the job's acknowledgement. Never rejects. */
   onDeadLetter(record: AnyRecord, error: unknown): Promise<void>
@@ -191,6 +193,10 @@ export class JobStore {
 
   async pauseQueue(forMs: number): Promise<PauseOutcome> {
     return (await this.#queue?.pauseQueue(forMs)) ?? 'refused'
+  }
+
+  async pauseGroup(record: AnyRecord, forMs: number): Promise<void> {
+    await this.#queue?.pauseGroup(record, forMs)
   }
 
   reportRetry(delivery: Delivery): void {

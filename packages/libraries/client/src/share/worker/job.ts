@@ -1,7 +1,7 @@
 // The state machine of one job in one worker. `step` is pure: executor.ts feeds it events and executes its effects.
 // docs/internals/queue.md describes the model.
 //
-// Invariant: a job is acknowledged only after the program has settled it, or after a durable copy exists.
+// Invariant: a job is acknowledged only after the program has settled or cancelled it, or after a durable copy exists.
 import { assert } from '@odradek/base'
 
 export type JobState =
@@ -17,6 +17,8 @@ export type JobState =
   | 'lost'
   /** The handler still runs, but its signal has aborted because the shutdown grace period has ended. */
   | 'cancelled'
+  /** The handler still runs, but its signal has aborted because the job's group or batch was cancelled. */
+  | 'withdrawn'
   | 'storingRetry'
   /** Waits in memory for its next attempt. */
   | 'backoff'
@@ -80,6 +82,8 @@ export type JobEvent =
   | { readonly type: 'timerFired' }
   | { readonly type: 'lockLost' }
   | { readonly type: 'graceEnded' }
+  /** The leader has reported that the job is cancelled. */
+  | { readonly type: 'withdrawn' }
   /** The worker exits, or has no handler for the job. */
   | { readonly type: 'evicted'; readonly isLastDelivery: boolean }
 
@@ -87,7 +91,7 @@ export type JobEffect =
   | { readonly type: 'enqueue' }
   | { readonly type: 'confirm'; readonly offer: Offer }
   | { readonly type: 'run' }
-  | { readonly type: 'abort'; readonly cause: 'lockLost' | 'shutdown' }
+  | { readonly type: 'abort'; readonly cause: 'lockLost' | 'shutdown' | 'withdrawn' }
   | { readonly type: 'storeRetry'; readonly delayMs: number }
   | { readonly type: 'reportRetry' }
   | { readonly type: 'storeFailure' }
@@ -109,16 +113,17 @@ const STORE_AGAIN_MS = 2000
 export function step(job: Job, event: JobEvent, policy: JobPolicy): Transition {
   const next = (job.state === 'gone' ? undefined : decide(job, event, policy)) ?? { job, effects: [] }
 
-  const isSafe = event.type === 'settled' || (event.type === 'copied' && isStoring(job))
+  const isCancelled = event.type === 'withdrawn' || job.state === 'withdrawn'
+  const isSafe = isCancelled || event.type === 'settled' || (event.type === 'copied' && isStoring(job))
   assert(
     isSafe || next.effects.every(({ type }) => type !== 'acknowledge'),
-    'a job is acknowledged only after it is settled or durably copied'
+    'a job is acknowledged only after it is settled, cancelled or durably copied'
   )
   return next
 }
 
 export function hasHandler({ state }: Job): boolean {
-  return state === 'running' || state === 'lost' || state === 'cancelled'
+  return state === 'running' || state === 'lost' || state === 'cancelled' || state === 'withdrawn'
 }
 
 /** True for the events after a failure whose effect depends on `attemptsMax` or `backoffMs`. */
@@ -139,6 +144,8 @@ function isStoring({ state }: Job): boolean {
 /** Undefined if the event has no effect in the job's state, such as a timer that fires after an acknowledgement. */
 function decide(job: Job, event: JobEvent, policy: JobPolicy): Transition | undefined {
   const { state } = job
+  if (event.type === 'withdrawn' || state === 'withdrawn') return onWithdrawn(job, event)
+
   switch (event.type) {
     case 'acquired':
       return state === 'new' ? onAcquired(job, event.dueInMs, policy) : undefined
@@ -185,6 +192,14 @@ function decide(job: Job, event: JobEvent, policy: JobPolicy): Transition | unde
       if (event.isLastDelivery) return isStoring(job) ? undefined : fail(job)
       return to(job, 'gone', { type: state === 'releasing' ? 'release' : 'requeue' })
   }
+}
+
+/** A cancelled job keeps its lock, and so its place in the limits, until its handler has ended in any way. */
+function onWithdrawn(job: Job, { type }: JobEvent): Transition | undefined {
+  const accepted = to(job, 'gone', { type: 'acknowledge', verdict: 'accept' })
+  if (job.state !== 'withdrawn')
+    return hasHandler(job) ? to(job, 'withdrawn', { type: 'abort', cause: 'withdrawn' }) : accepted
+  return type === 'withdrawn' || type === 'lockLost' || type === 'graceEnded' ? undefined : accepted
 }
 
 function onAcquired(stored: Job, dueInMs: number, policy: JobPolicy): Transition {

@@ -15,6 +15,7 @@ interface OdradekBackendOptions {
   readonly fetcher: ShareFetcher
   readonly history: WorkerHistory
   readonly wake: () => void
+  readonly onCancelled: (delivery: Delivery) => void
 }
 
 /** A renewal also detects a leader change, which it must do well within the new leader's reclaim period of 3 s. */
@@ -113,6 +114,7 @@ export class OdradekBackend implements JobBackend {
 
       grant.partition.hold(record)
       delivery.lock = new BrokerLock(grant.partition, record, grant.deliveryCount)
+      if (grant.isCancelled) this.#options.onCancelled(delivery)
     })
   }
 

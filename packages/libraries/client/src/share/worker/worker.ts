@@ -85,7 +85,10 @@ export class ShareWorker {
     this.#options = options
     this.#rules = this.#toRules(DEFAULT_RULES)
     this.#activeAtMs = this.#now()
-    this.#odradek = new OdradekBackend(shared)
+    this.#odradek = new OdradekBackend({
+      ...shared,
+      onCancelled: (delivery) => this.#executor.send(delivery, { type: 'withdrawn' })
+    })
     this.#apache = new ApacheBackend({ ...shared, hasAttemptLimit: store.policy.attemptsMax < Infinity })
     this.#renewal = new LockRenewal(deliveries, (delivery) => this.#executor.send(delivery, { type: 'lockLost' }))
     this.drain = new Drain(world, {

@@ -17,6 +17,7 @@ import {
   readEntryNames,
   toRetryLabels
 } from '@odradek/protocol'
+import type { Cancelled } from './cancellations.ts'
 import { readHeaders } from './deliver-at.ts'
 import type { HeldGroup } from './held-group.ts'
 import { decodeIdList, encodeIdList, type IdListDraft } from './id-list.ts'
@@ -38,6 +39,7 @@ export type DeliveryRecord =
       readonly nextCrc: number
       readonly records: Buffer
       readonly raises?: number
+      readonly cancelled?: Cancelled | undefined
     }
   | {
       readonly type: 'delivered'
@@ -45,7 +47,12 @@ export type DeliveryRecord =
       readonly nextCrc: number
       readonly releasedIds?: readonly string[]
     }
-  | { readonly type: 'open'; readonly groups: Iterable<HeldGroup>; readonly running?: ReadonlyMap<string, number> }
+  | {
+      readonly type: 'open'
+      readonly groups: Iterable<HeldGroup>
+      readonly running?: ReadonlyMap<string, number>
+      readonly cancelled?: Cancelled | undefined
+    }
 
 export interface ControlPosition {
   readonly baseOffset: number
@@ -57,6 +64,7 @@ export interface GroupToHold
   extends Pick<HeldGroup, 'dueMs' | 'producerId' | 'id' | 'rule' | 'priority' | 'earlierRun'> {
   /** The offset of the pending job that takes this record's priority. */
   readonly raises?: number | undefined
+  readonly cancelled?: Cancelled | undefined
   /** A batch with the records. */
   readonly records: Buffer
 }
@@ -69,20 +77,23 @@ export function encodeHeld(
   discarded: readonly number[] = []
 ): Buffer {
   const key = controlKey(HELD)
-  const held = groups.map(({ dueMs, producerId, records, id, rule, priority, earlierRun, raises }): RecordInput => {
-    const fields = new Fields(24)
-    fields.write(nextCrc)
-    fields.write(dueMs)
-    fields.write(producerId)
+  const held = groups.map(
+    ({ dueMs, producerId, records, id, rule, priority, earlierRun, raises, cancelled }): RecordInput => {
+      const fields = new Fields(24)
+      fields.write(nextCrc)
+      fields.write(dueMs)
+      fields.write(producerId)
 
-    const headers = id === undefined ? [] : (findRetryLabels(id) ?? [{ key: JobLabel.ID, value: id }])
-    if (rule !== undefined) headers.push({ key: JobLabel.RULE, value: rule })
-    if (priority !== undefined) headers.push({ key: JobLabel.PRIORITY, value: String(priority) })
-    if (earlierRun !== undefined) headers.push({ key: JobLabel.FIRST_OFFSET, value: String(earlierRun.firstOffset) })
-    if (earlierRun?.isPostponed) headers.push({ key: JobLabel.POSTPONED, value: '' })
-    if (raises !== undefined) headers.push({ key: JobLabel.RAISES, value: String(raises) })
-    return { key, value: Buffer.concat([fields.bytes, records]), headers }
-  })
+      const headers = id === undefined ? [] : (findRetryLabels(id) ?? [{ key: JobLabel.ID, value: id }])
+      if (rule !== undefined) headers.push({ key: JobLabel.RULE, value: rule })
+      if (priority !== undefined) headers.push({ key: JobLabel.PRIORITY, value: String(priority) })
+      if (earlierRun !== undefined) headers.push({ key: JobLabel.FIRST_OFFSET, value: String(earlierRun.firstOffset) })
+      if (earlierRun?.isPostponed) headers.push({ key: JobLabel.POSTPONED, value: '' })
+      if (raises !== undefined) headers.push({ key: JobLabel.RAISES, value: String(raises) })
+      headers.push(...toCancelledLabels(cancelled))
+      return { key, value: Buffer.concat([fields.bytes, records]), headers }
+    }
+  )
   if (discarded.length > 0) held.push(deliveredRecord(nextCrc, discarded))
   return encodeControl(position, held)
 }
@@ -99,6 +110,15 @@ export function encodeDelivered(
     return labels === undefined ? { key: JobLabel.ID, value } : [{ key: JobLabel.ID, value: '' }, ...labels]
   })
   return encodeControl(position, [{ ...deliveredRecord(nextCrc, offsets), headers }])
+}
+
+function toCancelledLabels(cancelled: Cancelled | undefined) {
+  return cancelled === undefined ? [] : [{ key: JobLabel.CANCELLED, value: JSON.stringify(cancelled) }]
+}
+
+function readCancelled(headers: readonly RecordHeader[]): { cancelled: Cancelled } | undefined {
+  const label = headers.find(({ key }) => key === JobLabel.CANCELLED)
+  return label && { cancelled: JSON.parse(String(label.value)) }
 }
 
 function findRetryLabels(name: string) {
@@ -126,12 +146,13 @@ export function encodeOpen(
   position: ControlPosition,
   groups: readonly HeldGroup[],
   running?: ReadonlyMap<string, number>,
-  draft?: IdListDraft
+  draft?: IdListDraft,
+  cancelled?: Cancelled
 ): Buffer {
   if (running !== undefined) {
     const value = encodeIdList(VERSION_BYTES, { groups, running }, draft)
     value.writeInt16BE(ID_LIST_VERSION, 0)
-    return encodeControl(position, [{ key: controlKey(OPEN), value }])
+    return encodeControl(position, [{ key: controlKey(OPEN), value, headers: toCancelledLabels(cancelled) }])
   }
 
   const fields = new Fields(32 * groups.length)
@@ -183,7 +204,11 @@ export function decodeDeliveryAt(batch: RecordBatch, isWanted: (offset: number) 
     const value = reader.buffer.subarray(reader.valueStart, reader.valueStart + reader.valueLength)
     if (type !== HELD && type !== DELIVERED && type !== OPEN) continue
     if (type === OPEN && value.length > VERSION_BYTES && value.readInt16BE(0) === ID_LIST_VERSION) {
-      found.push({ type: 'open', ...decodeIdList(value.subarray(VERSION_BYTES)) })
+      found.push({
+        type: 'open',
+        ...decodeIdList(value.subarray(VERSION_BYTES)),
+        ...readCancelled(readHeaders(reader))
+      })
       continue
     }
     if (value.length < VERSION_BYTES || value.readInt16BE(0) !== VERSION)
@@ -224,7 +249,7 @@ function withLabels(record: DeliveryRecord, headers: readonly RecordHeader[]): D
     })
   }
   const raises = read(JobLabel.RAISES).at(0)
-  return { ...record, group, ...(raises !== undefined && { raises: Number(raises) }) }
+  return { ...record, group, ...readCancelled(headers), ...(raises !== undefined && { raises: Number(raises) }) }
 }
 
 function decodeValue(type: number, value: Buffer, offset: number, batch: RecordBatch): DeliveryRecord {

@@ -5,6 +5,7 @@ import { BatchLayout, decodeRecords, ErrorCode, iterateBatches, type KafkaRecord
 import { decompressedBytesMax } from '@odradek/storage'
 import type { World } from '@odradek/world'
 import type { Partition } from '../../replica/partition.ts'
+import { Cancellations } from './cancellations.ts'
 import {
   type ControlPosition,
   encodeDelivered,
@@ -93,12 +94,14 @@ export class HeldRecords {
     const endOffset = log.logEndOffset
     await log.writer.whenWritten(endOffset)
     const pause = this.world.scheduler.slices('delivery')
-    const ids = { running: new Map<string, number>(), listOffset: -1 }
+    const ids = { running: new Map<string, number>(), listOffset: -1, cancellations: new Cancellations() }
     const found = await readOpenGroups(log, endOffset, pause, ids)
     const lacksFiller = found.size > 0 && (await endsWithEmptyBatch(log, endOffset, pause))
 
     const open: OpenGroups = new Map()
     const jobs = new JobTable(ids.running, this.world.clock.now())
+    jobs.cancellations = ids.cancellations
+    jobs.cancellations.keepRunning(new Set(ids.running.values()))
     const superseded: HeldGroup[] = []
     for (const group of [...found.values()].sort((a, b) => a.offset - b.offset)) {
       if (open.set(group.offset, group).size % INDEXED_AT_ONCE === 0) await pause()
@@ -293,7 +296,8 @@ export class HeldRecords {
 
   #list({ hasIds, draft }: { readonly hasIds: boolean; readonly draft?: IdListDraft | undefined }): void {
     const position = this.#position()
-    this.#append(encodeOpen(position, [...this.open.values()], hasIds ? this.jobs.running : undefined, draft))
+    const running = hasIds ? this.jobs.running : undefined
+    this.#append(encodeOpen(position, [...this.open.values()], running, draft, this.jobs.cancellations.summarize()))
     this.#idListOffset = hasIds ? position.baseOffset : -1
   }
 

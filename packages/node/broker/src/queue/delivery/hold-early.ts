@@ -16,6 +16,7 @@ import {
   rebuildBatch,
   recordPart
 } from '@odradek/protocol'
+import type { Cancelled } from './cancellations.ts'
 import type { CommandEffect } from './command-effects.ts'
 import { headerBytes, jobIdBytes, readDeliverAt, readHeaders } from './deliver-at.ts'
 import { encodeFiller, encodeHeld, type GroupToHold } from './delivery-records.ts'
@@ -45,6 +46,7 @@ export interface Held {
   readonly discarded?: readonly HeldGroup[]
   /** By the offset that the producer gets for the command. */
   readonly effects?: ReadonlyMap<number, CommandEffect>
+  readonly cancelled?: readonly Cancelled[]
   /** The new priorities of earlier jobs. */
   readonly raised?: ReadonlyMap<JobEntry, number> | undefined
 }
@@ -124,7 +126,7 @@ function rewrite(checked: ValidatedRecords, source: Buffer, sorted: Sorted, opti
   }))
   const earlier = [...discarded].filter(({ offset }) => offset >= 0)
   const discardedOffsets = earlier.map(({ offset }) => offset)
-  for (const { entry, part, raises } of held) {
+  for (const { entry, part, raises, cancelled } of held) {
     const { dueMs, id, rule, earlierRun } = entry
     const priority = commands?.raised.get(entry) ?? entry.priority
     const offset = baseOffset + toHold.length
@@ -136,6 +138,7 @@ function rewrite(checked: ValidatedRecords, source: Buffer, sorted: Sorted, opti
       priority,
       earlierRun,
       raises,
+      cancelled,
       records: batchFrom(source, [part], batch)
     })
     if (discarded.has(entry)) discardedOffsets.push(offset)
@@ -154,7 +157,11 @@ function rewrite(checked: ValidatedRecords, source: Buffer, sorted: Sorted, opti
     records: { ...checked, records, batches, lastOffset: batches[batches.length - 1].lastOffset },
     groups,
     effects: locateEffects(held, { firstOffset: baseOffset + times.length, originOffset }),
-    ...(held.length > 0 && { discarded: earlier, raised: commands?.raised })
+    ...(held.length > 0 && {
+      discarded: earlier,
+      raised: commands?.raised,
+      cancelled: held.flatMap(({ cancelled }) => cancelled ?? [])
+    })
   }
 }
 

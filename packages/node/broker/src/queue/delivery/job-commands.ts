@@ -3,17 +3,22 @@
 
 import {
   ErrorCode,
+  findCallId,
   findJobGroup,
   formatJobRefusal,
+  isInScope,
   type JobCommand,
   nameKeptRetry,
   parseDeliverAt,
+  parseEntryName,
   type RecordHeader,
   type RecordPart,
   readEarlierRun,
   readJobPriority,
+  toBatchKey,
   withoutJobCommand
 } from '@odradek/protocol'
+import { CANCELLED_CALLS_MAX, type Cancelled } from './cancellations.ts'
 import type { CommandEffect } from './command-effects.ts'
 import { findDeliverAt } from './deliver-at.ts'
 import { findShortage, GroupCounts } from './job-capacity.ts'
@@ -57,6 +62,7 @@ export class CommandPlan {
     readonly part: RecordPart
     readonly effect: CommandEffect | undefined
     readonly raises: number | undefined
+    readonly cancelled?: Cancelled
   }[] = []
   /** Entries of the table, and of `held`. */
   readonly discarded = new Set<JobEntry>()
@@ -67,6 +73,9 @@ export class CommandPlan {
   readonly #changed = new Map<string, IdEntries>()
   /** The kept retries in `held`, by id. */
   readonly #retries = new Map<string, JobEntry[]>()
+  readonly #cancelledOffsets = new Set<number>()
+  readonly #cancelledCalls = new Set<string>()
+  #byGroup: Map<string, JobEntry[]> | undefined
 
   constructor(options: PlanOptions) {
     this.#options = options
@@ -89,6 +98,8 @@ export class CommandPlan {
     const yields = command.action === 'keep' || command.action === 'retry'
     if (producerId >= 0 && !yields) return invalid('A transaction cannot change a job with an id')
     if (table === undefined) return { errorCode: RETRY, message: 'The leader is still loading the ids of the queue' }
+
+    if (command.action === 'cancel' && command.isAll) return this.#cancelAll(command.id, record.part, table)
 
     const id = this.#nameEntry(command)
     const retries = selectRemovedRetries(command, () => [
@@ -140,6 +151,41 @@ export class CommandPlan {
     return undefined
   }
 
+  /** Also discards the jobs of open transactions, whose later jobs are then dropped by the ids of their calls. */
+  #cancelAll(id: string, part: RecordPart, table: JobTable): CommandRefusal | undefined {
+    const scope = parseEntryName(id)
+    const { group, batch } = scope
+    if (group === undefined && batch === undefined) return invalid('The cancellation names no group and no batch')
+
+    const isCancelled = (name: string) => isInScope(parseEntryName(name), scope)
+    if (batch === undefined) this.#byGroup ??= table.listByGroup()
+    const stored =
+      batch === undefined ? this.#byGroup?.get(group ?? '') : table.batches.listHeld(toBatchKey({ group, batch }))
+    const added = this.held.map(({ entry }) => entry).filter((entry) => isCancelled(entry.id))
+    const entries = [...(stored ?? []), ...added].filter((entry) => !this.discarded.has(entry))
+    for (const entry of entries) {
+      this.discarded.add(entry)
+      this.#changed.set(entry.id, { job: undefined, schedule: undefined })
+    }
+
+    const isUnfinished = (offset: number) => !this.#isCancelledRun(offset, table) && !this.#options.isFinished?.(offset)
+    const running = [...table.running].filter(([name, offset]) => isCancelled(name) && isUnfinished(offset))
+    const names = [...running.map(([name]) => name), ...entries.map((entry) => entry.id)]
+    const callIds = [...new Set(names.flatMap((name) => findCallId(name) ?? []))].slice(-CANCELLED_CALLS_MAX)
+    const cancelled = { running: running.map(([, offset]) => offset), callIds }
+    for (const offset of cancelled.running) this.#cancelledOffsets.add(offset)
+    for (const callId of callIds) this.#cancelledCalls.add(callId)
+
+    const entry = { offset: -1, dueMs: Math.floor(this.#options.now), originOffset: -1, producerId: -1, id }
+    this.held.push({ entry, part, effect: { hasRemoved: names.length > 0 }, raises: undefined, cancelled })
+    this.discarded.add(entry)
+    return undefined
+  }
+
+  #isCancelledRun(offset: number, { cancellations }: JobTable): boolean {
+    return cancellations.running.has(offset) || this.#cancelledOffsets.has(offset)
+  }
+
   #admit(
     { action, id }: JobCommand,
     table: JobTable,
@@ -170,12 +216,18 @@ export class CommandPlan {
     return job.offset < 0 ? undefined : job.offset
   }
 
-  #classify(command: JobCommand, { running }: JobTable): ReturnType<typeof classifyRetry> {
+  #classify(command: JobCommand, table: JobTable): ReturnType<typeof classifyRetry> {
+    if ('callId' in command && command.callId !== undefined) {
+      const isCancelled = table.cancellations.hasCall(command.callId) || this.#cancelledCalls.has(command.callId)
+      return isCancelled ? 'late' : 'current'
+    }
     if (!('failedOffset' in command) || command.failedOffset === undefined) return 'current'
 
     const { id, failedOffset } = command
+    if (this.#isCancelledRun(failedOffset, table)) return 'late'
+
     const isFinished = this.#options.isFinished?.(failedOffset)
-    return classifyRetry({ isRunning: running.get(id) === failedOffset, isFinished })
+    return classifyRetry({ isRunning: table.running.get(id) === failedOffset, isFinished })
   }
 
   #nameEntry(command: JobCommand): string {

@@ -100,7 +100,7 @@ export class JobReleases implements Releases {
     if (jobs.isEmpty || !isServing) return undefined
 
     this.#progress = progress
-    jobs.concurrencyPerGroup = progress.concurrencyPerGroup ?? Infinity
+    jobs.settings = progress.queueSettings
     const isDue = this.#isDue
     // With a daily rate, a leader may hand out only one job. A fixed choice would then starve one kind.
     this.#credit ??= isDue && this.#isLimited && partition.leaderEpoch > 0 ? world.random.below(2) : 0
@@ -195,7 +195,7 @@ export class JobReleases implements Releases {
     if (progress === undefined) return
 
     const { jobs } = this.#held
-    jobs.concurrencyPerGroup = progress.concurrencyPerGroup ?? Infinity
+    jobs.settings = progress.queueSettings
     jobs.finish(progress.deliveredEnd, (offset) => progress.isFinished(offset))
   }
 
@@ -247,7 +247,15 @@ export class JobReleases implements Releases {
     const due = held.jobs.listReady(clock.now(), this.#quota())
     if (this.#canOvertake) this.#wantedLater = 0
     const ready = due.length === 0 ? due : await this.schedules.prepareRelease(due)
-    if (ready.length > 0) this.#release(ready, await held.readUncommitted(ready))
+    if (ready.length === 0) return
+
+    const read = await held.readUncommitted(ready)
+    // During the read, a group may have been paused, or a batch may have got another job.
+    held.jobs.settings = this.#progress?.queueSettings
+    this.#release(
+      ready.filter((entry) => held.jobs.isStillReady(entry)),
+      read
+    )
   }
 
   #release(ready: readonly JobEntry[], read: ReadonlyMap<number, Buffer>): void {

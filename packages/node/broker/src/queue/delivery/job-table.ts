@@ -4,9 +4,18 @@
 // running from its release until the group's acknowledgement of that record is stored. A kept retry is a job under a
 // name of its own (`nameKeptRetry`). It runs as its id, and blocks the id's pending job while it waits.
 import { assert, countWhile } from '@odradek/base'
-import { findRunningId, type JobCommand } from '@odradek/protocol'
+import {
+  findActivePause,
+  findGroupLimit,
+  findJobGroup,
+  findRunningId,
+  type JobCommand,
+  type QueueSettings
+} from '@odradek/protocol'
+import { Cancellations } from './cancellations.ts'
 import { DueEntries } from './due-entries.ts'
 import type { HeldGroup, JobEntry } from './held-group.ts'
+import { JobBatches } from './job-batches.ts'
 import { GroupCounts } from './job-capacity.ts'
 
 export type { JobEntry }
@@ -16,7 +25,7 @@ export type { JobEntry }
  * - `undecided`: the pending job is from a transaction, which may abort.
  * - `pending`: the job is released when it is due and a worker asks.
  * - `running`: a job is released, and none is pending.
- * - `blocked`: the pending job waits for the running one, or for a kept retry.
+ * - `blocked`: the pending job waits for the running one, for a kept retry, or for the rest of its batch.
  */
 type IdState = 'idle' | 'undecided' | 'pending' | 'running' | 'blocked'
 
@@ -75,11 +84,13 @@ export function isJobEntry(group: HeldGroup): group is JobEntry {
 }
 
 export class JobTable {
-  /** The limit on the running jobs of each group. */
-  concurrencyPerGroup = Infinity
+  /** Has the pauses of groups, and the limits on their running jobs. */
+  settings: QueueSettings | undefined
+  cancellations = new Cancellations()
+  readonly batches = new JobBatches()
   readonly #jobs = new DueEntries({
     isBlocked: (entry) => this.#isBlocked(entry),
-    countPlaces: (group) => (group === '' ? Infinity : this.concurrencyPerGroup - this.#runningByGroup.get(group))
+    countPlaces: (group) => this.#countPlaces(group)
   })
   readonly #schedules = new DueEntries({ isBlocked: () => false, countPlaces: () => Infinity })
   readonly #heldByGroup = new GroupCounts()
@@ -89,12 +100,17 @@ export class JobTable {
   readonly #undecided = new Set<JobEntry>()
   /** The offset of each running job's record, in ascending order. */
   readonly #running: Map<string, number>
+  /** The time of the last question about ready jobs. */
+  #nowMs = -Infinity
 
   /** With `nowMs`, jobs that are already due skip the heap of later ones, which makes a load cheaper. */
   constructor(running = new Map<string, number>(), nowMs = -Infinity) {
     this.#running = running
     this.#jobs.advance(nowMs)
-    for (const name of running.keys()) this.#runningByGroup.add(name, 1)
+    for (const name of running.keys()) {
+      this.#runningByGroup.add(name, 1)
+      this.batches.add(name)
+    }
   }
 
   get isEmpty(): boolean {
@@ -139,7 +155,26 @@ export class JobTable {
 
   #isBlocked(entry: JobEntry): boolean {
     const id = findRunningId(entry.id)
-    return this.#running.has(id) || this.#findNext(id) !== entry
+    return this.#running.has(id) || this.#findNext(id) !== entry || this.batches.isWaiting(entry)
+  }
+
+  #countPlaces(group: string): number {
+    if (group === '' || this.settings === undefined) return Infinity
+    return findGroupLimit(this.settings, group, this.#nowMs) - this.#runningByGroup.get(group)
+  }
+
+  /** False if a job from `listReady` has since been blocked, or its group has been paused. */
+  isStillReady(entry: JobEntry): boolean {
+    return !this.#isBlocked(entry) && this.#countPlaces(findJobGroup(entry.id)) > 0
+  }
+
+  /** The held jobs of each group. This reads the whole table. */
+  listByGroup(): Map<string, JobEntry[]> {
+    return Map.groupBy(this.#jobs.byId.values(), ({ id }) => findJobGroup(id))
+  }
+
+  #leaveBatch(name: string, entry?: JobEntry): void {
+    for (const { id } of this.batches.remove(name, entry)) this.#enqueueNext(findRunningId(id))
   }
 
   #enqueueNext(id: string): void {
@@ -152,6 +187,7 @@ export class JobTable {
     assert(!entries.byId.has(entry.id), 'an id has at most one pending job and one schedule')
     entries.byId.set(entry.id, entry)
     this.#heldByGroup.add(entry.id, 1)
+    this.batches.add(entry.id, entry)
     const id = findRunningId(entry.id)
     if (id !== entry.id) {
       const retries = this.#keptRetries.get(id) ?? []
@@ -169,6 +205,7 @@ export class JobTable {
     byId.delete(entry.id)
     this.#heldByGroup.add(entry.id, -1)
     this.#undecided.delete(entry)
+    this.#leaveBatch(entry.id, entry)
 
     const id = findRunningId(entry.id)
     if (id === entry.id) return
@@ -186,6 +223,7 @@ export class JobTable {
     assert(isIdle, 'an id is released only after its previous job has finished')
     this.#running.set(id, offset)
     this.#runningByGroup.add(id, 1)
+    this.batches.add(id)
   }
 
   /** Uses up the turn of the priority and the group of a job from the last `listReady`. */
@@ -201,12 +239,15 @@ export class JobTable {
 
       this.#running.delete(id)
       this.#runningByGroup.add(id, -1)
+      this.cancellations.running.delete(offset)
+      this.#leaveBatch(id)
       this.#enqueueNext(id)
     }
   }
 
   /** The jobs that may be released at `nowMs`, in the order of their turns. They stay in the table. */
   listReady(nowMs: number, countMax: number): JobEntry[] {
+    this.#nowMs = nowMs
     return this.#jobs.listDue(nowMs, countMax)
   }
 
@@ -216,19 +257,28 @@ export class JobTable {
 
   /** When a job may be released next: at most `nowMs` if one is ready, and Infinity if time alone releases none. */
   findNextJobMs(nowMs: number): number {
+    this.#advance(nowMs)
+    let nextMs = this.#jobs.nextMs
+    for (const [group, own] of this.settings?.groups ?? []) {
+      if (this.countHeld(group) > 0) nextMs = Math.min(nextMs, findActivePause(own, nowMs)?.untilMs ?? Infinity)
+    }
+    return nextMs
+  }
+
+  #advance(nowMs: number): void {
+    this.#nowMs = nowMs
     this.#jobs.advance(nowMs)
-    return this.#jobs.nextMs
   }
 
   /** True if a job with a priority may be released. */
   hasUrgentJob(nowMs: number): boolean {
-    this.#jobs.advance(nowMs)
+    this.#advance(nowMs)
     return this.#jobs.findReady(1) !== undefined
   }
 
   /** True if a job could be released, but for the limit of its group. */
   isHeldByGroup(nowMs: number): boolean {
-    this.#jobs.advance(nowMs)
+    this.#advance(nowMs)
     return this.#jobs.hasLaneAtLimit
   }
 

@@ -3,6 +3,7 @@
 import { ErrorCode, findRunningId, iterateBatches, type RecordBatch } from '@odradek/protocol'
 import { type PartitionLog, readAnyTier } from '@odradek/storage'
 import type { Pause } from '@odradek/world'
+import type { Cancellations } from './cancellations.ts'
 import { type DeliveryRecord, decodeDelivery, isOpenList, WITHOUT_NEXT } from './delivery-records.ts'
 import type { HeldGroup } from './held-group.ts'
 
@@ -20,6 +21,7 @@ interface FoundIds {
   readonly running: Map<string, number>
   /** The offset of the last list, if it has the version with ids; otherwise -1. */
   listOffset: number
+  readonly cancellations?: Cancellations
 }
 
 /**
@@ -65,6 +67,7 @@ export async function endsWithEmptyBatch(log: PartitionLog, endOffset: number, p
 function apply(open: OpenGroups, ids: FoundIds, record: Change, batch: RecordBatch): void {
   if (record.type === 'held') {
     open.set(record.group.offset, record.group)
+    if (record.cancelled) ids.cancellations?.add(record.cancelled, batch.baseOffset)
     const raised = open.get(record.raises ?? -1)
     if (raised !== undefined) open.set(raised.offset, { ...raised, priority: record.group.priority })
   } else {
@@ -95,6 +98,7 @@ async function applyList(
 
   ids.running.clear()
   for (const [name, offset] of list.running ?? []) setRunning(ids, name, offset)
+  if (list.cancelled) ids.cancellations?.add(list.cancelled, list.offset)
   ids.listOffset = list.running === undefined ? -1 : list.offset
 }
 

@@ -33,6 +33,7 @@ const REVIEW_MS = 60_000
 const RETRY_MS = 1_000
 /** How often DeleteRecords checks whether the waiting records have moved. */
 const VACATE_POLL_MS = 20
+const NO_OFFSETS: readonly number[] = []
 
 export class PartitionDelivery {
   /** Defined for the partition that can have a queue's ids. The queue's share group has the name of the topic. */
@@ -117,6 +118,7 @@ export class PartitionDelivery {
 
     const { groups, discarded = [], raised = [] } = outcome
     for (const [offset, effect] of outcome.effects ?? []) this.effects.add(offset, effect)
+    for (const each of outcome.cancelled ?? []) held.jobs.cancellations.add(each, log.logEndOffset - 1)
     held.remove(discarded)
     for (const [entry, priority] of raised) held.raise(entry, priority)
     for (const group of groups) held.add(group)
@@ -151,6 +153,13 @@ export class PartitionDelivery {
     | undefined {
     this.#forgetDeletedJobs()
     return this.#loadedJobs
+  }
+
+  /** The offsets of the released jobs whose cancellation is committed. */
+  listCancelled(): readonly number[] {
+    const { running } = this.#held.jobs.cancellations
+    const { highWatermark } = this.#partition.log
+    return running.size === 0 ? NO_OFFSETS : [...running].flatMap(([offset, at]) => (at < highWatermark ? offset : []))
   }
 
   /** True if the control record at this offset has records that are still pending. */
