@@ -1,11 +1,13 @@
 // The model-based test of priorities and groups. Each round fills the queue while no worker runs, so that the model
 // knows every pending job, and then empties it: with one handler to check the order, or with failures and limits.
+// The last round has batches, and the operations on groups.
 import assert from 'node:assert/strict'
 import type { Prng } from '@odradek/base'
 import { RetryLater } from '@odradek/client'
 import { type Job, Kafka, type Queue } from '@odradek/queue'
 import { sweepSeeds } from '@odradek/testkit'
 import { hostOf, PORT, SimCluster } from '../../../../../test/cluster/sim-cluster.ts'
+import { TenantRound } from './tenant-round.ts'
 
 const TOPIC = 'work.jobs'
 const GROUPS = [undefined, 'a', 'a', 'b', 'c']
@@ -63,6 +65,16 @@ class Scenario {
     await this.#checkPositions()
     await this.#fill()
     await this.#checkEndings()
+    await new TenantRound({
+      kafka: this.#kafka,
+      queue: this.#queue,
+      random: this.#random,
+      now: () => this.#cluster.sim.node('client').world.clock.monotonicMs(),
+      sleep: (ms) => this.#sleep(ms),
+      failOver: () => this.#failOver(),
+      until: (isDone) => this.#until(isDone),
+      observe: (check) => this.#observe(check)
+    }).run()
   }
 
   async #fill(): Promise<void> {
