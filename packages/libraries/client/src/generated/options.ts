@@ -653,6 +653,8 @@ export interface TopicConfigs {
   readonly 'odradek.queue.concurrency'?: string | null
   /** The most jobs of one group, such as a tenant, that the queue with this topic runs at once. */
   readonly 'odradek.queue.group.concurrency'?: string | null
+  /** The pauses and concurrencies of single groups of the queue, as JSON, such as {"acme":{"concurrency":5,"pause":true}}. A change keeps the groups and fields that it omits, and null removes a field. */
+  readonly 'odradek.queue.groups'?: string | null
   /** Pauses the share group with the name of the topic: true, false, or for:MS. It is stored as SINCE..UNTIL, in milliseconds since the Unix epoch. */
   readonly 'odradek.queue.pause'?: string | null
   /** JOBS/MS: the most records that the share group with the name of the topic may acquire in any window of MS milliseconds. The topic must have one partition. */

@@ -165,10 +165,10 @@ export class TenantRound {
     this.#unsteadyUntilMs = now() + 4000
   }
 
-  async #handle({ value, group, batch, isLast = false }: Job<string>, { attempt, signal }: JobContext): Promise<void> {
+  async #handle({ value, group, batch, isLast }: Job<string>, { attempt, signal }: JobContext): Promise<void> {
     const { observe, sleep } = this.#stage
     const job = observe(() => this.#jobs.get(value) ?? assert.fail(`${value} is unknown`))
-    observe(() => assert.deepEqual([group, batch, isLast], [job.batch.group, job.batch.name, job.isLast]))
+    observe(() => assert.deepEqual([group, batch, isLast ?? false], [job.batch.group, job.batch.name, job.isLast]))
     observe(() => this.#checkStart(job))
 
     this.#running.add(job)

@@ -306,7 +306,13 @@ const topicSchemas = {
     concurrency: orNull(integer),
     concurrencyPerGroup: orNull(integer),
     rate: orNull(named('QueueRate')),
-    heldBy: orNull(holdReason)
+    heldBy: orNull(holdReason),
+    groups: optional(listOf(named('GroupLimits')))
+  }),
+  GroupLimits: objectOf<NonNullable<QueueLimits['groups']>[number]>({
+    group: text,
+    pause: orNull(named('QueuePause')),
+    concurrency: orNull(integer)
   }),
   Job: objectOf<JobRow>({
     id: optional(text),
