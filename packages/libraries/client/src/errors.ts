@@ -100,9 +100,13 @@ export function toKafkaError(error: unknown): KafkaError {
 /** Returns the error with an outcome. It makes a copy, because one error can fail writes with different outcomes. */
 export function withOutcome(error: KafkaError, outcome: WriteOutcome, retriable = error.retriable): KafkaError {
   if (error.outcome === outcome && error.retriable === retriable) return error
+  return copyError(error, { outcome, retriable })
+}
+
+export function copyError<Changes extends object>(error: KafkaError, changes: Changes): KafkaError & Changes {
   const copy = new Error(error.message, 'cause' in error ? { cause: error.cause } : undefined)
   Object.setPrototypeOf(copy, Object.getPrototypeOf(error))
-  return Object.assign(copy, error, { stack: error.stack, outcome, retriable })
+  return Object.assign(copy, error, { stack: error.stack }, changes)
 }
 
 /** Like `withOutcome`, for anything thrown. The application's own errors and the signal's reason stay unchanged. */

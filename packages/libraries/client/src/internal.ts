@@ -63,6 +63,7 @@ export {
 export { missingTopicError } from './denials.ts'
 export {
   closedError,
+  copyError,
   errorForCode,
   explainError,
   illegalState,

@@ -208,7 +208,13 @@ export function describeType(value: unknown): string {
 
 /** Formats a value for a message. Strings are quoted, to distinguish '0' from 0. */
 export function quoted(value: unknown): string {
-  return typeof value === 'string' ? JSON.stringify(value) : String(value)
+  if (typeof value === 'string') return JSON.stringify(value)
+
+  // The contents of an object may be secret.
+  const { toString: toText = Object.prototype.toString } = Object(value)
+  return Array.isArray(value) || (value != null && toText === Object.prototype.toString)
+    ? describeType(value)
+    : String(value)
 }
 
 export function invalidConfig(message: string, reason: ReasonOptions = {}): KafkaError {

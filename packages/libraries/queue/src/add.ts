@@ -11,7 +11,8 @@ import {
 } from '@odradek/client/internal'
 import { CANCEL_ALL, ErrorCode, TICKET_HEADER } from '@odradek/protocol'
 import { endsWithin, unlessAborted } from '@odradek/world'
-import { type AddProgress, type Command, type Turn, toAddCommand, withId } from './commands.ts'
+import { type AddProgress, awaitDeliveries, withJobOutcomes } from './add-outcomes.ts'
+import { type Command, type Turn, toAddCommand, withId } from './commands.ts'
 import { hasErrorCode, type QueueContext } from './context.ts'
 import { type JobRecord, toDueTime, toRecord, withDueTime } from './new-jobs.ts'
 import type { NewJob } from './options.ts'
@@ -79,23 +80,39 @@ async function writeInTime<In>(
   call: AddCall
 ): Promise<RecordMetadata[]> {
   const { cluster, layout } = host.context
-  const progress = { writes: 0 }
+  const progress: AddProgress = { writes: 0, records: [], sends: [] }
   const hasIds = call.command !== undefined || jobs.some((job) => job.id !== undefined || isOrdered(job))
   const turn = hasIds && call.isOwnProducer ? host.pool.commandOrder.takeTurn(layout.name) : undefined
-  try {
-    if (call.timeoutMs === undefined) return await write(host, jobs, call, progress, turn)
-    return await cluster.within('add()', call, (signal) => write(host, jobs, { ...call, signal }, progress, turn))
-  } catch (cause) {
-    const outcome = progress.writes > 0 ? 'unknown' : 'not-done'
-    if (!hasErrorCode(cause, ErrorCode.REQUEST_TIMED_OUT)) throw writeError(cause, outcome, call.signal)
+  const writeAll = (signal: AbortSignal | undefined) => {
+    const writing = write(host, jobs, signal === call.signal ? call : { ...call, signal }, progress, turn)
+    if (jobs.length === 1 || !call.isOwnProducer) return writing
+    return writing.catch((error) => awaitDeliveries(progress, signal).then(() => Promise.reject(error)))
+  }
 
-    const effect = outcome === 'unknown' ? 'The jobs may still be added' : 'No job was added'
-    const problem = (cluster.obstacle ?? cause).message
-    const message = `Adding to the queue ${layout.name} timed out (${problem}). ${effect}. Check that the brokers are reachable`
-    throw withOutcome(new KafkaError(cause.errorCode, { message, cause }), outcome)
+  try {
+    return await (call.timeoutMs === undefined ? writeAll(call.signal) : cluster.within('add()', call, writeAll))
+  } catch (cause) {
+    const error = explainFailure(host.context, cause, progress, call.signal)
+    if (!call.isOwnProducer || call.command !== undefined || error === call.signal?.reason) throw error
+    throw await withJobOutcomes(error, { world: cluster.world, progress, count: jobs.length })
   } finally {
     turn?.pass()
   }
+}
+
+function explainFailure(
+  { cluster, layout }: QueueContext,
+  cause: unknown,
+  progress: AddProgress,
+  signal?: AbortSignal
+) {
+  const outcome = progress.writes > 0 ? 'unknown' : 'not-done'
+  if (!hasErrorCode(cause, ErrorCode.REQUEST_TIMED_OUT)) return writeError(cause, outcome, signal)
+
+  const effect = outcome === 'unknown' ? 'The jobs may still be added' : 'No job was added'
+  const problem = (cluster.obstacle ?? cause).message
+  const message = `Adding to the queue ${layout.name} timed out (${problem}). ${effect}. Check that the brokers are reachable`
+  return withOutcome(new KafkaError(cause.errorCode, { message, cause }), outcome)
 }
 
 async function write<In>(
@@ -144,6 +161,7 @@ async function write<In>(
       const id = pool.nextLineageId()
       return withDueTime(record, due, check.clockLeadMs, { id, addedMs: Math.floor(nowMs), manualRetries: 0 })
     })
+    progress.records = records
     const delay = isDelayed ? setup.createDelayCondition(isReused && needsClock ? check : undefined) : undefined
     const sending = { context, producer, isOwnProducer, signal, progress, fallbackPartitions, delay }
     return sendJobs(sending, records, commands)

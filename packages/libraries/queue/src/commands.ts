@@ -33,6 +33,7 @@ import {
   parseJobRefusal,
   toCommandHeaders
 } from '@odradek/protocol'
+import type { AddProgress } from './add-outcomes.ts'
 import { hasErrorCode, type QueueContext } from './context.ts'
 import type { JobRecord } from './new-jobs.ts'
 import type { JobOptions, ScheduleOptions } from './options.ts'
@@ -49,11 +50,6 @@ export interface Command {
   /** True for the last job of a batch. */
   readonly isLast?: boolean | undefined
   readonly onWritten?: (offset: number) => void
-}
-
-export interface AddProgress {
-  /** The `sendBatch` calls that have stored a job, or may have. */
-  writes: number
 }
 
 export interface Writer {
@@ -189,6 +185,7 @@ export async function sendCommands(
 
   const deliveries: Promise<RecordMetadata>[] = []
   progress.writes++
+  progress.sends.push({ records: commands.map(({ record }) => record), deliveries })
   try {
     const topic = { name: context.layout.topic, key: raw, value: raw }
     return await producer.sendBatch(topic, records, { signal, [DELIVERIES]: deliveries, [DELAY_CONDITION]: delay })

@@ -74,8 +74,9 @@ export function toRunOptions<V>(
     [GRACE_MS]: options.graceMs,
     [IS_OUTAGE]: options.isOutage,
     onFailure(error, record, { attempt, next }) {
-      const key = toKeyText(record.rawKey)
-      return onFailure?.(error, { id: jobId(record), key, attempt, isFinal: next === 'deadLetter' })
+      if (onFailure === undefined) return
+      const [job, key] = [tryReadJob(record as ConsumerRecord<string, V>, reading), toKeyText(record.rawKey)]
+      return onFailure(error, { job, id: jobId(record), key, attempt, isFinal: next === 'deadLetter' })
     }
   }
 }
@@ -122,6 +123,15 @@ export function toShareHandler<V>(handler: JobHandler<V>, hooks: Hooks): ShareHa
 
     // An earlier worker may have written a dead letter just before it crashed, which must not be retried now.
     await hooks.markResolved(jobId(record))
+  }
+}
+
+/** The copy has the stored value, even if the handler has changed its own. */
+function tryReadJob<V>(record: ConsumerRecord<string, V>, reading: Reading): Job<V> | undefined {
+  try {
+    return readJob(copyRecord(record), reading)
+  } catch {
+    return undefined
   }
 }
 

@@ -1,6 +1,7 @@
 // The client with job queues. The build publishes this entry point as `@odradek/client`, and `odradek` re-exports it.
 
 export * from '@odradek/client'
+export type { AddManyError, JobOutcome } from './add-outcomes.ts'
 export type { FailedJobFilter, FailedJobSelection, ListFailedOptions } from './failed/options.ts'
 export type {
   DelayedJob,

@@ -12,7 +12,7 @@ import {
   TICKET_HEADER
 } from '@odradek/protocol'
 import { readTicket } from './results/records.ts'
-import { type JobOrigin, RETRY_HEADER, readRetryState, withoutRetryHeader } from './retry-header.ts'
+import { callerHeaders, type JobOrigin, RETRY_HEADER, readRetryState } from './retry-header.ts'
 
 export interface Job<V> {
   /** The job's id, which is the same in every attempt and on every worker. `retryFailed` adds a job with a new id. */
@@ -134,7 +134,7 @@ export function toKeyText(key: Buffer | null): string | null {
 export async function toListedJob<V>(raw: RawJob, serde: Deserializer<V>, topic: string): Promise<ListedJob<V>> {
   const { key, value: rawValue } = raw
   const timestamp = readTimestamp(raw)
-  const headers = withoutRetryHeader(raw.headers)
+  const headers = callerHeaders(raw.headers)
   const value = await readValue(raw, serde, topic).catch(() => undefined)
   return withTicket(withCustomId({ key: toKeyText(key), rawKey: key, value, rawValue, headers, timestamp }))
 }

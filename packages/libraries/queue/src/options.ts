@@ -101,6 +101,10 @@ export interface AddManyOptions {
   readonly signal?: AbortSignal
   /** The timeout of the call in ms. In addition, the queue's setup times out after 60 s, and the write after 120 s. */
   readonly timeoutMs?: DurationInput
+  /** Ignored, so that a handler can pass its context as the options. */
+  readonly attempt?: number
+  /** Ignored, like `attempt`. */
+  readonly progress?: unknown
 }
 
 export interface AddOptions extends JobOptions, AddManyOptions {}
@@ -150,7 +154,7 @@ const jobNames: NamesOf<JobOptions> = {
 }
 
 export const newJobNames: NamesOf<NewJob<unknown>> = { ...jobNames, value: true }
-export const addManyNames: NamesOf<AddManyOptions> = { transaction: true, ...callNames }
+export const addManyNames: NamesOf<AddManyOptions> = { transaction: true, attempt: true, progress: true, ...callNames }
 export const addNames: NamesOf<AddOptions> = { ...jobNames, ...addManyNames }
 export const scheduleNames: NamesOf<ScheduleOptions> = {
   cron: true,

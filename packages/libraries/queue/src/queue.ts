@@ -172,7 +172,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
 
   /**
    * Adds the jobs of an array or another iterable: `[{ value, key, delayMs }]`. If the brokers reject some jobs, the
-   * others may still be added, except in a transaction.
+   * others may still be added, except in a transaction. The error's `outcomes` reports which.
    */
   addMany(jobs: Iterable<NewJob<In>>, options: AddManyOptions = {}, ...further: never[]): Promise<void> {
     return this.#add(options, () => {
@@ -574,8 +574,18 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     this.#throwIfClosed()
     const { controller, unlink } = linked(signal ?? undefined)
     this.#calls.add(controller)
+    const afterSetup = async (own: AbortSignal) => {
+      try {
+        return await work(own)
+      } catch (error) {
+        // A worker that has just started may still be creating the queue.
+        if (this.#workers.size === 0 || !hasErrorCode(error, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) throw error
+        await unlessAborted(this.#setup.prepareWorking(), own)
+        return work(own)
+      }
+    }
     try {
-      return await this.#context.cluster.within(what, { signal: controller.signal, timeoutMs }, work)
+      return await this.#context.cluster.within(what, { signal: controller.signal, timeoutMs }, afterSetup)
     } catch (cause) {
       if (!hasErrorCode(cause, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) throw cause
       const message = `There is no queue ${this.name} yet, or it lacks a topic: work() or setUp() create it (${cause.message})`

@@ -68,10 +68,6 @@ export function countRetries(state: RetryState | undefined): number {
   return (state?.attempts ?? 0) + (state?.postponements ?? 0)
 }
 
-export function withoutRetryHeader(headers: readonly RecordHeader[]): RecordHeader[] {
-  return headers.filter(({ key }) => key !== RETRY_HEADER)
-}
-
 /** The headers that the caller of `add` gave the job, and that of its `id`. */
 export function callerHeaders(headers: readonly RecordHeader[]): RecordHeader[] {
   if (headers.length === 0) return []

@@ -17,6 +17,7 @@ import {
   ErrorCode,
   findJobGroup,
   JOB_ID_PARTITION,
+  parseJobName,
   readJobId,
   toCommandHeaders,
   toReleasedHeaders
@@ -55,6 +56,13 @@ export class RetryStore implements QueueStore {
 
   readId(record: AnyRecord): string {
     return jobId(record)
+  }
+
+  describeId(record: AnyRecord): string {
+    const name = readJobId(record.headers)
+    const { id, group, batch } = name === undefined ? {} : parseJobName(name)
+    const given = Object.entries({ id, group, batch }).filter(([, part]) => part !== undefined)
+    return [jobId(record), ...given.map(([key, part]) => `${key} ${JSON.stringify(part)}`)].join(', ')
   }
 
   readAttempts(record: AnyRecord): number {

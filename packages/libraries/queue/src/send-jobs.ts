@@ -59,10 +59,10 @@ async function sendTogether(
   const sendAll = async (): Promise<RecordMetadata[]> => {
     const ordinary = records.filter((_, at) => commands[at] === undefined)
     const withIds = commands.flatMap((command, at) => (command ? [{ command, record: records[at] }] : []))
-    const sent = await Promise.all([
-      ordinary.length === 0 ? [] : sendOrdinary(ordinary),
-      sendCommands(sending, withIds)
-    ])
+    const parts = [ordinary.length === 0 ? Promise.resolve([]) : sendOrdinary(ordinary), sendCommands(sending, withIds)]
+    // No job may be sent after the call has reported its outcome.
+    await Promise.allSettled(parts)
+    const sent = await Promise.all(parts)
 
     const next = [0, 0]
     return commands.map((command) => (command === undefined ? sent[0][next[0]++] : sent[1][next[1]++]))
@@ -96,6 +96,7 @@ async function sendWithFallback(
   const routed =
     partition === undefined ? records : records.map((each) => (isDelayed(each) ? { ...each, partition } : each))
   sending.progress.writes++
+  sending.progress.sends.push({ records, deliveries })
   try {
     // The raw serdes bypass the serializers of the transaction's producer.
     return await producer.sendBatch({ name: layout.topic, key: raw, value: raw }, routed, {
@@ -116,7 +117,9 @@ async function sendWithFallback(
       partition: next,
       untilMs: cluster.world.clock.monotonicMs() + FALLBACK_MS
     })
-    if (!sending.isOwnProducer || attempt > partitions.length || deliveries.length < records.length) throw error
+    if (!sending.isOwnProducer || attempt > partitions.length || deliveries.length < records.length) {
+      throw records.some(isDelayed) ? explainFullQueue(layout.name, error) : error
+    }
 
     const results = await Promise.allSettled(deliveries)
     for (const result of results) {
@@ -127,4 +130,9 @@ async function sendWithFallback(
     let resentAt = 0
     return results.map((result) => (result.status === 'fulfilled' ? result.value : resent[resentAt++]))
   }
+}
+
+function explainFullQueue(queue: string, cause: KafkaError): KafkaError {
+  const message = `The queue ${queue} cannot take a delayed job: a partition has reached its limit of pending ids, schedules, delivery times, and jobs with a priority or group. Cancel some jobs, wait until they have run, or use several queues or more partitions`
+  return new KafkaError(cause.errorCode, { message, cause, reason: 'JOB_IDS_FULL', details: { queue } })
 }

@@ -16,7 +16,9 @@ export interface JobContext {
 
 export type JobHandler<V> = (job: Job<V>, context: JobContext) => unknown
 
-export interface JobFailure {
+export interface JobFailure<V = unknown> {
+  /** The job as its handler received it. Undefined if the queue's serde cannot read it. */
+  readonly job: Job<V> | undefined
   readonly id: string
   readonly key: string | null
   readonly attempt: number
@@ -56,8 +58,8 @@ export interface WorkOptions<V = unknown> {
   readonly timeoutMs?: DurationInput
   /** Has no effect: a job with an id is always retried, and a newer job of the id waits for it. */
   readonly keepRetries?: true
-  /** Called after each failed attempt with `(error, { id, key, attempt, isFinal })`. */
-  readonly onFailure?: (error: unknown, failure: JobFailure) => unknown
+  /** Called after each failed attempt with `(error, { job, id, key, attempt, isFinal })`. */
+  readonly onFailure?: (error: unknown, failure: JobFailure<V>) => unknown
   /** Aborting this signal stops the worker without an error. */
   readonly signal?: AbortSignal
   /** The graceful shutdown timeout in ms. If handlers take longer, `work` rejects. Default 9,000. */

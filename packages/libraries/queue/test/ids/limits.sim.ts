@@ -79,6 +79,23 @@ scenario('refused ids neither fail nor reorder the other calls', async (queue) =
   assert.equal((await queue.counts()).waiting, 3 + 13)
 })
 
+scenario('a refused addMany reports which jobs were stored', async (queue) => {
+  const full = { reason: 'JOB_IDS_FULL' }
+  const jobs = [{ id: 'a' }, {}, { id: 'b' }, { id: 'c' }, { id: 'd' }, {}, { id: 'a' }, { delayMs: 60_000 }]
+  await queue.addMany(jobs.slice(0, 4).map((job) => ({ ...job, value: 'first' })))
+
+  const outcomes = ['not-done', 'added', 'added', 'not-done']
+  const adding = queue.addMany(jobs.slice(4).map((job) => ({ ...job, value: 'second' })))
+  await assert.rejects(adding, { ...full, outcome: 'unknown', outcomes, message: /2 of 4 jobs were added/ })
+  assert.deepEqual(await queue.counts(), { waiting: 5, active: 0, delayed: 0, failed: 0, isExact: true })
+
+  // These fill several batches, so the first refusal arrives while others are on their way.
+  const refused = Array.from({ length: 12 }, (_, n) => ({ value: 'x'.repeat(200_000), id: `new ${n}` }))
+  for (const many of [refused, refused.map(({ value }, n) => ({ value, delayMs: 60_000 + 1000 * n }))]) {
+    await assert.rejects(queue.addMany(many), { ...full, outcome: 'not-done', outcomes: Array(12).fill('not-done') })
+  }
+})
+
 scenario('a leader without ids stores no command', async (queue, delivery) => {
   Object.assign(delivery, { releases: undefined })
   const unsupported = { code: 'UNSUPPORTED_VERSION', outcome: 'not-done' }

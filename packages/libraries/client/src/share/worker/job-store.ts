@@ -52,6 +52,8 @@ export type PauseOutcome = 'enforced' | 'stored' | 'refused' | 'unanswered'
 
 export interface QueueStore {
   readId(record: AnyRecord): string
+  /** The job's id for a warning, with the names that its user gave it. */
+  describeId(record: AnyRecord): string
   readAttempts(record: AnyRecord): number
   /** Resolves to false if the retry is not stored. Never rejects. */
   storeRetry(retry: Retry, sender: Pick<DeadLetterSender, 'send'>): Promise<boolean>
@@ -271,7 +273,7 @@ export class JobStore {
   #describeFailure(delivery: Delivery): FailedAttempt {
     const { job, lock, failure, runs, storedAttempts } = delivery
     const record = this.present(delivery)
-    const jobId = this.#queue?.readId(record)
+    const jobId = this.#queue?.describeId(record)
     if (failure?.isCounted) return { record, jobId, error: failure.error, attempt: job.attempts }
 
     // The job has run out of deliveries, each of which is reported as an attempt.
