@@ -3,7 +3,7 @@ import type { CallOptions } from '@odradek/client'
 import { invalidConfig, quoted, requireNames } from '@odradek/client/internal'
 import { checkId } from '../commands.ts'
 import { checkListOptions } from '../options.ts'
-import { checkGroup } from '../order/options.ts'
+import { checkScope } from '../order/options.ts'
 
 /** Selects the failed jobs that have each of the given properties. */
 export interface FailedJobFilter {
@@ -65,10 +65,7 @@ export function readSelection(
 
 /** Undefined if it matches every job. */
 function checkFilter({ group, batch, id }: FailedJobFilter): FailedJobFilter | undefined {
-  if (group !== undefined) checkGroup(group)
+  checkScope({ group, batch })
   if (id !== undefined) checkId(id)
-  if (batch !== undefined && (typeof batch !== 'string' || !/^\P{Cc}+$/u.test(batch))) {
-    throw invalidConfig(`batch must be a non-empty string without control characters, not ${quoted(batch)}`)
-  }
   return (group ?? batch ?? id) === undefined ? undefined : { group, batch, id }
 }
