@@ -69,7 +69,7 @@ test('the test clock ends a pause and moves the rate window, and the metrics fol
   void queue.work(() => {})
   assert.deepEqual(await scrape(), ['odradek_queue_paused{queue="sms"} 1', ...limits, heldBy('pause')])
 
-  for (const waiting of [3, 1]) {
+  for (const waiting of [4, 3]) {
     await broker.clock.advance(HOUR_MS)
     const counts = { waiting, active: 0, delayed: 0, failed: 0, isExact: true }
     await eventually(async () => assert.deepEqual(await queue.counts(), counts), 20_000)

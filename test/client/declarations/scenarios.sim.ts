@@ -60,7 +60,8 @@ scenario('a rollback applies before the first job if the newer workers have clos
 
     let runs = 0
     await Promise.race([queue.work(() => void runs++), cluster.sleep(8000)])
-    assert.deepEqual([runs, kafka.warnings], [index === 2 ? 2 : 0, []])
+    // The backlog is paced: one job in half an hour, and not one in 3.6 s.
+    assert.deepEqual([runs, kafka.warnings], [index === 2 ? 1 : 0, []])
   }
 })
 

@@ -23,6 +23,7 @@ import { outbox } from './outbox/rows.ts'
 import { outboxTopicConfig } from './outbox/topic-config.ts'
 import { postgresSource } from './postgres-source.ts'
 import { producerEpochs } from './producer-epochs.ts'
+import { earlierRuns } from './queue/earlier-runs.ts'
 import { failedIds } from './queue/failed-ids.ts'
 import { jobIds } from './queue/job-ids.ts'
 import { jobOrder } from './queue/job-order.ts'
@@ -88,6 +89,7 @@ export const dataFormats = [
   rateRecords,
   removedLimits,
   retryFields,
+  earlierRuns,
   movedFailedJobs,
   journal,
   journalFences,

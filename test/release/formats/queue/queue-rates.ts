@@ -25,9 +25,11 @@ export const queueRates = archived({
   async verify() {
     await using node = await startNode({ dataDir: 'data' })
     const queue = node.kafka.queue<number>('mail')
-    await queue.addMany([{ value: 4 }, { value: 5 }, { value: 6 }])
+    await queue.addMany([{ value: 4 }, { value: 5 }])
     const ran: number[] = []
     const working = queue.work(({ value }) => void ran.push(value))
+    await eventually(() => assert.equal(ran.length, 2), WAIT_MS)
+    await queue.add(6)
     await eventually(async () => assert.deepEqual([(await queue.limits()).heldBy, ran], ['rate', [4, 5]]), WAIT_MS)
     await Promise.all([queue.close(), working])
   }

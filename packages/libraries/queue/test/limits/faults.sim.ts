@@ -60,6 +60,9 @@ class Scenario {
     assert.equal(this.#finished.size, JOBS)
     assert.ok(runningMax <= concurrency, `${runningMax} jobs ran at once, not ${concurrency}`)
     assert.ok(countInWindow(calls, rate.perMs - TRANSIT_MS) <= rate.jobs)
+    // A backlog waits during these calls. Missed starts of half a second are made up, and transit times differ.
+    const paced = calls.slice(0, JOBS - 2 * rate.jobs)
+    assert.ok(countInWindow(paced, 100) <= 2 + Math.ceil((rate.jobs * 600) / rate.perMs), 'a backlog is paced')
   }
 
   /** Restarts are more frequent than a long window. After each step, no job may wait while the window has room. */
@@ -116,7 +119,15 @@ class Scenario {
 
   async #expectFullUse({ jobs, perMs }: { readonly jobs: number; readonly perMs: number }): Promise<void> {
     const isDone = () => this.#finished.size + this.#cancelled.size >= this.#added
-    for (let round = 0; !isDone() && !this.#isFull(jobs, perMs / 0.98 + TRANSIT_MS); round++) {
+    const windowMs = perMs / 0.98 + TRANSIT_MS
+    // More jobs wait than the window allows, and the last start is at most one even share of its rest ago.
+    const isPaced = () => {
+      const nowMs = this.#cluster.now()
+      const starts = this.#service.calls.map(({ startMs }) => startMs).filter((ms) => ms > nowMs - windowMs)
+      const [waiting, unused] = [this.#added - this.#finished.size - this.#cancelled.size, jobs - starts.length]
+      return waiting > unused && nowMs - Math.max(...starts) < windowMs / (unused + 1)
+    }
+    for (let round = 0; !isDone() && !this.#isFull(jobs, windowMs) && !isPaced(); round++) {
       assert.ok(round < 120, `jobs wait although the rate of ${jobs} in ${perMs} ms has room`)
       await this.#cluster.sleep(500)
     }

@@ -101,7 +101,7 @@ scenario('an urgent job overtakes a backlog, and shares its rate', async ({ clus
   await cluster.sleep(2000)
 
   await queue.add('code', { id: crypto.randomUUID() })
-  await cluster.sleep(12_000)
+  await cluster.sleep(9000)
   assert.deepEqual(runs.slice(3), ['news', 'code', 'news'])
 })
 

@@ -133,18 +133,20 @@ scenario('a burst starts at once, and new workers do not reset the window', asyn
   await restart(cluster)
   await queue.setUp()
   await queue.setLimits({ rate: { jobs: 10, perMs: 30_000 } })
-  await add(25)
+  await add(10)
   const first = work({ jobMs: 10 })
-  await cluster.sleep(8000)
+  await cluster.sleep(7000)
+  await add(15)
+  await cluster.sleep(1000)
   assert.equal(service.calls.length, 10)
   assert.equal((await queue.limits()).heldBy, 'rate')
 
   await first.close()
   work({ jobMs: 10 })
-  await cluster.sleep(62_000)
+  await cluster.sleep(72_000)
   assert.equal(service.calls.length, 25)
   assert.equal(countInWindow(service.calls, 30_000 - 20), 10)
-  assert.ok(service.spanMs < 60_200, `the jobs took ${service.spanMs} ms`)
+  assert.ok(service.spanMs < 72_200, `the jobs took ${service.spanMs} ms`)
 })
 
 scenario('a new leader allows exactly the unused part of the window', async (scene) => {
@@ -161,9 +163,11 @@ scenario('a new leader allows exactly the unused part of the window', async (sce
   assert.equal(service.calls.length, 4)
 
   await restart(cluster)
-  await add(20)
-  await cluster.sleep(20_000)
-  assert.equal(service.calls.length, 10)
+  for (const count of [6, 4]) {
+    await add(count)
+    await cluster.sleep(20_000)
+    assert.equal(service.calls.length, 10)
+  }
   assert.deepEqual(
     (await kafka.admin().listGroups()).map(({ groupId }) => groupId),
     ['mail.jobs']
@@ -181,9 +185,11 @@ scenario('a job that a worker declines does not use the rate', async ({ cluster,
   await add(2)
   await cluster.sleep(40_000)
   await restart(cluster)
-  await add(20)
-  await cluster.sleep(20_000)
-  assert.equal(service.calls.length, 20)
+  for (const count of [20 - service.calls.length, 5]) {
+    await add(count)
+    await cluster.sleep(20_000)
+    assert.equal(service.calls.length, 20)
+  }
 })
 
 scenario('a skip moves the window', async ({ cluster, queue, service, add, work }) => {

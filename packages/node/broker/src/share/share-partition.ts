@@ -198,7 +198,10 @@ export class SharePartition implements FetchSource, WorkerProgress {
   }
 
   #decide(limiter: Limiter): Allowance {
-    const allowance = limiter.decide(this.#reservedEnd > 0 ? Infinity : (this.#records?.runningCount ?? 0))
+    const running = this.#reservedEnd > 0 ? Infinity : (this.#records?.runningCount ?? 0)
+    const listWaiting = () =>
+      this.#records?.listUnfinished(this.partition.log.lastStableOffset).filter(({ isAcquired }) => !isAcquired) ?? []
+    const allowance = limiter.decide(running, listWaiting)
     // Jobs that hang also exhaust the concurrency.
     if (allowance.heldBy !== undefined && allowance.heldBy !== 'concurrency') this.#noteActivity()
     return allowance

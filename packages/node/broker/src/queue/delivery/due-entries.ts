@@ -11,6 +11,8 @@ import { createHeap, isRetry, Lane } from './lane.ts'
 export const OVERTAKES_MAX = 9
 /** The heaps are rebuilt when they have this many more elements than three times the number of entries. */
 const STALE_MAX = 1024
+/** A count of the ready entries looks at this many lanes, and assumes that the others have a place. */
+const COUNTED_LANES_MAX = 1000
 
 interface Rules {
   isBlocked(entry: JobEntry): boolean
@@ -24,6 +26,8 @@ export class DueEntries {
   #upcoming = createHeap()
   /** For each priority, the lanes by group, in the order of their turns. */
   readonly #rings = Array.from({ length: JOB_PRIORITY_MAX + 1 }, () => new Map<string, Lane>())
+  /** The lane of each due entry. */
+  readonly #due = new Map<JobEntry, Lane>()
   #elementCount = 0
   #nowMs = -Infinity
   /** No entry in a lane is due later. */
@@ -42,6 +46,26 @@ export class DueEntries {
     this.#place(entry)
     // An id that is replaced again and again with a long delay would otherwise fill the memory.
     if (this.#elementCount > 3 * this.byId.size + STALE_MAX) this.#rebuild()
+  }
+
+  /** Call it for an entry that has left `byId`. */
+  dequeue(entry: JobEntry): void {
+    const lane = this.#due.get(entry)
+    if (lane === undefined) return
+
+    this.#due.delete(entry)
+    lane.size--
+  }
+
+  /** The number of due entries in groups that have a place. The result is exact only up to `countMax`. */
+  countReady(countMax: number): number {
+    let [ready, unseen, lanes] = [0, this.#due.size, 0]
+    for (const { group, size } of this.#rings.values().flatMap((ring) => ring.values())) {
+      if (ready > countMax || ++lanes > COUNTED_LANES_MAX) break
+      if (this.#rules.countPlaces(group) > 0) ready += size
+      unseen -= size
+    }
+    return ready + unseen
   }
 
   /** Moves the entries that are due into their lanes, or back if the clock was set back. */
@@ -170,7 +194,10 @@ export class DueEntries {
 
     const ring = this.#rings[entry.priority ?? 0]
     const group = findJobGroup(entry.id)
-    ring.getOrInsertComputed(group, () => new Lane(group)).add(entry)
+    const lane = ring.getOrInsertComputed(group, () => new Lane(group))
+    lane.add(entry)
+    if (!this.#due.has(entry)) lane.size++
+    this.#due.set(entry, lane)
     // A retry is in two heaps.
     if (isRetry(entry)) this.#elementCount++
     this.#latestDueMs = Math.max(this.#latestDueMs, entry.dueMs)
@@ -180,6 +207,7 @@ export class DueEntries {
   #rebuild(): void {
     this.#upcoming = createHeap()
     this.#elementCount = 0
+    this.#due.clear()
     this.#latestDueMs = -Infinity
     for (const lane of this.#rings.flatMap((ring) => [...ring.values()])) lane.clear()
     for (const entry of this.byId.values()) this.#place(entry)
@@ -196,6 +224,7 @@ export class DueEntries {
       const isHeld = this.byId.get(first.id) === first && first.producerId < 0
       if (isHeld && !listed?.has(first) && !this.#rules.isBlocked(first)) return first
       this.#take(heap)
+      this.dequeue(first)
     }
     return undefined
   }

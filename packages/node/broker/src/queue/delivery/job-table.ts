@@ -200,9 +200,11 @@ export class JobTable {
   }
 
   remove(entry: JobEntry): void {
-    const { byId } = entry.rule === undefined ? this.#jobs : this.#schedules
+    const entries = entry.rule === undefined ? this.#jobs : this.#schedules
+    const { byId } = entries
     assert(byId.get(entry.id) === entry, 'an entry is released, replaced or cancelled once')
     byId.delete(entry.id)
+    entries.dequeue(entry)
     this.#heldByGroup.add(entry.id, -1)
     this.#undecided.delete(entry)
     this.#leaveBatch(entry.id, entry)
@@ -268,6 +270,12 @@ export class JobTable {
   #advance(nowMs: number): void {
     this.#nowMs = nowMs
     this.#jobs.advance(nowMs)
+  }
+
+  /** The number of due jobs whose group may start one. The result is exact only up to `countMax`. */
+  countReady(nowMs: number, countMax: number): number {
+    this.#jobs.advance(nowMs)
+    return this.#jobs.countReady(countMax)
   }
 
   /** True if a job with a priority may be released. */

@@ -18,6 +18,8 @@ export class Lane {
   readonly group: string
   /** True if the last released job was a retry. */
   wasRetry = false
+  /** The number of entries, which the owner maintains. */
+  size = 0
   #firstRuns = createHeap()
   /** Most lanes never have a retry. */
   #retries: Retries | undefined
@@ -45,6 +47,7 @@ export class Lane {
 
   /** Removes the entries, and keeps the turns. */
   clear(): void {
+    this.size = 0
     this.#firstRuns = createHeap()
     this.#retries?.clear()
   }

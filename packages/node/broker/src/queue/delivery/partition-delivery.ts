@@ -149,7 +149,7 @@ export class PartitionDelivery {
 
   /** Undefined while the state is being loaded. */
   get jobs():
-    | Pick<JobTable, 'find' | 'running' | 'isEmpty' | 'findNextJobMs' | 'isHeldByGroup' | 'hasKeptRetry'>
+    | Pick<JobTable, 'find' | 'running' | 'isEmpty' | 'findNextJobMs' | 'countReady' | 'isHeldByGroup' | 'hasKeptRetry'>
     | undefined {
     this.#forgetDeletedJobs()
     return this.#loadedJobs

@@ -13,12 +13,18 @@ export interface Usage {
   readonly starts: Pick<RecentStarts, 'countAfter' | 'findLatest'>
   /** Until this time, an earlier leader may have started jobs that `starts` lacks. Otherwise -Infinity. */
   readonly unknownUntilMs: number
+  /** The time of the next paced start (`advancePace`). */
+  readonly paceMs: number
+  /** True if more than `count` jobs wait for the rate. */
+  readonly hasMoreWaiting: (count: number) => boolean
 }
 
 /** A new leader waits for the end of a window up to this length, which costs less than storing it. */
 const UNSTORED_WINDOW_MS_MAX = 1000
 /** A stored start is late by at most one such part of the window. */
 const WINDOW_PARTS = 100
+/** A paced start that was missed by up to this time is made up, so that latency does not lower the rate. */
+const CATCH_UP_MS_MAX = 500
 
 export function isStoredRate({ perMs }: QueueRate): boolean {
   return perMs > UNSTORED_WINDOW_MS_MAX
@@ -38,7 +44,50 @@ export function decideAllowance(settings: QueueSettings, usage: Usage): Allowanc
   return ofRate === undefined || ofRate.count > places ? { count: places } : ofRate
 }
 
-function decideRate(rate: QueueRate, { monotonicMs: nowMs, starts, unknownUntilMs }: Usage): Allowance {
+function decideRate(rate: QueueRate, usage: Usage): Allowance {
+  const ofWindow = decideWindow(rate, usage)
+  const { jobs, perMs } = rate
+  const catchUpMs = findCatchUpMs(rate)
+  const lateMs = usage.monotonicMs - usage.paceMs
+  const paced = lateMs < 0 ? 0 : 1 + Math.floor((Math.min(lateMs, catchUpMs) * jobs) / perMs)
+  if (ofWindow.count <= paced || !usage.hasMoreWaiting(countUnused(rate, usage))) return ofWindow
+  if (paced > 0) return { count: paced }
+
+  // The waiting jobs may fit once another start has left the window. A high rate starts several jobs at a time.
+  const waitMs = Math.min(-lateMs, findExpiryMs(rate, usage))
+  return { count: 0, heldBy: 'rate', retryInMs: Math.max(waitMs, catchUpMs / 10) }
+}
+
+type WindowUsage = Pick<Usage, 'monotonicMs' | 'starts'>
+
+/**
+ * The time of the next paced start, after `count` jobs have been added to `starts`. If a burst has used a part of the
+ * window, the rest is spread until the burst leaves it.
+ */
+export function advancePace(rate: QueueRate, usage: WindowUsage & Pick<Usage, 'paceMs'>, count: number): number {
+  const { monotonicMs: nowMs, paceMs } = usage
+  const catchUpMs = findCatchUpMs(rate)
+  // Starts that were made up are not a burst. Spreading after them would lower the rate.
+  const spreadMs = (findExpiryMs(rate, usage) - catchUpMs) / (Math.max(0, countUnused(rate, usage)) + 1)
+  const stepMs = Math.max(rate.perMs / rate.jobs, spreadMs)
+  return Math.min(nowMs + stepMs, Math.max(paceMs, nowMs - catchUpMs) + count * stepMs)
+}
+
+function findCatchUpMs({ perMs }: QueueRate): number {
+  return Math.min(CATCH_UP_MS_MAX, perMs / 5)
+}
+
+function countUnused({ jobs, perMs }: QueueRate, { monotonicMs, starts }: WindowUsage): number {
+  return jobs - starts.countAfter(monotonicMs - perMs)
+}
+
+/** The time until the oldest start leaves the window. */
+function findExpiryMs({ perMs }: QueueRate, { monotonicMs: nowMs, starts }: WindowUsage): number {
+  const used = starts.countAfter(nowMs - perMs)
+  return used === 0 ? perMs : starts.findLatest(used) + perMs - nowMs
+}
+
+function decideWindow(rate: QueueRate, { monotonicMs: nowMs, starts, unknownUntilMs }: Usage): Allowance {
   const { jobs, perMs } = rate
   const used = starts.countAfter(nowMs - perMs)
   if (used >= jobs) return { count: 0, heldBy: 'rate', retryInMs: starts.findLatest(jobs) + perMs - nowMs }

@@ -17,7 +17,9 @@ import { endsWithin, type TimerHandle } from '@odradek/world'
 import type { ClusterView } from '../../cluster/cluster-view.ts'
 import type { Partition } from '../../replica/partition.ts'
 import type { Allowance, Limiter, Starts } from '../../share/queue-hooks.ts'
-import { decideAllowance, isStoredRate, RecentStarts } from './allowance.ts'
+import type { OffsetRange } from '../../share/shared-records.ts'
+import { advancePace, decideAllowance, isStoredRate, RecentStarts } from './allowance.ts'
+import { JobOffsets } from './job-offsets.ts'
 import { RateStore } from './rate-store.ts'
 
 interface QueueLimiterOptions {
@@ -26,8 +28,10 @@ interface QueueLimiterOptions {
   readonly store: ShareStateStore
   /** False once the leader epoch has ended, or the broker has stopped. */
   readonly isCurrent: () => boolean
-  /** Called when `isStoring` becomes false. */
-  readonly onStored: () => void
+  /** Called when `isStoring` becomes false, and when the waiting jobs may have been found to fit the rate. */
+  readonly wake: () => void
+  /** The number of held jobs that could be released. The result is exact only up to `countMax`. */
+  readonly countReady: (countMax: number) => number
 }
 
 /** A write also reserves the jobs that the rate allows in this time, so that a high rate needs few writes. */
@@ -45,6 +49,8 @@ export class QueueLimiter implements Limiter {
   readonly #options: QueueLimiterOptions
   readonly #store: RateStore
   readonly #starts = new RecentStarts()
+  readonly #jobOffsets: JobOffsets
+  #paceMs = -Infinity
   readonly #epochStartMs: number
   /** False if no earlier leader can have used the rate. */
   #isInherited: boolean
@@ -64,6 +70,7 @@ export class QueueLimiter implements Limiter {
     const { cluster, partition, store } = options
     this.#options = options
     this.#store = new RateStore(store, partition)
+    this.#jobOffsets = new JobOffsets({ world: cluster.world, partition, onRead: options.wake })
     this.leaderEpoch = partition.leaderEpoch
     this.#isInherited = partition.leaderEpoch > 0
     this.#epochStartMs = cluster.world.clock.monotonicMs() - partition.leaderEpochAgeMs
@@ -102,14 +109,18 @@ export class QueueLimiter implements Limiter {
     return !this.needsLoad
   }
 
-  /** `running` is described in `Usage`. */
-  decide(running: number): Allowance {
+  /** `running` is described in `Usage`. `listWaiting` returns the offsets that wait for a worker, in order. */
+  decide(running: number, listWaiting: () => readonly OffsetRange[] = () => []): Allowance {
     const { settings } = this
     if (settings === undefined) return { count: Infinity }
 
     const { clock } = this.#options.cluster.world
     const times = { wallClockMs: clock.now(), monotonicMs: clock.monotonicMs(), unknownUntilMs: this.#unknownUntilMs }
-    return decideAllowance(settings, { ...times, running, starts: this.#starts })
+    const hasMoreWaiting = (count: number) => {
+      const held = this.#options.countReady(count)
+      return held > count || this.#jobOffsets.mayExceed(listWaiting(), count - held)
+    }
+    return decideAllowance(settings, { ...times, running, starts: this.#starts, paceMs: this.#paceMs, hasMoreWaiting })
   }
 
   get #unknownUntilMs(): number {
@@ -154,11 +165,14 @@ export class QueueLimiter implements Limiter {
 
     this.#starts.add(starts.timeMs, starts.count, rate)
     this.#reservation.count -= starts.count
+    const usage = { monotonicMs: starts.timeMs, starts: this.#starts, paceMs: this.#paceMs }
+    this.#paceMs = advancePace(rate, usage, starts.count)
   }
 
   /** These jobs were counted, and have come back without a run. */
   refund(starts: Starts): void {
     this.#starts.remove(starts)
+    this.#paceMs = Math.min(this.#paceMs, starts.timeMs)
     this.#isOutdated = true
     this.#correctLater()
   }
@@ -166,6 +180,7 @@ export class QueueLimiter implements Limiter {
   /** A rate that `isNew` was added during this epoch, so no earlier leader has used any of it. */
   onRateChanged({ isNew }: { readonly isNew: boolean }): void {
     if (isNew) this.#isInherited = false
+    this.#paceMs = -Infinity
     this.#isOutdated = true
     if (this.#storedRate !== undefined) void this.load()
   }
@@ -177,7 +192,7 @@ export class QueueLimiter implements Limiter {
       this.#hasStored ||= isStored
       this.#isOutdated ||= !isStored
       this.#correctLater()
-      if (isStored) this.#options.onStored()
+      if (isStored) this.#options.wake()
       else this.#backOff()
     })
     return this.#writing
@@ -226,7 +241,7 @@ export class QueueLimiter implements Limiter {
   #backOff(): void {
     this.#backoff ??= this.#schedule(RETRY_MS, () => {
       this.#backoff = undefined
-      this.#options.onStored()
+      this.#options.wake()
     })
   }
 

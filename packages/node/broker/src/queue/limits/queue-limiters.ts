@@ -6,6 +6,7 @@ import type { ClusterView } from '../../cluster/cluster-view.ts'
 import type { Partition } from '../../replica/partition.ts'
 import type { ReplicaManager } from '../../replica/replica-manager.ts'
 import type { SharePartitions } from '../../share/share-partitions.ts'
+import { findDelivery } from '../delivery/deliveries.ts'
 import { QueueLimiter } from './queue-limiter.ts'
 
 interface QueueLimitersOptions {
@@ -64,7 +65,9 @@ export class QueueLimiters {
       partition,
       store: this.#store,
       isCurrent: () => !this.#isClosed && partition.checkLeader(leaderEpoch) === ErrorCode.NONE,
-      onStored: () => this.#partitions.find(partition.topic, partition)?.wake()
+      countReady: (countMax) =>
+        findDelivery(partition)?.jobs?.countReady(this.#cluster.world.clock.now(), countMax) ?? 0,
+      wake: () => this.#partitions.find(partition.topic, partition)?.wake()
     })
     this.#limiters.set(partition, limiter)
     return limiter

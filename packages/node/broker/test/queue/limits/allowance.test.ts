@@ -1,13 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { QueueSettings } from '@odradek/protocol'
-import { decideAllowance, RecentStarts } from '../../../src/queue/limits/allowance.ts'
+import { advancePace, decideAllowance, RecentStarts } from '../../../src/queue/limits/allowance.ts'
 import type { Allowance } from '../../../src/share/queue-hooks.ts'
 
 interface Situation extends Partial<QueueSettings> {
   readonly running?: number
   readonly starts?: readonly number[]
   readonly unknownUntilMs?: number
+  readonly waiting?: number
+  readonly paceMs?: number
 }
 
 const NOW_MS = 10_000
@@ -40,17 +42,33 @@ const table: readonly [string, Situation, Allowance][] = [
   ['the next window is earned', { rate: long, unknownUntilMs: 7600, starts: [7000, 9700] }, { count: 1 }],
   ['known starts limit the earned ones', { rate: long, unknownUntilMs: 6900, starts: [6500, 6600] }, { count: 2 }],
   ['a spent share waits for the next', { rate: long, unknownUntilMs: 7600, starts: [9700, 9900] }, byRate(600)],
-  ['after one window, a leader allows a burst', { rate, unknownUntilMs: 9000 }, { count: 4 }]
+  ['after one window, a leader allows a burst', { rate, unknownUntilMs: 9000 }, { count: 4 }],
+  ['jobs that fit start at once', { rate: long, starts: [9900], waiting: 3, paceMs: 10_900 }, { count: 3 }],
+  ['jobs that do not fit wait for the pace', { rate: long, starts: [9900], waiting: 4, paceMs: 10_900 }, byRate(900)],
+  ['they may fit when a start leaves', { rate: long, starts: [6200], waiting: 4, paceMs: 10_900 }, byRate(200)],
+  ['an idle time earns no burst', { rate: long, waiting: 5 }, { count: 1 }],
+  ['a short delay is made up', { rate: { jobs: 400, perMs: 4000 }, waiting: 401, paceMs: 9970 }, { count: 4 }]
 ]
 
-for (const [title, { running = 0, starts: times = [], unknownUntilMs = -Infinity, ...settings }, expected] of table) {
+for (const [title, { waiting = 0, paceMs = -Infinity, ...situation }, expected] of table) {
   test(title, () => {
+    const { running = 0, starts: times = [], unknownUntilMs = -Infinity, ...settings } = situation
+    const hasMoreWaiting = (count: number) => waiting > count
     const starts = new RecentStarts()
     for (const timeMs of times) starts.add(timeMs, 1, long)
-    const usage = { wallClockMs: NOW_MS, monotonicMs: NOW_MS, running, starts, unknownUntilMs }
+    const usage = { wallClockMs: NOW_MS, monotonicMs: NOW_MS, running, starts, unknownUntilMs, paceMs, hasMoreWaiting }
     assert.deepEqual(decideAllowance({ ...NONE, ...settings }, usage), expected)
   })
 }
+
+test('the pace keeps its rhythm after a late start, and spreads what a burst has left of the window', () => {
+  const advance = (paceMs: number, count: number) => {
+    const starts = new RecentStarts()
+    starts.add(NOW_MS, count, long)
+    return advancePace(long, { monotonicMs: NOW_MS, starts, paceMs }, count) - NOW_MS
+  }
+  assert.deepEqual([advance(NOW_MS, 1), advance(NOW_MS - 30, 1), advance(-Infinity, 3)], [1000, 970, 1750])
+})
 
 test('the recent starts keep the window, and forget what is much older', () => {
   const starts = new RecentStarts()

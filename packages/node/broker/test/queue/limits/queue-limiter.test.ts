@@ -41,7 +41,7 @@ function createQueue(rate: string) {
   async function elect(leaderEpoch: number): Promise<QueueLimiter> {
     const isCurrent = () => coordinator.groupEpoch === leaderEpoch
     const partition = { leaderEpoch, leaderEpochAgeMs: 0 }
-    const options = { cluster: { world, image }, partition, store, isCurrent, onStored() {} }
+    const options = { cluster: { world, image }, partition, store, isCurrent, wake() {}, countReady: () => 0 }
     const limiter = new QueueLimiter(options as unknown as ConstructorParameters<typeof QueueLimiter>[0])
     if (limiter.needsLoad) assert.ok(await limiter.load())
     coordinator.groupEpoch = leaderEpoch
