@@ -216,5 +216,62 @@ export const brokerDeliveryMutants: readonly Mutant[] = [
       file: 'packages/node/broker/test/queue/delivery/job-races.test.ts',
       title: 'a leader whose clock is slightly behind'
     }
+  },
+  {
+    name: "job ids: a replacement drops a failed job's retry",
+    breaks: 'only a postponed job is replaced',
+    file: 'packages/node/broker/src/queue/delivery/job-table.ts',
+    edits: [['list().filter(({ earlierRun }) => earlierRun?.isPostponed)', 'list()']],
+    killedBy: { file: 'packages/libraries/queue/test/retry-later.sim.ts', title: "'replace' after Error" }
+  },
+  {
+    name: 'job ids: a list forgets the earlier runs of retries',
+    breaks: 'a retry keeps its position under a new leader',
+    file: 'packages/node/broker/src/queue/delivery/id-list.ts',
+    edits: [['retries.concat(earlierRuns)', 'retries']],
+    killedBy: {
+      file: 'packages/node/broker/test/queue/delivery/job-table.test.ts',
+      title: 'a list of ids has the earlier runs'
+    }
+  },
+  {
+    name: 'job order: retries run by due time',
+    breaks: 'a retry keeps its position in its group',
+    file: 'packages/node/broker/src/queue/delivery/lane.ts',
+    edits: [['hasOvertaken ? longestDue : first', 'longestDue']],
+    killedBy: {
+      file: 'packages/libraries/queue/test/order/model.sim.ts',
+      title: 'jobs run in the order of their turns'
+    }
+  },
+  {
+    name: 'job order: retries take every start',
+    breaks: 'retries take at most every second start',
+    file: 'packages/node/broker/src/queue/delivery/lane.ts',
+    edits: [['wasRetry && firstRun !== undefined', 'false']],
+    killedBy: {
+      file: 'packages/libraries/queue/test/order/model.sim.ts',
+      title: 'jobs run in the order of their turns'
+    }
+  },
+  {
+    name: 'job order: jobs that poll starve a later retry',
+    breaks: 'no retry overtakes another twice',
+    file: 'packages/node/broker/src/queue/delivery/lane.ts',
+    edits: [['hasOvertaken ? longestDue : first', 'first']],
+    killedBy: {
+      file: 'packages/node/broker/test/queue/delivery/job-table.test.ts',
+      title: 'no retry overtakes another twice'
+    }
+  },
+  {
+    name: 'job order: a priority ends at 1,000 gaps',
+    breaks: 'an urgent job overtakes a growing backlog',
+    file: 'packages/node/broker/src/queue/delivery/job-releases.ts',
+    edits: [['gapCount < URGENT_GAPS_MAX && this.#isUrgent', 'false']],
+    killedBy: {
+      file: 'packages/node/broker/test/queue/delivery/job-races.test.ts',
+      title: 'a job with a priority overtakes'
+    }
   }
 ]

@@ -125,5 +125,22 @@ export const brokerShareMutants: readonly Mutant[] = [
       file: 'packages/node/broker/test/share/shared-records.test.ts',
       title: 'a record is acknowledged once, by the member that holds it'
     }
+  },
+  {
+    name: 'queue limits: a backlog is not paced',
+    breaks: 'an urgent job gets the next start',
+    file: 'packages/node/broker/src/queue/limits/allowance.ts',
+    edits: [['ofWindow.count <= paced ||', 'true ||']],
+    killedBy: { file: 'packages/libraries/queue/test/limits/pace.sim.ts', title: 'a backlog of plain jobs uses' }
+  },
+  {
+    name: 'queue limits: offsets without a job count as waiting',
+    breaks: 'a burst that fits its rate starts at once',
+    file: 'packages/node/broker/src/queue/limits/job-offsets.ts',
+    edits: [['if (holes.length === 0) return offset', 'if (holes.length >= 0) return offset']],
+    killedBy: {
+      file: 'packages/libraries/queue/test/limits/pace.sim.ts',
+      title: 'plain jobs between delayed and held ones that fit'
+    }
   }
 ]

@@ -110,5 +110,15 @@ export const clientShareMutants: readonly Mutant[] = [
       file: 'packages/libraries/queue/test/limits/limits.sim.ts',
       title: 'a worker does not prefetch the jobs of a limited queue'
     }
+  },
+  {
+    name: 'a pausing worker keeps jobs that the rate has counted',
+    breaks: 'the bound of the rate after RetryLater',
+    file: 'packages/libraries/client/src/share/worker/scheduler.ts',
+    edits: [['this.#isLimited && this.isPaused(nowMs)', 'false']],
+    killedBy: {
+      file: 'packages/libraries/queue/test/retry-later.sim.ts',
+      title: 'a job that arrives while its worker pauses'
+    }
   }
 ]

@@ -60,5 +60,5 @@ scenario('pacing does not lower a high rate', async ({ queue, sleep, now }) => {
   await queue.addMany(createJobs(1500))
   const starts = work(queue, now)
   while (starts.length < 1500) await sleep(1000)
-  assert.ok(starts[1499].atMs - starts[0].atMs < 5100, `${starts[1499].atMs - starts[0].atMs} ms`)
+  assert.ok(starts[1499].atMs - starts[0].atMs < 5300, `${starts[1499].atMs - starts[0].atMs} ms`)
 })

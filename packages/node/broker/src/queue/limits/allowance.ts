@@ -23,8 +23,12 @@ export interface Usage {
 const UNSTORED_WINDOW_MS_MAX = 1000
 /** A stored start is late by at most one such part of the window. */
 const WINDOW_PARTS = 100
-/** A paced start that was missed by up to this time is made up, so that latency does not lower the rate. */
-const CATCH_UP_MS_MAX = 500
+/** The paced starts of this time are made up after a delay, so that latency does not lower the rate. */
+const CATCH_UP_MS = 500
+/** After a longer time without a start, none is made up, because a burst would leave a gap in the next window. */
+const IDLE_MS = 1000
+/** A high rate starts several jobs at a time. */
+const PACE_WAIT_MS_MIN = 10
 
 export function isStoredRate({ perMs }: QueueRate): boolean {
   return perMs > UNSTORED_WINDOW_MS_MAX
@@ -47,15 +51,14 @@ export function decideAllowance(settings: QueueSettings, usage: Usage): Allowanc
 function decideRate(rate: QueueRate, usage: Usage): Allowance {
   const ofWindow = decideWindow(rate, usage)
   const { jobs, perMs } = rate
-  const catchUpMs = findCatchUpMs(rate)
-  const lateMs = usage.monotonicMs - usage.paceMs
-  const paced = lateMs < 0 ? 0 : 1 + Math.floor((Math.min(lateMs, catchUpMs) * jobs) / perMs)
+  const lateMs = findLateMs(usage)
+  const paced = lateMs < 0 ? 0 : 1 + Math.floor((lateMs * jobs) / perMs)
   if (ofWindow.count <= paced || !usage.hasMoreWaiting(countUnused(rate, usage))) return ofWindow
   if (paced > 0) return { count: paced }
 
-  // The waiting jobs may fit once another start has left the window. A high rate starts several jobs at a time.
+  // The waiting jobs may fit once another start has left the window.
   const waitMs = Math.min(-lateMs, findExpiryMs(rate, usage))
-  return { count: 0, heldBy: 'rate', retryInMs: Math.max(waitMs, catchUpMs / 10) }
+  return { count: 0, heldBy: 'rate', retryInMs: Math.max(waitMs, PACE_WAIT_MS_MIN) }
 }
 
 type WindowUsage = Pick<Usage, 'monotonicMs' | 'starts'>
@@ -65,16 +68,16 @@ type WindowUsage = Pick<Usage, 'monotonicMs' | 'starts'>
  * window, the rest is spread until the burst leaves it.
  */
 export function advancePace(rate: QueueRate, usage: WindowUsage & Pick<Usage, 'paceMs'>, count: number): number {
-  const { monotonicMs: nowMs, paceMs } = usage
-  const catchUpMs = findCatchUpMs(rate)
   // Starts that were made up are not a burst. Spreading after them would lower the rate.
-  const spreadMs = (findExpiryMs(rate, usage) - catchUpMs) / (Math.max(0, countUnused(rate, usage)) + 1)
+  const spreadMs = (findExpiryMs(rate, usage) - CATCH_UP_MS) / (Math.max(0, countUnused(rate, usage)) + 1)
   const stepMs = Math.max(rate.perMs / rate.jobs, spreadMs)
-  return Math.min(nowMs + stepMs, Math.max(paceMs, nowMs - catchUpMs) + count * stepMs)
+  return usage.monotonicMs + Math.min(stepMs, count * stepMs - findLateMs(usage))
 }
 
-function findCatchUpMs({ perMs }: QueueRate): number {
-  return Math.min(CATCH_UP_MS_MAX, perMs / 5)
+/** The time whose starts are made up. Negative before the next paced start. */
+function findLateMs({ monotonicMs, paceMs }: Pick<Usage, 'monotonicMs' | 'paceMs'>): number {
+  const lateMs = monotonicMs - paceMs
+  return lateMs > IDLE_MS ? 0 : Math.min(lateMs, CATCH_UP_MS)
 }
 
 function countUnused({ jobs, perMs }: QueueRate, { monotonicMs, starts }: WindowUsage): number {

@@ -9,6 +9,7 @@ import {
   encodeBatch,
   iterateBatches,
   JOB_ID_HEADER,
+  JOB_PRIORITY_HEADER,
   toCommandHeaders
 } from '@odradek/protocol'
 import { decodeDelivery, encodeOpen } from '../../../src/queue/delivery/delivery-records.ts'
@@ -432,6 +433,27 @@ test('a due job stays pending while it could not overtake the backlog', async ()
   bench.send('keep', 'second', { id: 'b' })
   assert.deepEqual(await isPending({ ...FINISHED, gapCount: 1000 }), [true, true])
   assert.deepEqual(await isPending(FINISHED), [false, false])
+})
+
+test('a job with a priority overtakes a backlog up to a higher number of gaps', async () => {
+  const bench = await openQueue()
+  const now = bench.world.clock.now()
+  const headers = [
+    { key: JOB_PRIORITY_HEADER, value: '1' },
+    { key: JOB_ID_HEADER, value: 'a' },
+    ...toCommandHeaders('keep')
+  ]
+  bench
+    .delivery()
+    .append(encodeBatch({ timestamp: now, records: [{ value: 'a', headers }] }), { origin: 'client', now })
+
+  for (const gapCount of [10_000, 9999]) {
+    const fetch = { count: 10, isWorker: true, hasWaited: false }
+    const end = bench.delivery().releases?.askInTurn({ ...FINISHED, gapCount }, fetch)
+    await bench.world.advance(100)
+    end?.()
+    assert.equal(bench.delivery().jobs?.find('a').job !== undefined, gapCount === 10_000)
+  }
 })
 
 test('kept retries are stored with their fields, and keep their order under every leader', async () => {

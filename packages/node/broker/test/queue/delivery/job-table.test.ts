@@ -207,3 +207,28 @@ test('a list of ids has the fields of kept retries instead of their names, unles
     assert.deepEqual([...decodeIdList(bytes).groups], groups)
   }
 })
+
+const retry = (firstOffset: number, offset: number, isPostponed = true) =>
+  entry(nameKeptRetry({ id: `${firstOffset}`, failedOffset: offset }), offset, {
+    earlierRun: { firstOffset, isPostponed }
+  })
+
+test('a list of ids has the earlier runs of kept retries', () => {
+  const groups = [retry(0, 5), entry('a', 6), retry(3, 7, false)]
+  assert.deepEqual([...decodeIdList(encodeIdList(0, { groups, running: new Map() })).groups], groups)
+})
+
+test('no retry overtakes another twice', () => {
+  const table = new JobTable()
+  const release = (nowMs: number) => {
+    const [next] = table.listReady(nowMs, 1)
+    table.remove(next)
+    table.onReleased(next)
+    return next.earlierRun?.firstOffset
+  }
+  for (const each of [retry(2, 10), retry(1, 11)]) table.add(each)
+  assert.equal(release(20), 1)
+
+  table.add(retry(1, 21))
+  assert.deepEqual([release(30), release(30)], [2, 1])
+})
