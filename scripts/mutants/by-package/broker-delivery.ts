@@ -222,7 +222,10 @@ export const brokerDeliveryMutants: readonly Mutant[] = [
     breaks: 'only a postponed job is replaced',
     file: 'packages/node/broker/src/queue/delivery/job-table.ts',
     edits: [['list().filter(({ earlierRun }) => earlierRun?.isPostponed)', 'list()']],
-    killedBy: { file: 'packages/libraries/queue/test/retry-later.sim.ts', title: "'replace' after Error" }
+    killedBy: {
+      file: 'packages/libraries/queue/test/retry-later.sim.ts',
+      title: 'only replace removes a postponed job'
+    }
   },
   {
     name: 'job ids: a list forgets the earlier runs of retries',

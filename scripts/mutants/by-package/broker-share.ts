@@ -131,7 +131,7 @@ export const brokerShareMutants: readonly Mutant[] = [
     breaks: 'an urgent job gets the next start',
     file: 'packages/node/broker/src/queue/limits/allowance.ts',
     edits: [['ofWindow.count <= paced ||', 'true ||']],
-    killedBy: { file: 'packages/libraries/queue/test/limits/pace.sim.ts', title: 'a backlog of plain jobs uses' }
+    killedBy: { file: 'packages/libraries/queue/test/limits/pace.sim.ts', title: 'a backlog uses the whole rate' }
   },
   {
     name: 'queue limits: offsets without a job count as waiting',
@@ -140,7 +140,7 @@ export const brokerShareMutants: readonly Mutant[] = [
     edits: [['if (holes.length === 0) return offset', 'if (holes.length >= 0) return offset']],
     killedBy: {
       file: 'packages/libraries/queue/test/limits/pace.sim.ts',
-      title: 'plain jobs between delayed and held ones that fit'
+      title: 'jobs that fit the rate start at once'
     }
   }
 ]

@@ -88,7 +88,7 @@ for (const [ifPending, error, expected] of [
   ['keep', new RetryLater({ afterMs: 9000 }), ['old', 'old', 'new']],
   ['replace', new Error('failed'), ['old', 'old', 'new']]
 ] as const) {
-  scenario(`'${ifPending}' after ${error.name} runs ${expected}`, async ({ queue, sleep }) => {
+  scenario(`only replace removes a postponed job: ${ifPending} after ${error.name}`, async ({ queue, sleep }) => {
     const runs: string[] = []
     await queue.add('old', { id: 'a' })
     void queue.work(

@@ -27,7 +27,7 @@ function work(queue: Queue<string>, now: () => number) {
 }
 
 for (const [name, add] of Object.entries(WAYS)) {
-  scenario(`${name} that fit the rate start at once`, async (scene) => {
+  scenario(`jobs that fit the rate start at once: ${name}`, async (scene) => {
     const { queue, sleep, now } = scene
     await queue.setLimits({ rate: RATE })
     await add(scene, RATE.jobs)
@@ -36,7 +36,7 @@ for (const [name, add] of Object.entries(WAYS)) {
     assert.ok(starts[RATE.jobs - 1].atMs - starts[0].atMs < 1000)
   })
 
-  scenario(`a backlog of ${name} uses the whole rate, and leaves the next start to an urgent job`, async (scene) => {
+  scenario(`a backlog uses the whole rate, and an urgent job gets the next start: ${name}`, async (scene) => {
     const { queue, sleep, now } = scene
     await queue.setLimits({ rate: RATE })
     await add(scene, 3 * RATE.jobs)
