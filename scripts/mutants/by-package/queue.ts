@@ -26,7 +26,14 @@ export const queueMutants: readonly Mutant[] = [
     breaks: 'a retried or removed job is never failed again',
     file: 'packages/foundation/protocol/src/queues/failed-jobs.ts',
     edits: [['if (isElsewhere || ', 'if (']],
-    killedBy: { file: 'packages/libraries/queue/test/failed-jobs.sim.ts', title: 'failed jobs follow the model' }
+    killedBy: { file: 'packages/libraries/queue/test/cleanup.sim.ts', title: 'a retried job stays resolved' }
+  },
+  {
+    name: 'adding: a job on its way is reported as not stored',
+    breaks: 'a job with the outcome not-done is never stored',
+    file: 'packages/libraries/queue/src/add-outcomes.ts',
+    edits: [["(): JobOutcome => 'unknown'", "(): JobOutcome => 'not-done'"]],
+    killedBy: { file: 'packages/libraries/queue/test/calls.sim.ts', title: 'after a timeout, addMany reports' }
   },
   {
     name: 'adding: a call does not wait for its turn',

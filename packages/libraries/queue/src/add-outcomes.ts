@@ -67,7 +67,9 @@ async function readOutcomes(world: World, { sends }: AddProgress): Promise<Map<J
 
   const known = new Map<JobRecord, JobOutcome>()
   for (const [index, { records }] of sends.entries()) {
-    for (const [at, outcome] of ofSends[index].entries()) if (outcome !== 'not-done') known.set(records[at], outcome)
+    for (const [at, outcome] of ofSends[index].entries()) {
+      if (outcome !== 'not-done') known.set(records[at], outcome)
+    }
   }
   return known
 }

@@ -79,6 +79,21 @@ scenario('with a retention, a removal copies no job, which would then be kept lo
   assert.deepEqual(await readFailedTopic(kafka), ['older', 'removed'])
 })
 
+scenario(
+  'a retried job stays resolved while another partition has its dead letter',
+  async ({ kafka, queue, sleep }) => {
+    await queue.setUp()
+    await kafka.admin().createPartitions({ 'mail.jobs.failed': 2 })
+    const letters = ['"older"', '"retried"'].map((value) => ({ partition: 1, value }))
+    await kafka.producer().sendBatch('mail.jobs.failed', letters)
+    const [older, retried] = await queue.listFailed()
+
+    assert.equal(await queue.retryFailed([retried.id]), 1)
+    await sleep(ERASURE_MS)
+    assert.deepEqual(await queue.listFailed(), [older])
+  }
+)
+
 scenario('many removals share one copy of the older jobs, which no call waits for', async ({ kafka, queue, sleep }) => {
   await failAll(
     queue,
