@@ -13,7 +13,10 @@ export interface BacklogQuery {
   isQueue: boolean
   /** Only `waiting` and `acquired` are needed. */
   isLagOnly?: boolean
-  /** Asks only for this id: `delayedRecords` has its pending job, and `runningJobs` is 0 or 1. */
+  /**
+   * Asks only for this id. `delayedRecords` has its pending job, and `unfinishedRecords` its released job or else its
+   * first kept retry. `runningJobs` is 1 if there is either of the last two.
+   */
   jobId?: string
   /** Asks only for the schedules, as `delayedRecords`. `runningJobs` is 0. */
   listsSchedules?: boolean
@@ -34,8 +37,15 @@ export interface BacklogQuery {
   commands?: readonly { id: string; offset: number }[]
   /** Asks only for a queue's jobs by priority and by group. */
   breaksDown?: boolean
-  /** With `breaksDown`, lists only this group. */
+  /** With `breaksDown` or `view`, reports only this group. */
   jobGroup?: string
+  /** Asks only for the counts, and for at most one list. */
+  view?: '' | 'counts' | 'waiting' | 'delayed'
+  /** With `view`, reports only the jobs of this batch of `jobGroup`, and those with this id. */
+  jobBatch?: string
+  customId?: string
+  /** With `view`, continues the list of each of these partitions. */
+  after?: readonly ListPosition[]
   /** With one element, asks only for `failedPages`, and for up to `limit` of their dead letters as `unfinishedRecords`. */
   failedQueries?: readonly FailedQuery[]
 }
@@ -61,6 +71,15 @@ export interface FailedPage {
   highWatermark: number
 }
 
+/** The last listed record of the log, and the last listed held record. The fields of either are -1 for none. */
+export interface ListPosition {
+  partition: number
+  offset: number
+  dueMs: number
+  heldOffset: number
+  heldIndex: number
+}
+
 export interface BacklogRecord {
   /** -1 for a delayed record, which gets its offset at its delivery. A held job with an id has the offset of HELD. */
   offset: number
@@ -72,6 +91,9 @@ export interface BacklogRecord {
   key: Buffer | null
   value: Buffer | null
   headers: readonly { key: string; value: Buffer | null }[]
+  /** For a held record: the offset of its HELD, and its index there. Otherwise -1. */
+  heldOffset?: number
+  heldIndex?: number
 }
 
 export interface JobGroupCounts {
@@ -115,6 +137,8 @@ export interface BacklogReport {
   /** The largest groups of jobs, largest first. */
   jobGroups?: readonly JobGroupCounts[]
   jobGroupCount?: number
+  /** The retries among the delayed records. -1 from a leader that ignores `view` and the fields that go with it. */
+  retrying?: number
   /** Empty unless the leader has answered `failedQueries`. */
   failedPages?: readonly FailedPage[]
 }
@@ -132,7 +156,9 @@ const recordFields = [
   field('isAcquired', 'bool'),
   nullableBytes('key'),
   nullableBytes('value'),
-  { ...field('headers', '[]Header'), fields: [field('key', 'string'), nullableBytes('value')] }
+  { ...field('headers', '[]Header'), fields: [field('key', 'string'), nullableBytes('value')] },
+  optionalCount(0, 'heldOffset'),
+  optionalCount(1, 'heldIndex')
 ]
 
 export const BacklogQuery = extensionCodec<BacklogQuery>('BacklogQuery', [
@@ -151,6 +177,13 @@ export const BacklogQuery = extensionCodec<BacklogQuery>('BacklogQuery', [
   { ...tagged(9, 'commands', '[]Command'), fields: [field('id', 'string'), field('offset', 'int64')] },
   tagged(16, 'breaksDown', 'bool'),
   tagged(17, 'jobGroup', 'string'),
+  tagged(18, 'view', 'string'),
+  tagged(19, 'jobBatch', 'string'),
+  tagged(20, 'customId', 'string'),
+  {
+    ...tagged(21, 'after', '[]ListPosition'),
+    fields: ['partition', 'offset', 'dueMs', 'heldOffset', 'heldIndex'].map((name) => field(name, 'int64'))
+  },
   {
     ...tagged(40, 'failedQueries', '[]FailedQuery'),
     fields: [
@@ -187,6 +220,7 @@ export const BacklogReport = extensionCodec<BacklogReport>('BacklogReport', [
     fields: [field('group', 'string'), ...['waiting', 'acquired', 'delayed'].map((name) => field(name, 'int64'))]
   },
   optionalCount(18, 'jobGroupCount'),
+  optionalCount(19, 'retrying'),
   {
     ...tagged(40, 'failedPages', '[]FailedPage'),
     fields: [

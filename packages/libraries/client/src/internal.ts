@@ -5,7 +5,7 @@ export { producerConfigDefinitions } from '@odradek/config'
 export { QUEUE_SETTINGS } from '@odradek/protocol'
 export { aclKey } from './admin/acls.ts'
 export { Admin } from './admin/admin.ts'
-export { askLeaders, describeBacklog } from './admin/backlog.ts'
+export { askLeaders, describeBacklog, readBacklogReports } from './admin/backlog.ts'
 export { PROBE_TRANSACTIONS } from './admin/cluster-info.ts'
 export {
   configResourceKey,

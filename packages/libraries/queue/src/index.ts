@@ -2,13 +2,14 @@
 
 export * from '@odradek/client'
 export type { AddManyError, JobOutcome } from './add-outcomes.ts'
-export type { FailedJobFilter, FailedJobSelection, ListFailedOptions } from './failed/options.ts'
+export type { FailedJobSelection, ListFailedOptions } from './failed/options.ts'
 export type {
   DelayedJob,
   FailedJob,
   Job,
   JobBreakdown,
   JobCounts,
+  JobList,
   JobStatus,
   ListedJob,
   Schedule,
@@ -23,6 +24,7 @@ export type {
   QueueLimits,
   QueuePause
 } from './limits/options.ts'
+export type { JobFilter } from './listing/filter.ts'
 export type {
   AddManyOptions,
   AddOptions,

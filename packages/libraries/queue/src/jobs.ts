@@ -12,7 +12,7 @@ import {
   TICKET_HEADER
 } from '@odradek/protocol'
 import { readTicket } from './results/records.ts'
-import { callerHeaders, type JobOrigin, RETRY_HEADER, readRetryState } from './retry-header.ts'
+import { callerHeaders, type JobOrigin, type LastRun, RETRY_HEADER, readRetryState } from './retry-header.ts'
 
 export interface Job<V> {
   /** The job's id, which is the same in every attempt and on every worker. `retryFailed` adds a job with a new id. */
@@ -51,14 +51,19 @@ export interface ListedJob<V>
   readonly rawValue: Buffer | null
 }
 
-export interface WaitingJob<V> extends ListedJob<V> {
+/** A page of a list. Pass `next` as `after` to get the next page. It is undefined at the end of the list. */
+export type JobList<T> = T[] & { readonly next?: string | undefined }
+
+export interface WaitingJob<V> extends ListedJob<V>, LastRun {
   readonly id: string
   /** True while a worker holds the job. */
   readonly isActive: boolean
   readonly deliveryCount: number
 }
 
-export interface DelayedJob<V> extends ListedJob<V> {
+export interface DelayedJob<V> extends ListedJob<V>, LastRun {
+  /** Only a retry has one. Any other job gets its id when it is due. */
+  readonly id?: string
   /** When the job is due, in ms since the epoch. */
   readonly deliverAt: number
 }
@@ -72,9 +77,12 @@ export interface FailedJob<V> extends ListedJob<V> {
 }
 
 export interface JobStatus<V> {
-  /** The job that waits for its time, for a worker, or for the running job. `dueAt` is in ms since the epoch. */
-  readonly pending?: { readonly value: V | undefined; readonly dueAt: number; readonly priority?: number }
-  /** True from the moment at which a job is handed to the workers until it has finished or thrown. A kept retry counts. */
+  /**
+   * The job that waits for its time, for a worker, or for the running job. If the id has no new job, this is a retry, or
+   * a job whose worker has died. `dueAt` is in ms since the epoch.
+   */
+  readonly pending?: { readonly value: V | undefined; readonly dueAt: number; readonly priority?: number } & LastRun
+  /** True from the moment at which a job is handed to the workers until it has finished, thrown, or lost its worker. */
   readonly isRunning: boolean
 }
 
@@ -91,7 +99,7 @@ export interface Schedule<V> {
 
 export interface JobCounts {
   readonly waiting: number
-  /** Jobs that are running, or are in backoff with an id or because their retry could not be stored. */
+  /** Jobs that are running, or are in backoff because their retry could not be stored. */
   readonly active: number
   /** Jobs that are not due yet, including retries in backoff. */
   readonly delayed: number
@@ -125,6 +133,11 @@ export function readTimestamp(record: Pick<RawJob, 'headers' | 'timestamp'>): nu
   const lineage = record.headers.find(({ key }) => key === RETRY_HEADER)?.value?.toString()
   const occurrenceMs = lineage && readJobId(record.headers) !== undefined ? parseOccurrenceMs(lineage) : undefined
   return occurrenceMs ?? (readRetryState(record.headers) ?? record).timestamp
+}
+
+/** `next` is not enumerable, so that a page compares and prints like any array. */
+export function toJobList<T>(jobs: T[], next: string | undefined): JobList<T> {
+  return Object.defineProperty(jobs, 'next', { value: next })
 }
 
 export function toKeyText(key: Buffer | null): string | null {

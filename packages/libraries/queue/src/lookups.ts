@@ -13,6 +13,7 @@ import {
 import { noJobIds } from './commands.ts'
 import { explainDenial, hasErrorCode, type QueueContext } from './context.ts'
 import { type JobStatus, type Schedule, toListedJob } from './jobs.ts'
+import { readLastRun } from './retry-header.ts'
 
 interface Lookup<V> {
   readonly context: QueueContext
@@ -24,15 +25,24 @@ export async function askForJob(lookup: Omit<Lookup<unknown>, 'serde'>, jobId: s
   const { topic, groupId } = lookup.context.layout
   const permission = `Read on the topic ${topic}, and Describe on the group ${groupId}`
   const report = await ask(lookup, { groupId, jobId, limit: 1 }, permission)
-  return { pending: report?.delayedRecords.at(0), isRunning: report?.runningJobs === 1 }
+  return {
+    pending: report?.delayedRecords.at(0),
+    started: report?.unfinishedRecords.at(0),
+    isRunning: report?.runningJobs === 1
+  }
 }
 
 export async function readJobStatus<V>(lookup: Lookup<V>, jobId: string): Promise<JobStatus<V>> {
-  const { pending: record, isRunning } = await askForJob(lookup, jobId)
+  const { pending, started, isRunning: hasStarted } = await askForJob(lookup, jobId)
+  // A record that has just been released has no delivery yet. A leader of release 0.12 does not report `started`.
+  const isWaiting = started?.isAcquired === false && (started.heldOffset !== -1 || started.deliveryCount > 0)
+  const isRunning = hasStarted && !isWaiting
+  const record = pending ?? (isWaiting ? started : undefined)
   if (record === undefined) return { isRunning }
 
   const { value, priority } = await toListedJob(record, lookup.serde, lookup.context.layout.topic)
-  return { pending: { value, dueAt: record.deliverAt, ...(priority && { priority }) }, isRunning }
+  const dueAt = record === pending ? record.deliverAt : record.timestamp
+  return { pending: { value, dueAt, ...(priority && { priority }), ...readLastRun(record.headers) }, isRunning }
 }
 
 export async function readSchedule<V>(lookup: Lookup<V>, scheduleId: string): Promise<Schedule<V> | undefined> {

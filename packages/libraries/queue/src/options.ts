@@ -4,6 +4,7 @@ import type { DurationInput, InMs, TimeInput } from '@odradek/base'
 import type { CallOptions, Headers, ProducerInterceptor, Serde, Transaction } from '@odradek/client'
 import { invalidConfig, type NamesOf, quoted, requireNames, withDurations } from '@odradek/client/internal'
 import { BACKLOG_LIMIT_MAX } from '@odradek/protocol'
+import type { JobFilter } from './listing/filter.ts'
 
 /** Null removes a limit, and an omitted limit stays as it is. */
 export interface LimitChanges {
@@ -109,19 +110,21 @@ export interface AddManyOptions {
 
 export interface AddOptions extends JobOptions, AddManyOptions {}
 
-export interface CountsOptions extends CallOptions {
-  /** Adds `retrying` to the result: how many of the delayed jobs are retries. This reads up to 10,000 delayed jobs. */
+export interface CountsOptions extends JobFilter, CallOptions {
+  /** Adds `retrying` to the result: how many of the delayed jobs are retries. */
   readonly retrying?: boolean
-  /** Counts only the jobs of this group. This reads the failed jobs. */
-  readonly group?: string | undefined
   /** Adds `priorities`, `groups` and `groupCount` to the result. */
   readonly breakdown?: boolean
 }
 
-export interface ListJobsOptions extends CallOptions {
+export interface ListJobsOptions extends JobFilter, CallOptions {
   /** The maximum number of jobs to list, up to 10,000. Default 100. */
   readonly limit?: number
+  /** The `next` of the previous page. */
+  readonly after?: string | undefined
 }
+
+type ListOptions = CallOptions & Pick<ListJobsOptions, 'limit'>
 
 export interface ListSchedulesOptions extends CallOptions {
   /** The maximum number of schedules to list, up to 10,000. Default: all. */
@@ -131,6 +134,8 @@ export interface ListSchedulesOptions extends CallOptions {
 }
 
 const callNames: NamesOf<CallOptions> = { signal: true, timeoutMs: true }
+const filterNames: NamesOf<JobFilter> = { group: true, batch: true, id: true }
+const filterHints = { customId: 'id' }
 const queueNames: NamesOf<QueueOptions & { results: unknown }> = {
   results: true,
   value: true,
@@ -231,18 +236,25 @@ export function checkJobIdOptions(what: string, options: JobIdOptions): JobIdOpt
 }
 
 export function checkCountsOptions(options: CountsOptions): CountsOptions {
-  requireNames('counts()', options, { ...callNames, retrying: true, group: true, breakdown: true })
+  requireNames('counts()', options, { ...callNames, ...filterNames, retrying: true, breakdown: true }, filterHints)
   const { retrying = false, breakdown = false } = options
   for (const [name, value] of Object.entries({ retrying, breakdown })) {
     if (typeof value !== 'boolean') throw invalidConfig(`${name} must be true or false, not ${quoted(value)}`)
   }
-  if (options.group !== undefined && (retrying || breakdown)) {
-    throw invalidConfig('counts() takes group without retrying and breakdown')
+  if ((options.group ?? options.batch ?? options.id) !== undefined && (retrying || breakdown)) {
+    throw invalidConfig('counts() takes group, batch and id without retrying and breakdown')
   }
   return options
 }
 
-export function checkListOptions(what: string, options: ListJobsOptions): CallOptions & { readonly limit: number } {
+export function checkListJobsOptions(what: string, options: ListJobsOptions) {
+  const hints = { ...filterHints, offset: 'after' }
+  requireNames(what, options, { ...callNames, ...filterNames, limit: true, after: true }, hints)
+  const { group, batch, id, after, ...rest } = options
+  return { ...checkListOptions(what, rest), group, batch, id, after }
+}
+
+export function checkListOptions(what: string, options: ListOptions): CallOptions & { readonly limit: number } {
   requireNames(what, options, { ...callNames, limit: true })
   const { limit = 100 } = options
   requireCount('limit', limit)

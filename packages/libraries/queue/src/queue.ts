@@ -3,7 +3,6 @@
 
 import { type InMs, QUEUE_OPTIONS } from '@odradek/base'
 import {
-  type Backlog,
   type CallOptions,
   json,
   KafkaError,
@@ -44,11 +43,13 @@ import {
   type FailedJob,
   type JobBreakdown,
   type JobCounts,
+  type JobList,
   type JobStatus,
   jobId,
   type ListedJob,
   type RawJob,
   type Schedule,
+  toJobList,
   toListedJob,
   type WaitingJob
 } from './jobs.ts'
@@ -64,6 +65,9 @@ import {
   toPauseSettings,
   toResumeSettings
 } from './limits/options.ts'
+import { countJobs } from './listing/counts.ts'
+import { checkFilter } from './listing/filter.ts'
+import { readPage, requireCompleteList } from './listing/lists.ts'
 import { listSchedules, readJobStatus, readSchedule } from './lookups.ts'
 import {
   type AddManyOptions,
@@ -74,7 +78,7 @@ import {
   checkCallOptions,
   checkCountsOptions,
   checkJobIdOptions,
-  checkListOptions,
+  checkListJobsOptions,
   checkListSchedulesOptions,
   checkQueueOptions,
   type JobIdOptions,
@@ -91,14 +95,13 @@ import {
   scheduleNames
 } from './options.ts'
 import { type CancelOptions, toCancelAllCommand } from './order/batches.ts'
-import { countGroup, readBreakdown } from './order/counts.ts'
-import { checkGroup, nameJob } from './order/options.ts'
-import { readParkedJobs } from './parked-jobs.ts'
+import { readBreakdown } from './order/counts.ts'
+import { nameJob } from './order/options.ts'
 import type { QueueConnections, QueuePool } from './pool.ts'
-import { readBacklog, readProgress, trimFinishedJobs } from './progress.ts'
+import { trimFinishedJobs } from './progress.ts'
 import { readEffect } from './results/effects.ts'
 import type { ResultWriter } from './results/writer.ts'
-import { readRetryState } from './retry-header.ts'
+import { readLastRun, readRetryState } from './retry-header.ts'
 import { Setup } from './setup.ts'
 import { runWorker } from './work.ts'
 import type { JobHandler, WorkOptions } from './work-options.ts'
@@ -309,72 +312,51 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     return this.#within('limits()', options, (signal) => readLimits(this.#context, signal))
   }
 
-  /** Counts the waiting, active, delayed and failed jobs. `{ retrying: true }` also counts the delayed retries. */
+  /**
+   * Counts the waiting, active, delayed and failed jobs: all, or those that match `{ group, batch, id }`.
+   * `{ retrying: true }` also counts the delayed retries.
+   */
   counts(options: CountsOptions & { readonly retrying: true }): Promise<JobCounts & { readonly retrying: number }>
   counts(options: CountsOptions & { readonly breakdown: true }): Promise<JobCounts & JobBreakdown>
   counts(options?: CountsOptions): Promise<JobCounts>
   async counts(options: CountsOptions = {}): Promise<JobCounts> {
-    const { retrying, group, breakdown, ...call } = checkCountsOptions(options)
-    if (group !== undefined) {
-      checkGroup(group)
-      return this.#within('counts()', call, (signal) => countGroup(this.#context, group, signal))
-    }
-
-    const limit = retrying ? BACKLOG_LIMIT_MAX : 0
+    const { retrying, breakdown, group, batch, id, ...call } = checkCountsOptions(options)
+    const filter = checkFilter({ group, batch, id })
     return this.#within('counts()', call, async (signal) => {
-      // The states are read in the order in which a job passes through them, so that none is missed.
-      const { waiting, acquired, delayed, delayedRecords, isExact } = await readProgress(this.#context, {
-        signal,
-        limit
-      })
+      const { isExact, ...counts } = await countJobs(this.#context, { filter, retrying, signal })
       const details = breakdown ? await readBreakdown(this.#context, signal) : {}
-      const parked = await readParkedJobs(this.#context, 0, signal)
-      const failed = await countFailedJobs(this.#context, signal)
-      const counts = {
-        waiting: waiting + parked.waiting,
-        active: acquired + parked.acquired,
-        delayed,
-        failed,
-        isExact,
-        ...details
-      }
-      if (!retrying) return counts
-
-      // A job beyond the end of the list counts as a retry, so that a program that waits for 0 never stops too early.
-      const scheduled = delayedRecords.filter(({ headers }) => readRetryState(headers) === undefined).length
-      return { ...counts, retrying: delayed - scheduled, isExact: isExact && delayedRecords.length === delayed }
+      const failed = await countFailedJobs(this.#context, signal, filter)
+      return { ...counts, failed, isExact, ...details }
     })
   }
 
-  /** Lists waiting and active jobs, oldest first. Not supported on Apache Kafka, where the call rejects. */
-  async listWaiting(options: ListJobsOptions = {}): Promise<WaitingJob<V>[]> {
-    const { unfinishedRecords, limits } = await this.#readBacklog('listWaiting()', options)
-    const { limit, ...call } = checkListOptions('listWaiting()', options)
-    requireCompleteList(limit, limits.unfinished)
-    const parked = await this.#within('listWaiting()', call, (signal) => readParkedJobs(this.#context, limit, signal))
-
-    // A job that is being parked appears in both lists.
-    const byId = new Map([...unfinishedRecords, ...parked.records].map((record) => [jobId(record), record]))
-    const oldest = [...byId.values()].sort((a, b) => a.timestamp - b.timestamp).slice(0, limit)
-    const jobs = oldest.map(async (record) => ({
-      id: jobId(record),
+  /**
+   * Lists one page of the waiting and active jobs, oldest first: `{ limit, after }`, and the filter
+   * `{ group, batch, id }`. Not supported on Apache Kafka, where the call rejects.
+   */
+  async listWaiting(options: ListJobsOptions = {}): Promise<JobList<WaitingJob<V>>> {
+    const { records, next } = await this.#readPage('waiting', 'listWaiting()', options)
+    // A job that is being parked appears twice.
+    const jobs = Array.from(new Map(records.map((record) => [jobId(record), record])), async ([id, record]) => ({
+      id,
       ...(await this.#toListed(record)),
+      ...readLastRun(record.headers),
       isActive: record.isAcquired,
       deliveryCount: record.deliveryCount
     }))
-    return Promise.all(jobs)
+    return toJobList(await Promise.all(jobs), next)
   }
 
-  /** Lists delayed jobs, earliest due time first. Not supported on Apache Kafka, where the call rejects. */
-  async listDelayed(options: ListJobsOptions = {}): Promise<DelayedJob<V>[]> {
-    const { delayedRecords, limits } = await this.#readBacklog('listDelayed()', options)
-    requireCompleteList(checkListOptions('listDelayed()', options).limit, limits.delayed)
-
-    const jobs = delayedRecords.map(async (record) => ({
+  /** Like `listWaiting`, for the delayed jobs and retries, earliest due time first. */
+  async listDelayed(options: ListJobsOptions = {}): Promise<JobList<DelayedJob<V>>> {
+    const { records, next } = await this.#readPage('delayed', 'listDelayed()', options)
+    const jobs = records.map(async (record) => ({
+      ...(readRetryState(record.headers) && { id: jobId(record) }),
       ...(await this.#toListed(record)),
+      ...readLastRun(record.headers),
       deliverAt: record.deliverAt
     }))
-    return Promise.all(jobs)
+    return toJobList(await Promise.all(jobs), next)
   }
 
   /**
@@ -549,15 +531,10 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     })
   }
 
-  async #readBacklog(what: string, options: ListJobsOptions): Promise<Backlog> {
-    const { limit, ...call } = checkListOptions(what, options)
-    try {
-      return await this.#within(what, call, (signal) => readBacklog(this.#context, { limit, signal }))
-    } catch (cause) {
-      if (!hasErrorCode(cause, ErrorCode.UNSUPPORTED_VERSION)) throw cause
-      const message = `${what} needs current brokers of Odradek: Apache Kafka does not report which jobs wait. Failed ones can be listed (odradek queue jobs --state failed)`
-      throw new KafkaError(cause.errorCode, { message, cause })
-    }
+  #readPage(view: 'waiting' | 'delayed', what: string, options: ListJobsOptions) {
+    const { group, batch, id, limit, after, ...call } = checkListJobsOptions(what, options)
+    const query = { filter: checkFilter({ group, batch, id }), limit, after }
+    return this.#within(what, call, (signal) => readPage(this.#context, view, { ...query, signal }))
   }
 
   #lookup(signal: AbortSignal) {
@@ -595,10 +572,4 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
       this.#calls.delete(controller)
     }
   }
-}
-
-function requireCompleteList(limit: number, limitMet: number): void {
-  if (limitMet >= limit) return
-  const message = `The jobs are too large for a list of ${limit}: set limit to ${limitMet} or less`
-  throw new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, { message })
 }

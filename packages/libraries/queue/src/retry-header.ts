@@ -24,10 +24,18 @@ interface LeaderFields {
   readonly isPostponed?: true | undefined
 }
 
+/** What lists report about a job that has run before. Both are absent for any other job. */
+export interface LastRun {
+  /** The number of attempts that have failed. */
+  readonly attempts?: number
+  /** The last attempt's error, with up to 200 characters of its message. Absent after `RetryLater`. */
+  readonly error?: { readonly name: string; readonly message: string }
+}
+
 export const RETRY_HEADER = 'queue.retry'
 const OPENING_BRACE = 0x7b
 
-export function toRetryHeaders(state: RetryState & LeaderFields): RecordHeader[] {
+export function toRetryHeaders(state: RetryState & LeaderFields & LastRun): RecordHeader[] {
   return [
     { key: RETRY_HEADER, value: Buffer.from(JSON.stringify(state)) },
     { key: DELIVER_AT_HEADER, value: Buffer.from(String(state.dueMs)) }
@@ -60,6 +68,17 @@ export function readRetryState(headers: readonly RecordHeader[]): RetryState | u
     return isValid && String(headers[at + 1].value) === String(dueMs) ? state : undefined
   } catch {
     return undefined
+  }
+}
+
+export function readLastRun(headers: readonly RecordHeader[]): LastRun {
+  const state = readRetryState(headers)
+  if (state === undefined) return {}
+
+  const { error } = JSON.parse(String(headers.findLast(({ key }) => key === RETRY_HEADER)?.value))
+  return {
+    attempts: state.attempts,
+    ...(error && { error: { name: String(error.name), message: String(error.message) } })
   }
 }
 

@@ -7,6 +7,7 @@ import {
   type AnyRecord,
   type DeadLetterDetails,
   type DeadLetterSender,
+  describeFailure,
   errorDetailHeaders,
   type PauseOutcome,
   type QueueStore,
@@ -27,12 +28,13 @@ import { jobId } from './jobs.ts'
 import { pauseForWorker } from './limits/calls.ts'
 import { LINEAGE_REPORT_HEADER, readLineage, toLineageHeaders } from './lineage.ts'
 import type { ResultWriter } from './results/writer.ts'
-import { callerHeaders, type RetryState, readRetryState, toRetryHeaders } from './retry-header.ts'
+import { callerHeaders, type LastRun, type RetryState, readRetryState, toRetryHeaders } from './retry-header.ts'
 import type { Setup } from './setup.ts'
 
 /** After a rejection that would affect all jobs, no retry is stored for this long. */
 const SUSPENSION_MS = 30_000
 const ROUNDING_MS_MAX = 100
+const ERROR_LENGTH_MAX = 200
 /** The retry is stored only after the pause, which must leave time for that within a shutdown. */
 const PAUSE_TIMEOUT_MS = 3000
 
@@ -91,7 +93,7 @@ export class RetryStore implements QueueStore {
       const own = [
         ...callerHeaders(record.headers),
         ...lineage,
-        ...toRetryHeaders({ ...state, failedOffset, isPostponed })
+        ...toRetryHeaders({ ...state, failedOffset, isPostponed, ...summarizeError(retry) })
       ]
       const headers = id === undefined ? own : [...toReleasedHeaders(own), ...toCommandHeaders('keep-retry')]
       const { topic, rawKey: key, rawValue: value } = record
@@ -192,6 +194,14 @@ export class RetryStore implements QueueStore {
       `A retry of the queue ${layout.name} could not be stored, so it waits in this worker's memory, and a restart resets its backoff.${hint} Cause: ${errorText(error)}`
     )
   }
+}
+
+/** Each retry has it, so it must stay small. */
+function summarizeError({ error, isPostponed }: Retry): LastRun {
+  if (isPostponed) return {}
+
+  const { name, message } = describeFailure(error)
+  return { error: { name: name.slice(0, ERROR_LENGTH_MAX), message: message.slice(0, ERROR_LENGTH_MAX) } }
 }
 
 function toNextState({ record, attempts, crashes, isPostponed }: Retry, dueMs: number): RetryState {

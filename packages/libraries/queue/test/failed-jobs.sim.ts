@@ -4,13 +4,13 @@ import assert from 'node:assert/strict'
 import { createPrng } from '@odradek/base'
 import { formatJobName, JOB_ID_HEADER } from '@odradek/protocol'
 import { parseSeeds } from '@odradek/testkit'
-import type { FailedJobFilter, Kafka } from 'odradek'
+import type { JobFilter, Kafka } from 'odradek'
 import { scenario } from './support/queue-scenario.ts'
 
 const TOPIC = 'mail.jobs.failed'
 const ERASURE_MS = 35_000
 
-interface ModelJob extends FailedJobFilter {
+interface ModelJob extends JobFilter {
   readonly value: number
   readonly partition: number
 }
@@ -22,7 +22,7 @@ function toLetter({ value, partition, id, ...scope }: ModelJob) {
   return { partition, value: `${value}`, headers: { [JOB_ID_HEADER]: name, ...Object.fromEntries(report) } }
 }
 
-function matches(job: ModelJob, { group, batch, id }: FailedJobFilter): boolean {
+function matches(job: ModelJob, { group, batch, id }: JobFilter): boolean {
   if (id !== undefined && job.id !== id) return false
   if (batch !== undefined) return job.batch === batch && job.group === group
   return group === undefined || job.group === group
@@ -52,7 +52,7 @@ for (const seed of parseSeeds(process.env.SEEDS) ?? [1, 2]) {
     let failed: ModelJob[] = []
     const removed: number[] = []
     let count = 0
-    const drawFilter = (): FailedJobFilter => ({
+    const drawFilter = (): JobFilter => ({
       ...(random.between(0, 2) > 0 && { group: random.pick(['a', 'b']) }),
       ...(random.between(0, 2) === 0 && { batch: random.pick(['x', 'y']) }),
       ...(random.between(0, 3) === 0 && { id: random.pick(['i', 'j']) })
@@ -109,7 +109,7 @@ for (const seed of parseSeeds(process.env.SEEDS) ?? [1, 2]) {
         { offset: 0, limit: 1000, order: 'oldest' as const },
         { ...drawFilter(), ...page }
       ]) {
-        const matching = failed.filter((job) => matches(job, options as FailedJobFilter)).map(({ value }) => value)
+        const matching = failed.filter((job) => matches(job, options as JobFilter)).map(({ value }) => value)
         if (options.order === 'newest') matching.reverse()
         const listed = (await queue.listFailed(options)).map(({ value }) => value)
         assert.deepEqual(

@@ -6,7 +6,7 @@
 //
 // A job is failed while it has a dead letter and no resolution record, in either order and in any partitions.
 import { readJobId } from './job-ids.ts'
-import { isInScope, type JobName, type JobScope, parseJobName } from './job-order.ts'
+import { type JobName, parseJobName } from './job-order.ts'
 
 export const RESOLUTION_HEADER = 'queue.resolved'
 /** Has the attempt count of a job, which starts over when the failed job is retried. */
@@ -60,15 +60,6 @@ export function parseFailedJob(record: FailedTopicRecord) {
   // Workers in other languages may write a failed job without a report.
   const parts = origin.every(Number.isInteger) ? origin : ['failed', record.partition, firstOffset, record.timestamp]
   return { headers, readReport, id: parts.join('-'), timestamp, firstOffset }
-}
-
-/** `id` is the one that `add` gave the job. Without `group`, it matches in every group. */
-export interface FailedJobFilter extends JobScope {
-  readonly id?: string | undefined
-}
-
-export function matchesFailedJob(name: JobName, filter: FailedJobFilter): boolean {
-  return isInScope(name, filter) && (filter.id === undefined || name.id === filter.id)
 }
 
 /** Empty for a job without an id, a group or a batch. */

@@ -73,6 +73,15 @@ export function isInScope(name: JobName, { group, batch }: JobScope): boolean {
   return group === undefined || name.group === group
 }
 
+/** `id` is the one that `add` gave the job. Without `group`, it matches in every group. */
+export interface JobFilter extends JobScope {
+  readonly id?: string | undefined
+}
+
+export function matchesJobFilter(name: JobName, filter: JobFilter): boolean {
+  return isInScope(name, filter) && (filter.id === undefined || name.id === filter.id)
+}
+
 /** The group of an entry in the leader's table, which may be a kept retry. Empty for none. */
 export function findJobGroup(entryName: string): string {
   const name = withoutRetryLabel(entryName)

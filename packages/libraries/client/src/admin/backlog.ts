@@ -110,9 +110,19 @@ export async function describeBacklog(
     throw invalidConfig(`limit of describeBacklog must be a whole number from 0 to ${BACKLOG_LIMIT_MAX}, not ${limit}`)
   }
 
+  return combine(await readBacklogReports(cluster, topic, { groupId: groupId ?? '', limit, isQueue }, call), limit)
+}
+
+/** Returns the reports of all partitions, in their order. */
+export async function readBacklogReports(
+  cluster: Cluster,
+  topic: string,
+  query: BacklogQuery,
+  call: CallOptions
+): Promise<PartitionReport[]> {
+  const { limit } = query
   const [description] = (await describeTopics(cluster, [topic], call)).values()
   const partitions = description.partitions.map(({ partition }) => ({ topic, partition }))
-  const query = { groupId: groupId ?? '', limit, isQueue }
   const reports = new Map(await askLeaders(cluster, partitions, query, call))
 
   // The partitions of a request share its size limit evenly, so those whose lists were truncated are requested again.
@@ -122,10 +132,7 @@ export async function describeBacklog(
     for (const [key, report] of await askLeaders(cluster, cut, query, call)) reports.set(key, report)
   }
 
-  return combine(
-    [...reports.values()].sort((a, b) => a.partition - b.partition),
-    limit
-  )
+  return [...reports.values()].sort((a, b) => a.partition - b.partition)
 }
 
 export function askLeaders(
@@ -189,10 +196,13 @@ function readReport(
 function combine(reports: readonly PartitionReport[], limit: number): Backlog {
   const sum = (name: keyof BacklogCounts): number => reports.reduce((total, report) => total + report[name], 0)
   const delayed = reports.flatMap(({ partition, delayedRecords }) =>
-    delayedRecords.map(({ offset, isAcquired, deliveryCount, ...record }) => ({ partition, ...record }))
+    delayedRecords.map(({ offset, isAcquired, deliveryCount, heldOffset, heldIndex, ...record }) => ({
+      partition,
+      ...record
+    }))
   )
   const unfinished = reports.flatMap(({ partition, unfinishedRecords }) =>
-    unfinishedRecords.map(({ deliverAt, ...record }) => ({ partition, ...record }))
+    unfinishedRecords.map(({ deliverAt, heldOffset, heldIndex, ...record }) => ({ partition, ...record }))
   )
 
   const least = (name: 'delayedLimit' | 'unfinishedLimit') => Math.min(limit, ...reports.map((report) => report[name]))

@@ -6,10 +6,10 @@ import { CAUSE_HEADER, readRanges, STACK_HEADER } from '@odradek/client/internal
 import {
   classifyFailedRecord,
   DELIVER_AT_HEADER,
-  type FailedJobFilter,
   FailedJobIndex,
   type FailedLetter,
-  matchesFailedJob,
+  type JobFilter,
+  matchesJobFilter,
   parseFailedJob,
   parseOccurrenceMs,
   RESOLUTION_HEADER,
@@ -49,12 +49,12 @@ export function readFailedRanges(context: QueueContext, signal: AbortSignal): Pr
 export async function indexFailedJobs(
   context: QueueContext,
   ranges: readonly LogRange[],
-  { filter, signal }: { readonly filter?: FailedJobFilter | undefined; readonly signal: AbortSignal }
+  { filter, signal }: { readonly filter?: JobFilter | undefined; readonly signal: AbortSignal }
 ): Promise<FailedJobIndex> {
   const isWanted = (record: ConsumerRecord) =>
     filter === undefined ||
     classifyFailedRecord(record) !== 'letter' ||
-    matchesFailedJob(readFailedJobName(record), filter)
+    matchesJobFilter(readFailedJobName(record), filter)
 
   const index = new FailedJobIndex()
   for await (const records of readRecords(context, ranges, signal)) {

@@ -1,20 +1,10 @@
 // The arguments of `listFailed`, `retryFailed` and `removeFailed`, with their checks.
 import type { CallOptions } from '@odradek/client'
 import { invalidConfig, quoted, requireNames } from '@odradek/client/internal'
-import { checkId } from '../commands.ts'
+import { checkFilter, type JobFilter } from '../listing/filter.ts'
 import { checkListOptions } from '../options.ts'
-import { checkScope } from '../order/options.ts'
 
-/** Selects the failed jobs that have each of the given properties. */
-export interface FailedJobFilter {
-  readonly group?: string | undefined
-  /** A batch belongs to its group, so without `group`, this is a batch of jobs that have none. */
-  readonly batch?: string | undefined
-  /** The `id` that `add` or `schedule` gave the job, which lists call `customId`. Without `group`, in any group. */
-  readonly id?: string | undefined
-}
-
-export interface ListFailedOptions extends FailedJobFilter, CallOptions {
+export interface ListFailedOptions extends JobFilter, CallOptions {
   /** The maximum number of jobs to list, up to 10,000. Default 100. */
   readonly limit?: number
   /** The number of jobs to skip. Default 0. */
@@ -24,7 +14,7 @@ export interface ListFailedOptions extends FailedJobFilter, CallOptions {
 }
 
 /** All failed jobs, those with these ids from `listFailed`, or those that match a filter. */
-export type FailedJobSelection = 'all' | readonly string[] | FailedJobFilter
+export type FailedJobSelection = 'all' | readonly string[] | JobFilter
 
 const filterNames = { group: true, batch: true, id: true } as const
 const listNames = { ...filterNames, limit: true, offset: true, order: true, signal: true, timeoutMs: true } as const
@@ -45,7 +35,7 @@ export function checkListFailedOptions(options: ListFailedOptions) {
 export function readSelection(
   what: string,
   selection: FailedJobSelection
-): { readonly ids?: readonly string[]; readonly filter?: FailedJobFilter } {
+): { readonly ids?: readonly string[]; readonly filter?: JobFilter } {
   if (selection === 'all') return {}
   if (Array.isArray(selection) && selection.every((id) => typeof id === 'string')) return { ids: [...selection] }
 
@@ -61,11 +51,4 @@ export function readSelection(
   const filter = checkFilter(selection)
   if (filter === undefined) throw invalidConfig(usage)
   return { filter }
-}
-
-/** Undefined if it matches every job. */
-function checkFilter({ group, batch, id }: FailedJobFilter): FailedJobFilter | undefined {
-  checkScope({ group, batch })
-  if (id !== undefined) checkId(id)
-  return (group ?? batch ?? id) === undefined ? undefined : { group, batch, id }
 }

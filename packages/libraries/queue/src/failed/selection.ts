@@ -2,7 +2,7 @@
 // The topic is read instead if the leader is Apache Kafka or release 0.12, if its table is full, or if the topic has
 // several partitions, of which no leader knows all resolution records.
 import { askLeaders, backoffMs, describeTopics, sleep } from '@odradek/client/internal'
-import { ErrorCode, type FailedJobFilter } from '@odradek/protocol'
+import { ErrorCode, type JobFilter } from '@odradek/protocol'
 import { hasErrorCode, type QueueContext } from '../context.ts'
 import {
   type FailedRecord,
@@ -14,7 +14,7 @@ import {
 
 interface Wanted {
   /** Undefined for all jobs. */
-  readonly filter?: FailedJobFilter | undefined
+  readonly filter?: JobFilter | undefined
   readonly ids?: readonly string[] | undefined
   readonly offset?: number
   readonly limit?: number
@@ -34,11 +34,7 @@ interface Selected {
 const RECORDS_PER_REQUEST = 1000
 const OPEN_TRANSACTION_BACKOFF = { initialMs: 5, maxMs: 500 }
 
-export async function countFailedJobs(
-  context: QueueContext,
-  signal: AbortSignal,
-  filter?: FailedJobFilter
-): Promise<number> {
+export async function countFailedJobs(context: QueueContext, signal: AbortSignal, filter?: JobFilter): Promise<number> {
   return (await selectFailedJobs(context, { filter, limit: 0 }, signal)).count
 }
 

@@ -1,8 +1,7 @@
 // Counts a queue's jobs by priority and by group.
 import { ErrorCode, type JobGroupCounts } from '@odradek/protocol'
 import { hasErrorCode, type QueueContext } from '../context.ts'
-import { countFailedJobs } from '../failed/selection.ts'
-import type { JobBreakdown, JobCounts } from '../jobs.ts'
+import type { JobBreakdown } from '../jobs.ts'
 import { askLeader } from '../lookups.ts'
 import { noJobOrder } from './options.ts'
 
@@ -16,14 +15,13 @@ export async function readBreakdown(context: QueueContext, signal: AbortSignal):
   }
 }
 
-export async function countGroup(context: QueueContext, group: string, signal: AbortSignal): Promise<JobCounts> {
+/** For a leader of release 0.12. */
+export async function readGroupCounts(context: QueueContext, group: string, signal: AbortSignal) {
   const { jobGroups = [] } = await ask(context, group, signal)
-  const failed = await countFailedJobs(context, signal, { group })
-  return { ...toCounts(jobGroups.at(0)), failed, isExact: true }
+  return jobGroups.at(0) ?? { waiting: 0, acquired: 0, delayed: 0 }
 }
 
-function toCounts(counts: JobGroupCounts | undefined) {
-  const { waiting = 0, acquired = 0, delayed = 0 } = counts ?? {}
+function toCounts({ waiting, acquired, delayed }: JobGroupCounts) {
   return { waiting, active: acquired, delayed }
 }
 

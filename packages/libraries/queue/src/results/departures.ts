@@ -36,6 +36,8 @@ function isAhead({ placement, failure }: Facts, jobs: JobsTopic): boolean {
 interface Position {
   readonly partition: number
   readonly offset: number
+  /** True if a worker has had the record, and none has it now. A leader of release 0.12 does not report that. */
+  readonly isAbandoned: boolean
 }
 
 /** A worker stores a failure before it acknowledges the job, so the record that has failed does not count. */
@@ -67,6 +69,12 @@ export class Departures {
     const positions = await this.#findPositions(ticket.text)
     if (positions === undefined) return this.#inferPresence(ticket, facts, jobs)
     return positions.some((position) => isToRun(position, facts)) ? 'present' : 'departed'
+  }
+
+  /** A worker that dies cannot report that its job is waiting again. */
+  async isAbandoned(ticket: Ticket): Promise<boolean> {
+    const positions = (await this.#findPositions(ticket.text)) ?? []
+    return positions.length > 0 && positions.every(({ isAbandoned }) => isAbandoned)
   }
 
   /** For leaders that cannot search by ticket. */
@@ -103,7 +111,12 @@ export class Departures {
     const reports = await this.#explain(findTickets(cluster, await this.#listPartitions(layout.topic), query))
 
     const found = reports?.flatMap(({ partition, unfinishedRecords }) =>
-      unfinishedRecords.map(({ key, offset }) => ({ ticket: String(key), partition, offset }))
+      unfinishedRecords.map(({ key, offset, isAcquired, deliveryCount }) => ({
+        ticket: String(key),
+        partition,
+        offset,
+        isAbandoned: deliveryCount > 0 && !isAcquired
+      }))
     )
     const byTicket = found && Map.groupBy(found, ({ ticket }) => ticket)
     return tickets.map((ticket) => byTicket && (byTicket.get(ticket) ?? []))

@@ -125,7 +125,11 @@ export class ResultReader {
     const watch = this.#open(ticket, undefined)
     try {
       await unlessAborted(this.#check(watch), signal)
-      return watch.ending ?? watch.facts
+      const { ending, facts } = watch
+      if (ending !== undefined || !facts.report?.isActive) return ending ?? facts
+
+      const isAbandoned = await unlessAborted(this.#departures.isAbandoned(ticket), signal)
+      return { ...facts, report: { ...facts.report, isActive: !isAbandoned } }
     } finally {
       this.#close(watch)
     }

@@ -149,7 +149,7 @@ function deleteRecords(broker: BrokerContext, { topic, topicId, wanted, work }: 
     if (result.errorCode !== ErrorCode.NONE) return
 
     advanceLogStart({ partition, offset, result }, work)
-    if (isToEnd && delivery.listWaiting()?.length) {
+    if (isToEnd && delivery.held?.open.size) {
       result.unknownTaggedFields = [extensionField(ExtensionTag.DELAYED_RECORDS)]
     }
   })

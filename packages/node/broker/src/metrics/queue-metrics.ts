@@ -10,7 +10,6 @@ import {
 } from '@odradek/protocol'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import type { Family, Sample } from '../instruments/prometheus-text.ts'
-import { breakDownJobs } from '../queue/backlog/job-breakdown.ts'
 import { findDelivery } from '../queue/delivery/deliveries.ts'
 import type { Queues } from '../queue/queues.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
@@ -60,20 +59,19 @@ export function* queueOrderFamilies(
   const [byPriority, groupCounts, largest]: Sample[][] = [[], [], []]
   for (const { name, partitions } of broker.replicas.topics()) {
     const partition = partitions[JOB_ID_PARTITION]
-    const delivery = partition && findDelivery(partition)
+    const held = partition && findDelivery(partition)?.held
     const queue = findQueueCandidate(name)?.name
-    if (queue === undefined || delivery?.jobs?.isEmpty !== false) continue
+    if (queue === undefined || held?.jobs.isEmpty !== false) continue
 
-    const snapshot = { held: delivery.listWaiting() ?? [], running: new Map(), unfinished: [] }
-    const { waitingByPriority, groups } = breakDownJobs({ ...snapshot, nowMs: broker.world.clock.now() })
-    for (const [priority, value] of waitingByPriority.entries()) {
+    const due = held.index.breakDownDue(broker.world.clock.now())
+    for (const [priority, value] of due.byPriority.entries()) {
       if (priority > 0 && value > 0) byPriority.push({ labels: { queue, priority: String(priority) }, value })
     }
 
-    const backlogs = Array.from(groups.values(), ({ waiting }) => waiting).filter((waiting) => waiting > 0)
-    if (backlogs.length === 0) continue
-    groupCounts.push({ labels: { queue }, value: backlogs.length })
-    largest.push({ labels: { queue }, value: backlogs.reduce((most, waiting) => Math.max(most, waiting)) })
+    const [group] = due.byGroup.listLargest(1)
+    if (group === undefined) continue
+    groupCounts.push({ labels: { queue }, value: due.byGroup.groupCount })
+    largest.push({ labels: { queue }, value: due.byGroup.get(group) })
   }
 
   yield { name: 'odradek_queue_priority_waiting_jobs', type: 'gauge', samples: byPriority }

@@ -190,7 +190,7 @@ test('a late retry of a batch with job commands is recognized, whatever became o
   const results = []
   for (let index = 0; index < 8; index++) results.push(await send(batch(index)))
   assert.deepEqual(new Set(results.map(([errorCode]) => errorCode)), new Set([NONE]))
-  assert.equal(delivery.listWaiting()?.length, 8 + 1)
+  assert.equal(delivery.held?.open.size, 8 + 1)
   for (const index of [0, 1]) {
     assert.deepEqual(await send(batch(index)), [NONE, results[index][1]])
     for (const at of allHeaders.keys())

@@ -14,13 +14,13 @@ import {
   JOB_STATES,
   type JobRow,
   listErrorGroups,
-  listJobs,
   listQueueNames,
   listSchedules,
   parseLimits,
   parsePauseMs,
   type QueueClients,
   readJobBreakdown,
+  readJobs,
   resolveFailedJobs,
   type ScheduleRow,
   tryBacklog
@@ -102,7 +102,11 @@ const jobs: Verb = {
         choices: JOB_STATES,
         help: 'only this state: waiting (including active jobs), delayed or failed'
       },
+      group: { value: 'GROUP', help: 'only the jobs of this group' },
+      batch: { value: 'BATCH', help: 'only the jobs of this batch; needs --group if the batch has one' },
+      id: { value: 'ID', help: 'only the jobs with this id from add() or schedule(); without --group, in any group' },
       limit: { short: 'n', value: 'N', help: 'the maximum number of jobs per state (default: 100)' },
+      after: { value: 'TOKEN', help: 'the next page of waiting or delayed jobs; the previous page prints the token' },
       offset: { value: 'N', help: 'skips this many jobs; implies --state failed' },
       order: { value: 'ORDER', choices: JOB_ORDERS, help: 'oldest (default) or newest first; implies --state failed' },
       ...outputOption
@@ -111,7 +115,12 @@ const jobs: Verb = {
     most: 1
   },
   run: withQueues((clients, args, io) => {
-    const only = args.choice('state', JOB_STATES) ?? (args.has('offset') || args.has('order') ? 'failed' : undefined)
+    const after = args.text('after')
+    // A token begins with the state of its list.
+    const continued = after === undefined ? undefined : after.startsWith('delayed') ? 'delayed' : 'waiting'
+    const only =
+      args.choice('state', JOB_STATES) ?? continued ?? (args.has('offset') || args.has('order') ? 'failed' : undefined)
+    const filter = { group: args.text('group'), batch: args.text('batch'), id: args.text('id') }
     const offset = wholeNumber(args.text('offset') ?? '0')
     const order = args.choice('order', JOB_ORDERS)
     const limit = wholeNumber(args.text('limit') ?? '100')
@@ -120,10 +129,12 @@ const jobs: Verb = {
     return show(args, io, async () => {
       const found: JobRow[] = []
       for (const state of only === undefined ? JOB_STATES : [only]) {
-        const some = await listJobs(clients, { queue: args.rest[0], state, limit, offset, order, signal: io.signal })
-        const advice = state === 'failed' ? `use --offset ${offset + limit} for the next page` : 'increase --limit'
-        if (some.length === limit) io.err(`there may be more than these ${limit} ${state} jobs: ${advice}\n`)
-        found.push(...some)
+        const page = { limit, after, offset, order, signal: io.signal }
+        const { rows, next } = await readJobs(clients, { queue: args.rest[0], state, ...filter, ...page })
+        const hasMore = state === 'failed' ? rows.length === limit : next !== undefined
+        const option = state === 'failed' ? `--offset ${offset + limit}` : `--after ${next}`
+        if (hasMore) io.err(`there may be more than these ${limit} ${state} jobs: use ${option} for the next page\n`)
+        found.push(...rows)
       }
       return {
         rows: isTable ? found.map(toTableRow) : found.map(toJsonRow),

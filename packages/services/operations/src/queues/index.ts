@@ -21,7 +21,8 @@ export {
   type JobRow,
   listJobs,
   type QueueClients,
-  type QueueRow
+  type QueueRow,
+  readJobs
 } from './queues.ts'
 export { deleteQueue, emptyQueue } from './removal.ts'
 export { readShareProgress, tryBacklog } from './share-progress.ts'

@@ -2,7 +2,7 @@
 
 import { errorText, OdradekError } from '@odradek/base'
 import type { Admin } from '@odradek/client'
-import type { ListedJob, Queue, QueueLimits } from '@odradek/queue'
+import type { DelayedJob, JobFilter, ListedJob, Queue, QueueLimits } from '@odradek/queue'
 import { queueLayout } from '@odradek/queue/internal'
 import { type Content, toContent } from '../records/contents.ts'
 import { Refusal } from '../refusal.ts'
@@ -38,7 +38,7 @@ export interface QueueRow {
 }
 
 export interface JobRow {
-  /** A delayed job gets its id when it is due. */
+  /** A delayed job gets its id when it is due, unless it is a retry. */
   readonly id?: string
   /** The `id` that `add` or `schedule` gave the job. */
   readonly customId?: string
@@ -58,10 +58,12 @@ export interface JobRow {
   readonly stack?: string | undefined
 }
 
-export interface JobQuery {
+export interface JobQuery extends JobFilter {
   readonly queue: string
   readonly state: string
   readonly limit?: number | undefined
+  /** Only for waiting and delayed jobs: the `next` of the previous page. */
+  readonly after?: string | undefined
   /** Only for failed jobs: the number to skip, and one of JOB_ORDERS. */
   readonly offset?: number | undefined
   readonly order?: string | undefined
@@ -139,9 +141,16 @@ async function readLimitFields(queue: Queue, signal: AbortSignal): Promise<Parti
   }
 }
 
-/** One page of the jobs in a state. The waiting jobs include the active ones. */
 export async function listJobs(clients: QueueClients, query: JobQuery): Promise<JobRow[]> {
-  const { state, limit = 100, offset = 0, signal } = query
+  return (await readJobs(clients, query)).rows
+}
+
+/** One page of the jobs in a state. The waiting jobs include the active ones. */
+export async function readJobs(
+  clients: QueueClients,
+  query: JobQuery
+): Promise<{ rows: JobRow[]; next?: string | undefined }> {
+  const { state, limit = 100, offset = 0, after, group, batch, id, signal } = query
   if (!JOB_STATES.some((known) => known === state)) {
     throw new Refusal('USAGE', `The state must be one of ${JOB_STATES.join(', ')}, not ${state}`)
   }
@@ -151,8 +160,16 @@ export async function listJobs(clients: QueueClients, query: JobQuery): Promise<
   if (state !== 'failed' && (offset !== 0 || order !== 'oldest')) {
     throw new Refusal('USAGE', 'The offset and the order apply only to the state "failed"')
   }
+  if (state === 'failed' && after !== undefined) {
+    throw new Refusal('USAGE', 'The pages of failed jobs take an offset instead of "after"')
+  }
 
   await using queue = await openExisting(clients, query.queue)
+  const page = { group, batch, id, limit, signal }
+  const lastRun = ({ attempts, error }: Pick<DelayedJob<unknown>, 'attempts' | 'error'>) => ({
+    ...(attempts !== undefined && { attempts }),
+    ...(error && { error: `${error.name}: ${error.message}` })
+  })
   const contents = ({ customId, priority, group, ticket, key, rawValue }: ListedJob<unknown>) => ({
     ...(customId !== undefined && { customId }),
     ...(priority !== undefined && { priority }),
@@ -163,30 +180,45 @@ export async function listJobs(clients: QueueClients, query: JobQuery): Promise<
   })
 
   if (state === 'waiting') {
-    const jobs = await queue.listWaiting({ limit, signal })
-    return jobs.map((job) => ({
-      id: job.id,
-      state: job.isActive ? 'active' : state,
-      time: job.timestamp,
-      ...contents(job)
-    }))
+    const jobs = await queue.listWaiting({ ...page, after })
+    const rows = jobs.map(
+      (job): JobRow => ({
+        id: job.id,
+        state: job.isActive ? 'active' : state,
+        time: job.timestamp,
+        ...contents(job),
+        ...lastRun(job)
+      })
+    )
+    return { rows, next: jobs.next }
   }
   if (state === 'delayed') {
-    const jobs = await queue.listDelayed({ limit, signal })
-    return jobs.map((job) => ({ state, time: job.deliverAt, ...contents(job) }))
+    const jobs = await queue.listDelayed({ ...page, after })
+    const rows = jobs.map(
+      (job): JobRow => ({
+        ...(job.id && { id: job.id }),
+        state,
+        time: job.deliverAt,
+        ...contents(job),
+        ...lastRun(job)
+      })
+    )
+    return { rows, next: jobs.next }
   }
 
-  const jobs = await queue.listFailed({ limit, offset, order, signal })
-  return jobs.map((job) => ({
-    id: job.id,
-    state: 'failed',
-    time: job.failedAt,
-    ...contents(job),
-    attempts: job.attempts,
-    error: `${job.error.name}: ${job.error.message}`,
-    cause: job.error.cause,
-    stack: job.error.stack
-  }))
+  const jobs = await queue.listFailed({ ...page, offset, order })
+  const rows = jobs.map(
+    (job): JobRow => ({
+      id: job.id,
+      state: 'failed',
+      time: job.failedAt,
+      ...contents(job),
+      ...lastRun(job),
+      cause: job.error.cause,
+      stack: job.error.stack
+    })
+  )
+  return { rows }
 }
 
 export async function openExisting({ admin, openQueue }: QueueClients, name: string): Promise<Queue> {

@@ -40,6 +40,8 @@ export interface Retry {
   readonly isParked: boolean
   /** True if the handler threw `RetryLater`. */
   readonly isPostponed: boolean
+  /** What the handler threw. */
+  readonly error: unknown
 }
 
 /**
@@ -211,10 +213,14 @@ export class JobStore {
   }
 
   /** Reports the failure, and resolves to false if the retry is not stored. Rejects if a retry topic is unusable. */
-  async storeRetry(delivery: Delivery, details: Omit<Retry, 'record' | 'attempts' | 'crashes'>): Promise<boolean> {
+  async storeRetry(
+    delivery: Delivery,
+    details: Omit<Retry, 'record' | 'attempts' | 'crashes' | 'error'>
+  ): Promise<boolean> {
     const { record, job, lock } = delivery
     if (this.#queue !== undefined) {
-      const retry = { record, attempts: job.attempts, crashes: lock.deliveryCount - 1, ...details }
+      const { error } = delivery.failure ?? {}
+      const retry = { record, attempts: job.attempts, crashes: lock.deliveryCount - 1, error, ...details }
       const send: DeadLetterSender['send'] = (copy) => this.#openFailures().send(copy)
       const isStored = await this.#queue.storeRetry(retry, { send })
       if (!details.isPostponed) this.reportRetry(delivery)

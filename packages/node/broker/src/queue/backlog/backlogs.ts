@@ -18,12 +18,14 @@ import { shareSettings } from '../../share/share-settings.ts'
 import { SharedRecords, type UnfinishedRange } from '../../share/shared-records.ts'
 import { findStartOffset } from '../../share/start-offset.ts'
 import { findDelivery } from '../delivery/deliveries.ts'
-import type { HeldGroup } from '../delivery/held-group.ts'
+import type { HeldView } from '../delivery/held-records.ts'
+import { JobTable } from '../delivery/job-table.ts'
 import type { QueueLimiters } from '../limits/queue-limiters.ts'
-import { DelayedRecords, isDecided, listInOrder, listSoonest } from './delayed-records.ts'
+import { isDecided, listInOrder, measureMove } from './delayed-records.ts'
 import { FailedJobTables } from './failed-jobs.ts'
-import { EMPTY_REPORT, isRunning, selectSchedules, sortHeld } from './held-jobs.ts'
-import { breakDownJobs, countBeyondLimit, reportBreakdown } from './job-breakdown.ts'
+import { HeldIndex, isEmptyFilter, matchesFilter } from './held-index.ts'
+import { describeHeld, EMPTY_REPORT, listReleased, selectSchedules } from './held-jobs.ts'
+import { countBeyondLimit, reportBreakdown } from './job-breakdown.ts'
 import { type ListLimits, type LogView, limitMet, measureBytesBefore, viewLog } from './log-view.ts'
 import { findCommandEffects, TicketLookups } from './ticket-lookups.ts'
 import { type BlockCounts, countUnfinished, hasFinishedLater, listUnfinished } from './unfinished-records.ts'
@@ -35,23 +37,7 @@ interface BacklogSources {
   readonly store: ShareStateStore
 }
 
-export interface BacklogOptions
-  extends ListLimits,
-    Pick<LogView, 'pause'>,
-    Pick<BacklogQuery, 'findsTickets' | 'tickets' | 'fromOffset' | 'commands' | 'failedQueries'> {
-  /** Empty for none. */
-  readonly groupId: string
-  /** See `BacklogQuery`. */
-  readonly isQueue: boolean
-  readonly isLagOnly?: boolean | undefined
-  readonly jobId?: string | undefined
-  readonly listsSchedules?: boolean | undefined
-  readonly scheduleId?: string | undefined
-  readonly sortsById?: boolean | undefined
-  readonly afterId?: string | undefined
-  readonly breaksDown?: boolean | undefined
-  readonly jobGroup?: string | undefined
-}
+export interface BacklogOptions extends Omit<BacklogQuery, 'limit'>, ListLimits, Pick<LogView, 'pause'> {}
 
 interface CountedBlocks {
   /**
@@ -76,12 +62,24 @@ interface Progress {
 const NO_GROUP: Progress = { hasBegun: false, listUnfinished: () => [] }
 
 const NOT_REPORTED = -1
+const NO_RECORDS = { count: 0, records: [] }
+const NO_LIST: ListLimits = { limit: 0, bytesMax: 0 }
+
+/** Undefined while the leader is loading its held records. */
+function findHeld(partition: Partition): HeldView | undefined {
+  const delivery = findDelivery(partition)
+  return delivery === undefined ? { open: new Map(), index: new HeldIndex(), jobs: new JobTable() } : delivery.held
+}
+
+function listFrom(ranges: readonly UnfinishedRange[], offset: number): UnfinishedRange[] {
+  const rest = ranges.filter(({ lastOffset }) => lastOffset >= offset)
+  return rest.map((range) => ({ ...range, firstOffset: Math.max(range.firstOffset, offset) }))
+}
 
 export class Backlogs {
   readonly failedJobs = new FailedJobTables()
   readonly #sources: BacklogSources
   #tickets: TicketLookups | undefined
-  readonly #delayed = new DelayedRecords()
   readonly #blocks = new WeakMap<Partition, CountedBlocks>()
 
   constructor(sources: BacklogSources) {
@@ -112,7 +110,8 @@ export class Backlogs {
     if (options.commands?.length) return findCommandEffects(partition, options.commands)
     const [failedQuery] = options.failedQueries ?? []
     if (failedQuery) return { ...EMPTY_REPORT, ...(await this.failedJobs.list(partition, failedQuery, options)) }
-    if (options.jobId || options.listsSchedules) return this.#lookUp(partition, options)
+    if (options.jobId) return this.#lookUp(partition, options)
+    if (options.listsSchedules) return this.#listSchedules(partition, options)
     if (!options.findsTickets) return this.#report(partition, options)
 
     const progress = options.groupId === '' ? NO_GROUP : await this.#openProgress(partition, options)
@@ -121,45 +120,48 @@ export class Backlogs {
   }
 
   async #report(partition: Partition, options: BacklogOptions): Promise<BacklogReport | undefined> {
-    const { groupId, pause, isQueue, isLagOnly } = options
+    const { groupId, pause, isQueue, isLagOnly, view: wanted } = options
     const { log } = partition
     const progress = groupId === '' ? NO_GROUP : await this.#openProgress(partition, options)
 
     // Take the snapshot that the report describes.
     const ranges = progress?.listUnfinished()
-    const delivery = findDelivery(partition)
     const isOwnGroup = groupId === partition.topic
-    const mayHaveDueJobs = isOwnGroup && delivery?.releases !== undefined && delivery.jobs?.isEmpty !== true
-    const groups = delivery === undefined || (isLagOnly && !mayHaveDueJobs) ? [] : delivery.listWaiting()
-    if (ranges === undefined || groups === undefined) return undefined
-    const held = sortHeld(groups, { nowMs: this.#sources.cluster.world.clock.now(), isOwnGroup })
-    const beyondLimit = isLagOnly ? this.#countBeyondGroupLimit(partition, held.due, ranges) : 0
+    const held = findHeld(partition)
+    const needsHeld = !isLagOnly || (isOwnGroup && held?.jobs.isEmpty === false)
+    if (ranges === undefined || (held === undefined && (!isLagOnly || isOwnGroup))) return undefined
     const { logStartOffset, highWatermark, logEndOffset } = log
     const isCommitted = isQueue || shareSettings(this.#sources.cluster, groupId).isCommitted
     const view = { ...viewLog(log, pause), isCommitted }
+    const nowMs = isOwnGroup ? this.#sources.cluster.world.clock.now() : -Infinity
+    const beyondLimit = isLagOnly && held && needsHeld ? this.#countBeyondGroupLimit(partition, held, ranges) : 0
+    const schedules = held?.index.schedules.size || NOT_REPORTED
+
+    // A record that matches a filter has a name, so the leader has released it.
+    const filter = {
+      group: options.jobGroup || undefined,
+      batch: options.jobBatch || undefined,
+      id: options.customId || undefined
+    }
+    const records = isEmptyFilter(filter)
+      ? ranges
+      : listReleased(held?.jobs.running ?? new Map(), ranges).filter(({ name }) => matchesFilter(name, filter))
+    const after = options.after?.find((position) => position.partition === partition.partition)
+    const limitList = (name: BacklogQuery['view']) => (!wanted || wanted === name ? options : NO_LIST)
+    const limits = { due: limitList('waiting'), delayed: limitList('delayed') }
+    const ofHeld = held && needsHeld ? await describeHeld(view, held, { filter, nowMs, after, limits }) : undefined
+    const { due = NO_RECORDS, delayed = NO_RECORDS, retrying = 0 } = ofHeld ?? {}
 
     await log.writer.whenWritten(logEndOffset)
-    const blocks = this.#countedBlocks(partition)[isCommitted ? 'committed' : 'all']
-    const delayed = await this.#delayed.describe(view, isLagOnly ? [] : held.delayed, options)
-    const describeJobs = async (jobs: readonly HeldGroup[]) =>
-      isLagOnly
-        ? { count: jobs.filter((group) => isDecided(view, group)).length, records: [] }
-        : await this.#delayed.describe(view, jobs, options)
-    const due = await describeJobs(held.due)
-    const kept = await describeJobs(held.kept)
-    if (isQueue) await this.#delayed.describe(view, held.schedules, { limit: 0, bytesMax: 0 })
-    const firstUnfinished = Math.min(ranges.at(0)?.firstOffset ?? highWatermark, highWatermark)
-    const count = (isAcquired: boolean) => {
-      const ofKind = ranges.filter((range) => range.isAcquired === isAcquired)
-      return countUnfinished(view, ofKind, blocks)
-    }
-    const waiting = Math.max(0, (await count(false)) + due.count - beyondLimit)
-    const acquired = (await count(true)) + kept.count
-    const keptRecords = kept.records.map((record) => ({ ...record, isAcquired: true, deliveryCount: 1 }))
-    const unfinishedRecords = await listUnfinished(view, ranges, options, [...keptRecords, ...due.records])
+    const blocks = records === ranges ? this.#countedBlocks(partition)[isCommitted ? 'committed' : 'all'] : new Map()
+    const { acquired, occupied, ...inLog } = await countUnfinished(view, records, blocks)
+    const waiting = Math.max(0, inLog.waiting + due.count - beyondLimit)
+    const unlisted = listFrom(occupied, (after?.offset ?? -1) + 1)
+    const unfinishedRecords = await listUnfinished(view, unlisted, limits.due, due.records)
 
+    const firstUnfinished = Math.min(ranges.at(0)?.firstOffset ?? highWatermark, highWatermark)
     const startOffset = progress?.hasBegun ? firstUnfinished : logStartOffset
-    const bytesToMove = isQueue ? this.#delayed.measureMove(groups, startOffset) : NOT_REPORTED
+    const bytesToMove = isQueue && !wanted && held ? await measureMove(view, held, startOffset) : NOT_REPORTED
     const hasFailedJobs = isQueue && partition.topic.endsWith(FAILED_JOBS_SUFFIX)
     const failed = hasFailedJobs ? await this.failedJobs.count(partition, pause) : undefined
     const reportsOrder = progress?.hasBegun && !isLagOnly && !isQueue
@@ -172,8 +174,9 @@ export class Backlogs {
       bytesBeforeStart: bytesToMove > 0 ? await measureBytesBefore(log, startOffset) : NOT_REPORTED,
       failedJobs: failed?.isExact ? failed.count : NOT_REPORTED,
       runningJobs: NOT_REPORTED,
-      schedules: held.schedules.length > 0 ? held.schedules.length : NOT_REPORTED,
+      schedules,
       delayed: delayed.count,
+      retrying,
       waiting,
       acquired,
       delayedRecords: delayed.records,
@@ -184,54 +187,59 @@ export class Backlogs {
   }
 
   /** The lag is a signal for scaling, so it leaves out the jobs that more workers would not start. */
-  #countBeyondGroupLimit(partition: Partition, due: readonly HeldGroup[], unfinished: UnfinishedRange[]): number {
+  #countBeyondGroupLimit(partition: Partition, { index, jobs }: HeldView, unfinished: UnfinishedRange[]): number {
     const { image, world } = this.#sources.cluster
-    const running = findDelivery(partition)?.jobs?.running
-    if (due.length === 0 || running === undefined) return 0
-
-    const limit = readQueueSettings(image.configs(CONFIG_RESOURCE_TOPIC, partition.topic)).concurrencyPerGroup
-    const snapshot = { held: due, running, unfinished, nowMs: world.clock.now() }
-    return limit === undefined ? 0 : countBeyondLimit(snapshot, limit)
+    const settings = readQueueSettings(image.configs(CONFIG_RESOURCE_TOPIC, partition.topic))
+    const released = listReleased(jobs.running, unfinished)
+    return countBeyondLimit({ index, released, nowMs: world.clock.now() }, settings)
   }
 
   async #breakDown(partition: Partition, options: BacklogOptions): Promise<BacklogReport | undefined> {
     const progress = options.groupId === '' ? NO_GROUP : await this.#openProgress(partition, options)
     const unfinished = progress?.listUnfinished()
-    const delivery = findDelivery(partition)
-    const groups = delivery === undefined ? [] : delivery.listWaiting()
-    if (unfinished === undefined || groups === undefined) return undefined
+    const held = findHeld(partition)
+    if (unfinished === undefined || held === undefined) return undefined
 
-    const view = viewLog(partition.log, options.pause)
-    const breakdown = breakDownJobs({
-      held: groups.filter((group) => isDecided(view, group)),
-      running: delivery?.jobs?.running ?? new Map(),
-      unfinished,
-      nowMs: this.#sources.cluster.world.clock.now()
-    })
-    return { ...EMPTY_REPORT, ...reportBreakdown(breakdown, options.jobGroup) }
+    const released = listReleased(held.jobs.running, unfinished)
+    const snapshot = { index: held.index, released, nowMs: this.#sources.cluster.world.clock.now() }
+    return { ...EMPTY_REPORT, ...reportBreakdown(snapshot, options.jobGroup) }
   }
 
-  /** Lists the schedules, or the pending job of one id, as delayed records. */
-  async #lookUp(partition: Partition, options: BacklogOptions): Promise<BacklogReport | undefined> {
-    const { jobId, groupId, pause } = options
+  async #listSchedules(partition: Partition, options: BacklogOptions): Promise<BacklogReport | undefined> {
     const { log } = partition
-    const progress = jobId && groupId !== '' ? await this.#openProgress(partition, options) : NO_GROUP
-
-    const ranges = progress?.listUnfinished()
-    const delivery = findDelivery(partition)
-    const jobs = delivery?.jobs
-    if (ranges === undefined || (delivery !== undefined && jobs === undefined)) return undefined
-    const view = viewLog(log, pause)
-    const found = jobId ? [jobs?.find(jobId).job] : selectSchedules(delivery, options)
-    const groups = found.filter((group) => group !== undefined).filter((group) => isDecided(view, group))
-    const hasKeptRetry = jobs?.hasKeptRetry(jobId ?? '') === true
-    const runningJobs = Number(hasKeptRetry || isRunning(jobs?.running.get(jobId ?? ''), ranges))
+    const held = findHeld(partition)
+    if (held === undefined) return undefined
+    const { count, groups } = selectSchedules(held, options)
 
     await log.writer.whenWritten(log.logEndOffset)
-    const delayedRecords = await (options.sortsById ? listInOrder : listSoonest)(view, groups, options)
-    const delayedLimit = limitMet(delayedRecords, groups.length, options)
-    const schedules = options.sortsById ? groups.length : NOT_REPORTED
-    return { ...EMPTY_REPORT, delayed: groups.length, delayedRecords, delayedLimit, runningJobs, schedules }
+    const delayedRecords = await listInOrder(viewLog(log, options.pause), groups, options)
+    const delayedLimit = limitMet(delayedRecords, count, options)
+    const schedules = options.sortsById ? count : NOT_REPORTED
+    return { ...EMPTY_REPORT, delayed: count, delayedRecords, delayedLimit, runningJobs: 0, schedules }
+  }
+
+  /** See `BacklogQuery.jobId`. */
+  async #lookUp(partition: Partition, options: BacklogOptions): Promise<BacklogReport | undefined> {
+    const { jobId = '', groupId, pause } = options
+    const { log } = partition
+    const progress = groupId === '' ? NO_GROUP : await this.#openProgress(partition, options)
+
+    const ranges = progress?.listUnfinished()
+    const jobs = findHeld(partition)?.jobs
+    if (ranges === undefined || jobs === undefined) return undefined
+    const view = { ...viewLog(log, pause), isCommitted: true }
+    const { job } = jobs.find(jobId)
+    const pending = job !== undefined && isDecided(view, job) ? [job] : []
+    const retries = jobs.listKeptRetries(jobId).slice(0, 1)
+    const released = listReleased(new Map([[jobId, jobs.running.get(jobId) ?? -1]]), ranges)
+
+    await log.writer.whenWritten(log.logEndOffset)
+    const delayedRecords = await listInOrder(view, pending, options)
+    const decided = retries.filter((retry) => isDecided(view, retry))
+    const unfinishedRecords = await listUnfinished(view, released, options, await listInOrder(view, decided, options))
+    const runningJobs = Math.min(1, released.length + retries.length)
+    const delayedLimit = limitMet(delayedRecords, pending.length, options)
+    return { ...EMPTY_REPORT, delayed: pending.length, delayedRecords, delayedLimit, unfinishedRecords, runningJobs }
   }
 
   /**

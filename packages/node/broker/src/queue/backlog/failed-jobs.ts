@@ -7,7 +7,7 @@ import {
   type FailedLetter,
   type FailedQuery,
   iterateBatches,
-  matchesFailedJob
+  matchesJobFilter
 } from '@odradek/protocol'
 import { readAnyTier } from '@odradek/storage'
 import type { Partition } from '../../replica/partition.ts'
@@ -96,7 +96,7 @@ function select({ index, lists }: Table, { group, batch, customId, ids }: Failed
   if (ids.length === 0) return lists.select(filter)
 
   const found = [...new Set(ids)].flatMap((id) => index.find(id) ?? [])
-  return [found.filter(({ name = {} }) => matchesFailedJob(name, filter)).sort(compareLetters)]
+  return [found.filter(({ name = {} }) => matchesJobFilter(name, filter)).sort(compareLetters)]
 }
 
 /** Returns the records of the first letters, in the same order. */

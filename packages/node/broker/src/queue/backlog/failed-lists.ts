@@ -2,10 +2,10 @@
 // or a page therefore does not depend on the number of other jobs.
 import { assert } from '@odradek/base'
 import {
-  type FailedJobFilter,
   type FailedJobListener,
   type FailedLetter,
-  matchesFailedJob,
+  type JobFilter,
+  matchesJobFilter,
   toBatchKey
 } from '@odradek/protocol'
 
@@ -45,10 +45,10 @@ export class FailedLists implements FailedJobListener {
   }
 
   /** The matching jobs, oldest first. */
-  select(filter: FailedJobFilter): Chunks {
+  select(filter: JobFilter): Chunks {
     const chunks = this.#lists.get(listKeys(filter)[0]) ?? []
     // The list of an id spans the groups.
-    return filter.id === undefined ? chunks : [chunks.flat().filter(({ name = {} }) => matchesFailedJob(name, filter))]
+    return filter.id === undefined ? chunks : [chunks.flat().filter(({ name = {} }) => matchesJobFilter(name, filter))]
   }
 }
 
@@ -72,7 +72,7 @@ export function compareLetters(a: FailedLetter, b: FailedLetter): number {
 }
 
 /** The most selective key comes first. */
-function listKeys({ group, batch, id }: FailedJobFilter): string[] {
+function listKeys({ group, batch, id }: JobFilter): string[] {
   const keys = ['']
   if (group !== undefined) keys.unshift(`g${group}`)
   if (batch !== undefined) keys.unshift(`b${toBatchKey({ group, batch })}`)

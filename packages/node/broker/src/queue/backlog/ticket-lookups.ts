@@ -99,7 +99,7 @@ async function findErrors(index: TicketIndex, search: Search): Promise<BacklogRe
   return [...byTicket.values()]
 }
 
-/** The last offset at which each ticket's job is held or unfinished. */
+/** The last offset at which each ticket's job is held or unfinished, and the state of its delivery. */
 async function findJobs(
   index: TicketIndex,
   search: Search,
@@ -120,10 +120,14 @@ async function findJobs(
   await index.find({ ...search, fromOffset: searchedEnd }, ({ record: _, ...location }) => open.push(location))
 
   const byTicket = new Map<string, BacklogRecord>()
-  for (const { ticket, offset, origin } of open) {
+  for (const { ticket, offset, origin, isHeld } of open) {
     const { originOffset, producerId } = origin
     const aborted = producerId < 0 ? [] : await (log.remote ?? log).abortedTransactions(originOffset, originOffset + 1)
-    if (!aborted.some((txn) => txn.producerId === producerId)) byTicket.set(ticket, toListed(ticket, offset))
+    if (aborted.some((txn) => txn.producerId === producerId)) continue
+
+    const range = isHeld ? undefined : ranges.find((each) => each.firstOffset <= offset && offset <= each.lastOffset)
+    const { isAcquired = false, deliveryCount = 0 } = range ?? {}
+    byTicket.set(ticket, { ...toListed(ticket, offset), isAcquired, deliveryCount })
   }
   return [...byTicket.values()]
 }

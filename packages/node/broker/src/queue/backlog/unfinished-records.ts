@@ -18,46 +18,70 @@ export interface GroupView extends LogView {
   readonly isCommitted: boolean
 }
 
-/** Caches the record count of each block of a log, by the block's first offset. */
-export type BlockCounts = Map<number, number>
+/** Caches the record count of each block of a log, or of its stable beginning, by the block's first offset. */
+export type BlockCounts = Map<number, { readonly lastOffset: number; readonly count: number }>
 
 const READ_BYTES = 256 * 1024
-/** A long backlog is counted in blocks of this many offsets, so that the next count reads only its two ends. */
+/** A long backlog is counted in blocks of this many offsets, so that the next count reads only what has changed. */
 const BLOCK_OFFSETS = 4096
 const BLOCKS_MAX = 25_000
 
+/** Also returns the parts of the ranges that may have records, so that a list skips the blocks of held jobs. */
 export async function countUnfinished(
   view: GroupView,
-  ranges: readonly OffsetRange[],
+  ranges: readonly UnfinishedRange[],
   blocks: BlockCounts
-): Promise<number> {
-  for (const firstOffset of blocks.keys()) {
-    if (firstOffset < view.log.logStartOffset) blocks.delete(firstOffset)
+): Promise<{ waiting: number; acquired: number; occupied: UnfinishedRange[] }> {
+  // The last range is the one that grows. It rarely starts at the boundary of a block.
+  const tailOffset = ranges.at(-1)?.firstOffset
+  const startsBlock = (offset: number) => offset % BLOCK_OFFSETS === 0 || offset === tailOffset
+  for (const offset of blocks.keys()) {
+    if (offset < view.log.logStartOffset || !startsBlock(offset)) blocks.delete(offset)
   }
 
-  let count = 0
-  const rest: OffsetRange[] = []
+  let waiting = 0
+  const occupied: UnfinishedRange[] = []
+  const rest: UnfinishedRange[] = []
   for (const part of ranges.flatMap(splitAtBlocks)) {
-    const isWholeBlock = part.lastOffset - part.firstOffset + 1 === BLOCK_OFFSETS
-    if (!isWholeBlock || part.lastOffset >= view.lastStableOffset) {
-      rest.push(part)
-      continue
-    }
+    const isCached = !part.isAcquired && startsBlock(part.firstOffset)
+    const { count, lastOffset } = isCached
+      ? await countBlock(view, part, blocks)
+      : { count: 0, lastOffset: part.firstOffset - 1 }
 
-    const inBlock = blocks.get(part.firstOffset) ?? (await countRecords(view, [part]))
-    if (blocks.size < BLOCKS_MAX) blocks.set(part.firstOffset, inBlock)
-    count += inBlock
+    waiting += count
+    if (lastOffset < part.lastOffset) rest.push({ ...part, firstOffset: lastOffset + 1 })
+    if (lastOffset < part.lastOffset || count > 0) occupied.push(part)
   }
-  return count + (await countRecords(view, rest))
+
+  const countRest = (isAcquired: boolean) =>
+    countRecords(
+      view,
+      rest.filter((range) => range.isAcquired === isAcquired)
+    )
+  return { waiting: waiting + (await countRest(false)), acquired: await countRest(true), occupied }
 }
 
-function splitAtBlocks(range: OffsetRange): OffsetRange[] {
-  const parts: OffsetRange[] = []
+/** Counts the stable beginning of a part, up to the returned offset. */
+async function countBlock(view: GroupView, part: OffsetRange, blocks: BlockCounts) {
+  const { firstOffset } = part
+  const lastOffset = Math.min(part.lastOffset, view.lastStableOffset - 1)
+  const cached = blocks.get(firstOffset)
+  const known = cached && cached.lastOffset <= lastOffset ? cached : { lastOffset: firstOffset - 1, count: 0 }
+  if (known.lastOffset >= lastOffset) return known
+
+  const added = await countRecords(view, [{ firstOffset: known.lastOffset + 1, lastOffset }])
+  const counted = { lastOffset, count: known.count + added }
+  if (blocks.size < BLOCKS_MAX) blocks.set(firstOffset, counted)
+  return counted
+}
+
+function splitAtBlocks(range: UnfinishedRange): UnfinishedRange[] {
+  const parts: UnfinishedRange[] = []
   // Offsets beyond the cacheable number of blocks form a single part.
   for (let { firstOffset } = range; firstOffset <= range.lastOffset;) {
     const blockEnd = firstOffset - (firstOffset % BLOCK_OFFSETS) + BLOCK_OFFSETS
     const lastOffset = parts.length < BLOCKS_MAX ? Math.min(range.lastOffset, blockEnd - 1) : range.lastOffset
-    parts.push({ firstOffset, lastOffset })
+    parts.push({ ...range, firstOffset, lastOffset })
     firstOffset = lastOffset + 1
   }
   return parts

@@ -57,8 +57,9 @@ export class UnreadRecords {
     if (known.endOffset >= endOffset) return known.count
 
     return await this.#read(partition, deadlineMs, async (view) => {
-      const added = [{ firstOffset: known.endOffset, lastOffset: endOffset - 1 }]
-      const count = known.count + (await countUnfinished({ ...view, isCommitted: false }, added, blocks))
+      const added = [{ firstOffset: known.endOffset, lastOffset: endOffset - 1, isAcquired: false, deliveryCount: 0 }]
+      const { waiting } = await countUnfinished({ ...view, isCommitted: false }, added, blocks)
+      const count = known.count + waiting
       if (byOffset.size >= OFFSETS_MAX) byOffset.clear()
       byOffset.set(from, { endOffset, count })
       return count

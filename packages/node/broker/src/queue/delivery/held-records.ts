@@ -5,6 +5,7 @@ import { BatchLayout, decodeRecords, ErrorCode, iterateBatches, type KafkaRecord
 import { decompressedBytesMax } from '@odradek/storage'
 import type { World } from '@odradek/world'
 import type { Partition } from '../../replica/partition.ts'
+import { HeldIndex } from '../backlog/held-index.ts'
 import { Cancellations } from './cancellations.ts'
 import {
   type ControlPosition,
@@ -33,6 +34,13 @@ interface ReadGroup<Group extends HeldGroup = HeldGroup> {
   readonly records: Buffer | undefined
 }
 
+/** What reports read. */
+export interface HeldView {
+  readonly open: ReadonlyMap<number, HeldGroup>
+  readonly index: HeldIndex
+  readonly jobs: JobTable
+}
+
 const createQueue = () => new Heap<HeldGroup>((a, b) => a.dueMs - b.dueMs || a.offset - b.offset)
 
 export class HeldRecords {
@@ -44,6 +52,8 @@ export class HeldRecords {
   /** The groups without an id, by due time. It may have groups that are no longer open. */
   queue = createQueue()
   jobs = new JobTable()
+  /** It has the groups of `open`. */
+  index = new HeldIndex()
   /** Until a move, a delivery or a discard is committed, the next leader may need the original records. */
   readonly #uncommittedMarks: { firstOffset: number; endOffset: number }[] = []
   /** The base offset of the last segment for which the list of open groups was written. */
@@ -86,6 +96,7 @@ export class HeldRecords {
     this.open = new Map()
     this.queue = createQueue()
     this.jobs = new JobTable()
+    this.index = new HeldIndex()
   }
 
   async load(): Promise<void> {
@@ -102,19 +113,25 @@ export class HeldRecords {
     const jobs = new JobTable(ids.running, this.world.clock.now())
     jobs.cancellations = ids.cancellations
     jobs.cancellations.keepRunning(new Set(ids.running.values()))
+    const index = new HeldIndex(this.world.clock.now())
     const superseded: HeldGroup[] = []
     for (const group of [...found.values()].sort((a, b) => a.offset - b.offset)) {
       if (open.set(group.offset, group).size % INDEXED_AT_ONCE === 0) await pause()
-      if (!isJobEntry(group)) continue
+      if (!isJobEntry(group)) {
+        index.add(group)
+        continue
+      }
 
       // A restore can keep two records of an id. The later one counts.
       const earlier = jobs.find(group.id)[group.rule === undefined ? 'job' : 'schedule']
       if (earlier !== undefined) {
         jobs.remove(earlier)
+        index.remove(earlier)
         open.delete(earlier.offset)
         superseded.push(earlier)
       }
       jobs.add(group)
+      index.add(group)
     }
 
     // Records were lost in the meantime, and `reset` has replaced the state.
@@ -122,8 +139,9 @@ export class HeldRecords {
     for (const group of open.values()) {
       if (!isJobEntry(group)) this.queue.add(group)
     }
-    for (const [offset, group] of appended) open.set(offset, group)
     this.open = open
+    this.index = index
+    for (const group of appended.values()) this.#setOpen(group)
     this.jobs = jobs
     this.#idListOffset = ids.listOffset
     // Writing a long list of ids again would stall the new leader.
@@ -142,9 +160,16 @@ export class HeldRecords {
 
   /** Registers a group that was just appended. */
   add(group: HeldGroup): void {
-    this.open.set(group.offset, group)
+    this.#setOpen(group)
     if (isJobEntry(group)) this.jobs.add(group)
     else this.queue.add(group)
+  }
+
+  #setOpen(group: HeldGroup): void {
+    const former = this.open.get(group.offset)
+    if (former !== undefined) this.index.remove(former, group)
+    this.open.set(group.offset, group)
+    this.index.add(group)
   }
 
   /** Changes the due time without an append, and returns the new entry. The next leader may see either time. */
@@ -184,7 +209,7 @@ export class HeldRecords {
   }
 
   #forget(group: HeldGroup): void {
-    this.open.delete(group.offset)
+    if (this.open.delete(group.offset)) this.index.remove(group)
     if (isJobEntry(group)) this.jobs.remove(group)
   }
 

@@ -140,10 +140,6 @@ export class JobTable {
     return this.#heldByGroup.get(group)
   }
 
-  hasKeptRetry(id: string): boolean {
-    return this.#keptRetries.has(id)
-  }
-
   listKeptRetries(id: string): readonly JobEntry[] {
     return this.#keptRetries.get(id) ?? []
   }

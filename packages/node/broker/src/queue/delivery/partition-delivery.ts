@@ -20,7 +20,7 @@ import type { Partition } from '../../replica/partition.ts'
 import { CommandEffects } from './command-effects.ts'
 import { deliveryOptions } from './deliver-at.ts'
 import type { HeldGroup } from './held-group.ts'
-import { APPEND_BYTES, APPEND_GROUPS, HeldRecords } from './held-records.ts'
+import { APPEND_BYTES, APPEND_GROUPS, HeldRecords, type HeldView } from './held-records.ts'
 import { type Held, holdEarly } from './hold-early.ts'
 import { HELD_GROUPS_MAX } from './job-capacity.ts'
 import { JobReleases } from './job-releases.ts'
@@ -149,7 +149,7 @@ export class PartitionDelivery {
 
   /** Undefined while the state is being loaded. */
   get jobs():
-    | Pick<JobTable, 'find' | 'running' | 'isEmpty' | 'findNextJobMs' | 'countReady' | 'isHeldByGroup' | 'hasKeptRetry'>
+    | Pick<JobTable, 'find' | 'running' | 'isEmpty' | 'findNextJobMs' | 'countReady' | 'isHeldByGroup'>
     | undefined {
     this.#forgetDeletedJobs()
     return this.#loadedJobs
@@ -168,10 +168,12 @@ export class PartitionDelivery {
   }
 
   /** Undefined while the state is being loaded. */
-  listWaiting(): HeldGroup[] | undefined {
+  get held(): HeldView | undefined {
     const held = this.#held
     if (held.state !== 'loaded') return undefined
-    return [...held.open.values()].filter((group) => !held.isDeleted(group))
+
+    held.forgetDeleted()
+    return { open: held.open, index: held.index, jobs: held.jobs }
   }
 
   /**

@@ -260,7 +260,7 @@ test('a schedule that is cancelled during its read adds no job', async (t) => {
   await bench.world.advance(900)
   duringRead(t, bench, () => bench.send('cancel', ''))
   await bench.world.advance(2000)
-  assert.deepEqual([await bench.fetch(FINISHED), bench.delivery().listWaiting()], [[], []])
+  assert.deepEqual([await bench.fetch(FINISHED), [...(bench.delivery().held?.open.values() ?? [])]], [[], []])
 })
 
 test('a crash after any batch leaves exactly one pending job, or one running job', async () => {
@@ -309,13 +309,13 @@ test('a new leader knows the commands that arrived while a long list of ids was 
   await log.runTask(async () => void log.roll(world.clock.now()))
   await world.advance(60_000)
   const listed = decodeDelivery((await bench.readBatches()).at(-1) ?? assert.fail())[0].type
-  const before = bench.delivery().listWaiting()
+  const before = [...(bench.delivery().held?.open.values() ?? [])]
   assert.deepEqual([codes, listed, before?.length], [[NONE, NONE, NONE, NONE], 'open', 4199])
 
   bench.elect()
   await world.advance(100)
   const toRow = ({ id, offset }: HeldGroup) => `${id} at ${offset}`
-  assert.deepEqual(bench.delivery().listWaiting()?.map(toRow), before?.map(toRow))
+  assert.deepEqual([...(bench.delivery().held?.open.values() ?? [])].map(toRow), before?.map(toRow))
 })
 
 for (const isCommit of [true, false]) {

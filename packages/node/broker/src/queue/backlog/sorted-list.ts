@@ -1,0 +1,71 @@
+// A sorted list in chunks, so that an insertion or a removal moves at most one chunk's elements.
+import { assert, countWhile } from '@odradek/base'
+
+const CHUNK_LENGTH_MAX = 1024
+
+/** True for a prefix of the list. */
+type IsBefore<T> = (element: T) => boolean
+
+export class SortedList<T> {
+  readonly #compare: (a: T, b: T) => number
+  /** None is empty. */
+  #chunks: T[][] = []
+  #size = 0
+
+  /** No two elements may compare as equal. */
+  constructor(compare: (a: T, b: T) => number) {
+    this.#compare = compare
+  }
+
+  get size(): number {
+    return this.#size
+  }
+
+  add(element: T): void {
+    this.#size++
+    if (this.#chunks.length === 0) {
+      this.#chunks = [[element]]
+      return
+    }
+
+    const [chunkAt, at] = this.#locate((each) => this.#compare(each, element) < 0)
+    const chunk = this.#chunks[chunkAt]
+    chunk.splice(at, 0, element)
+    if (chunk.length > CHUNK_LENGTH_MAX) this.#chunks.splice(chunkAt + 1, 0, chunk.splice(CHUNK_LENGTH_MAX / 2))
+  }
+
+  delete(element: T): void {
+    const [chunkAt, at] = this.#locate((each) => this.#compare(each, element) < 0)
+    const chunk = this.#chunks[chunkAt]
+    assert(chunk[at] === element, 'only an element of the list is deleted')
+    chunk.splice(at, 1)
+    if (chunk.length === 0) this.#chunks.splice(chunkAt, 1)
+    this.#size--
+  }
+
+  countWhile(isBefore: IsBefore<T>): number {
+    if (this.#size === 0) return 0
+
+    let [chunkAt, count] = this.#locate(isBefore)
+    while (--chunkAt >= 0) count += this.#chunks[chunkAt].length
+    return count
+  }
+
+  /** Yields the elements after the prefix. The list must not change meanwhile. */
+  *dropWhile(isBefore: IsBefore<T>): Generator<T> {
+    if (this.#size === 0) return
+
+    for (let [chunkAt, at] = this.#locate(isBefore); chunkAt < this.#chunks.length; chunkAt++, at = 0) {
+      const chunk = this.#chunks[chunkAt]
+      while (at < chunk.length) yield chunk[at++]
+    }
+  }
+
+  /** The position of the first element after the prefix, or else the end of the last chunk. */
+  #locate(isBefore: IsBefore<T>): [chunkAt: number, at: number] {
+    const chunks = this.#chunks
+    const chunkAt = countWhile(chunks.length - 1, (at) => isBefore(chunks[at][chunks[at].length - 1]))
+    const chunk = chunks[chunkAt]
+    return [chunkAt, countWhile(chunk.length, (at) => isBefore(chunk[at]))]
+  }
+}
