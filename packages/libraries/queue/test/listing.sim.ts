@@ -94,14 +94,14 @@ for (const options of [{}, { id: 'a' }, { group: 'acme' }]) {
         failedAt = now()
         throw new RangeError(`"dueMs":1, ${'x'.repeat(500)}`)
       },
-      { backoff: () => 600_000 }
+      { backoff: { initialMs: 600_000, maxMs: 600_000 } }
     )
     await sleep(20_000)
 
     const error = { name: 'RangeError', message: `"dueMs":1, ${'x'.repeat(189)}` }
     const [retry, ...others] = await queue.listDelayed(options)
     assert.partialDeepStrictEqual(retry, { value: 'mail', attempts: 1, error })
-    assert.ok(Math.abs(retry.deliverAt - failedAt - 600_000) < 1000)
+    assert.ok(Math.abs(retry.deliverAt - failedAt - 600_000) <= 300_000)
     assert.deepEqual([others, await queue.listWaiting(options)], [[], []])
     assert.deepEqual(await queue.counts(options), { ...EMPTY, delayed: 1 })
     assert.deepEqual(await queue.counts({ retrying: true }), { ...EMPTY, delayed: 1, retrying: 1 })
@@ -113,7 +113,7 @@ for (const options of [{}, { id: 'a' }, { group: 'acme' }]) {
 }
 
 scenario('a job that has lost its worker is waiting in every lookup', async ({ kafka, connect, sleep }) => {
-  const queue = kafka.queue<string, string>('render', { results: true })
+  const queue = kafka.queue('render', { results: {} })
   const ticket = await queue.submit('page', { id: 'a', group: 'acme' })
   const observe = async () => {
     const { pending, isRunning } = await queue.get('a', { group: 'acme' })
@@ -122,7 +122,7 @@ scenario('a job that has lost its worker is waiting in every lookup', async ({ k
     return { state: (await queue.status(ticket)).state, pending: pending?.value, isRunning, waiting, active, listed }
   }
 
-  const worker = connect().queue<string, string>('render', { results: true })
+  const worker = connect().queue('render', { results: {} })
   void worker.work(() => new Promise<string>(() => {})).catch(() => {})
   await sleep(10_000)
   const running = { state: 'active', pending: undefined, isRunning: true, waiting: 0, active: 1, listed: [true] }

@@ -113,17 +113,15 @@ scenario('a kept retry keeps its attempts and its backoff through deployments', 
   assert.equal((await queue.listFailed())[0].attempts, 3)
 })
 
-scenario('a job with a kept retry counts as running', async ({ queue, sleep }) => {
+scenario('a job with a kept retry is delayed, and keeps its id', async ({ queue, sleep }) => {
   const ids: string[] = []
   await queue.add('old', { id: 'a' })
   void queue.work(({ id }) => assert.notEqual(ids.push(id), 1), { backoff: { initialMs: 9000 } })
   while (ids.length === 0) await sleep(500)
   await sleep(1000)
 
-  assert.deepEqual(await queue.get('a'), { isRunning: true })
-  assert.deepEqual(await queue.counts(), { waiting: 0, active: 1, delayed: 0, failed: 0, isExact: true })
-  const listed = (await queue.listWaiting()).map(({ id, customId, isActive }) => [id, customId, isActive])
-  assert.deepEqual([listed, await queue.listDelayed()], [[[ids[0], 'a', true]], []])
+  const listed = (await queue.listDelayed()).map(({ id, customId }) => [id, customId])
+  assert.deepEqual([listed, await queue.listWaiting()], [[[ids[0], 'a']], []])
 
   await sleep(10_000)
   assert.deepEqual([ids, await queue.get('a')], [[ids[0], ids[0]], { isRunning: false }])

@@ -40,9 +40,10 @@ async function drain(site: Fixture, queue: Queue<number>, handle: (value: number
   const working = queue.work(handler, { attempts: 2, backoff, signal: stop.signal })
   for (let left = 1; left > 0;) {
     await site.sleep(1000)
-    // A kept retry counts as active, and blocks the waiting job of its id.
+    // A kept retry blocks the waiting job of its id.
     const jobs = await queue.listWaiting()
-    const blocked = new Set(jobs.filter(({ isActive }) => isActive).map(({ customId }) => customId))
+    const retries = (await queue.listDelayed()).filter(({ attempts }) => attempts !== undefined)
+    const blocked = new Set([...retries, ...jobs.filter(({ isActive }) => isActive)].map(({ customId }) => customId))
     left = jobs.filter(({ customId }) => customId === undefined || !blocked.has(customId)).length
   }
   stop.abort()
