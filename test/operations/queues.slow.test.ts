@@ -401,8 +401,8 @@ test('a job that waits for its retry is cancelled, and a running one is not', as
   })
   try {
     assert.equal(await succeeds('odradek queue cancel backoff command'), 'cancelled the pending job of command\n')
-    assert.match(await succeeds('GET /queues/backoff'), /name="id" value="page"/)
-    await succeeds('POST /queues/backoff/cancel id=page&state=waiting')
+    assert.match(await succeeds('GET /queues/backoff?state=delayed'), /name="id" value="page"/)
+    await succeeds('POST /queues/backoff/cancel id=page&state=delayed')
     assert.match(
       await succeeds('POST /api/queues/backoff/cancel {"id":"running"}'),
       /"hadJob": ?false.*"isRunning": ?true/s

@@ -23,14 +23,14 @@ export const keptRetries = archived({
       await billing.addMany([{ value: 'February', id: 'ann' }, { value: 'postponed' }])
       throw new Error('the gateway is down')
     }, POLICY)
-    await eventually(async () => assertFields(await billing.counts(), { waiting: 1, active: 1, delayed: 1 }), WAIT_MS)
+    await eventually(async () => assertFields(await billing.counts(), { waiting: 1, delayed: 2 }), WAIT_MS)
     await Promise.all([billing.close(), working])
   },
 
   async verify() {
     await using node = await startNode({ dataDir: 'data' })
     const billing = node.kafka.queue<string>('billing')
-    assertFields(await billing.get('ann'), { isRunning: true })
+    assertFields(await billing.listDelayed({ id: 'ann' }), [{ value: 'January', attempts: 1 }])
 
     await node.broker.stop()
     await node.broker.clock.advance(2 * HOUR_MS)

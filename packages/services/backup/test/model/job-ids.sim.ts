@@ -22,10 +22,15 @@ async function readSlots(queue: Queue<number>): Promise<Slots> {
   const slots: Slots = new Map()
   for (const id of IDS) {
     const { pending } = await queue.get(id)
-    if (pending !== undefined) slots.set(`job ${id}`, pending.value!)
+    if (pending !== undefined && pending.attempts === undefined) slots.set(`job ${id}`, pending.value!)
   }
   for (const { id, value } of await queue.listSchedules()) slots.set(`schedule ${id}`, value!)
   return slots
+}
+
+async function isBlocked(queue: Queue<number>, id: string): Promise<boolean> {
+  const hasRetry = (await queue.listDelayed({ id })).some(({ attempts }) => attempts !== undefined)
+  return hasRetry || (await queue.get(id)).isRunning
 }
 
 /** Runs a worker until no job is waiting, and returns the values that it has seen. */
@@ -143,7 +148,7 @@ scenario('a restore has the pending job and the schedule of each id', { settings
     const run = await drain(site, copy)
     for (const [slot, value] of atTime) {
       const isSaved = earlier.get(slot) === value || slots.get(slot) === value
-      const mustRun = wereDue.has(value) && !(await copy.get(slot.slice(-1))).isRunning
+      const mustRun = wereDue.has(value) && !(await isBlocked(copy, slot.slice(-1)))
       if (isSaved) assert.ok(mustRun ? run.includes(value) : restored.get(slot) === value, slot)
     }
     const mayRun = [...atTime, ...stale].flatMap(([slot, value]) => (slot.startsWith('job') ? value : []))
