@@ -28,7 +28,7 @@ export const failedIds = archived({
       await billing.add(month, { id: 'ann' })
       await eventually(async () => assertFields(await billing.counts(), { active: 0, failed: at + 1 }), WAIT_MS)
     }
-    await eventually(async () => assertFields(await index.counts(), { waiting: 0, active: 1, delayed: 0 }), WAIT_MS)
+    await eventually(async () => assertFields(await index.counts(), { waiting: 0, active: 0, delayed: 1 }), WAIT_MS)
     await Promise.all([index.close(), billing.close(), ...working])
   },
 

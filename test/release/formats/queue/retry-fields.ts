@@ -24,7 +24,7 @@ async function storeRetries({ kafka }: TestNode, name: string): Promise<void> {
     await eventually(async () => assertFields(await queue.counts(), { active: 0, failed: failed + 1 }), WAIT_MS)
   }
   await queue.add('March', { id: 'ann' })
-  await eventually(async () => assertFields(await queue.counts(), { waiting: 1, active: 1 }), WAIT_MS)
+  await eventually(async () => assertFields(await queue.counts(), { waiting: 1, delayed: 1 }), WAIT_MS)
   await Promise.all([queue.close(), working])
   await kafka.queue(name).retryFailed('all')
 }

@@ -241,8 +241,9 @@ for (const addsInGap of [false, true]) {
       if (!addsInGap) site.jump(YEAR_MS + HOUR_MS)
       for (const copy of copies) {
         await copy.setUp()
-        const { pending, isRunning } = await copy.get('a')
-        assert.deepEqual([pending?.value, isRunning], [2, true])
+        const { pending } = await copy.get('a')
+        const unfinished = [...(await copy.listWaiting({ id: 'a' })), ...(await copy.listDelayed({ id: 'a' }))]
+        assert.deepEqual([pending?.value, unfinished.map(({ value }) => value).sort()], [2, [1, 2]])
         assert.deepEqual(await drain(site, copy), [1, 2])
       }
     }
