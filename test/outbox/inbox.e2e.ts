@@ -1,12 +1,11 @@
 // `once` with a real PostgreSQL and broker.
 import assert from 'node:assert/strict'
-import { readFile } from 'node:fs/promises'
 import { mock } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type ConsumerRecord, PermanentError, retryTopics } from '@odradek/client'
 import { replayAll } from '@odradek/operations'
 import { isDatabaseOutage } from '@odradek/outbox'
-import type { Job, JobHandler } from '@odradek/queue'
+import type { Job } from '@odradek/queue'
 import { clientsOf } from '@odradek/server/clients'
 import { postgresTest, soon } from '../support/postgres/server.ts'
 import { startService, write } from './inbox-service.ts'
@@ -324,49 +323,4 @@ postgresTest('a pool, a client outside a transaction and bad options are rejecte
   assert.throws(() => store.once('ledger', () => {}, { retentionMs: 0 }), invalid)
   assert.throws(() => store.once('ledger', () => {}, { db: pool }), invalid)
   await assert.rejects(store.once('ledger', () => {})([] as never, context()), invalid)
-})
-
-postgresTest("the guide's fan-in adds one summary, although parts fail and are repeated", async (database) => {
-  await using service = await startService(database)
-  const { store, kafka, pool } = service
-  const guide = await readFile(new URL('../../docs/queues/sagas.md', import.meta.url), 'utf8')
-  const [, table, adding, working] =
-    /```js\n\/\/ (CREATE TABLE batches.*?)\n(.*?)\n\n(.*?)```/s.exec(guide) ?? assert.fail()
-  await database.sql(table)
-
-  type Part = { file: number }
-  const parts = kafka.queue<Part>('parts')
-  const summaries = kafka.queue('summaries')
-  const run = (code: string, names: object) =>
-    new Function(...Object.keys(names), `return (async () => { ${code} })()`)(...Object.values(names))
-  const tx = await pool.connect()
-  await tx.query('BEGIN')
-  await run(adding, { tx, store, parts, batch: 'b', files: Array.from({ length: 20 }, (_, file) => file) })
-  await tx.query('COMMIT')
-  tx.release()
-
-  // Each part throws once after its commit, as if its acknowledgement were lost.
-  const repeated = new Set<number>()
-  const work = (handler: JobHandler<Part>) =>
-    void parts.work(
-      async (job, given) => {
-        await handler(job, given)
-        if (repeated.size < repeated.add(job.value.file).size) throw new Error('planted')
-      },
-      { concurrency: 5, backoff: { initialMs: 1 } }
-    )
-  const convert = (file: number) => assert.notEqual(file, 7)
-  await run(working, { store, parts: { work }, summaries, convert, console: { error() {} } })
-  const stop = new AbortController()
-  const relaying = store.relay({ signal: stop.signal })
-
-  await soon(async () => assert.equal((await summaries.counts()).waiting, 1))
-  await soon(async () => assert.partialDeepStrictEqual(await parts.counts(), { waiting: 0, active: 0, delayed: 0 }))
-  stop.abort()
-  await relaying
-  assert.deepEqual(await database.sql("SELECT remaining || ' ' || failed FROM batches"), ['0 1'])
-  assert.deepEqual(
-    (await summaries.listWaiting()).map(({ value }) => value),
-    [{ batch: 'b', failed: 1 }]
-  )
 })

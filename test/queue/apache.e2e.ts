@@ -82,6 +82,11 @@ test('Apache Kafka refuses priorities and groups, and gets no job', { timeout: 4
     const adding = producer.transaction((transaction) => queue.add('in a transaction', { ...order, transaction }))
     await assert.rejects(adding, refusal)
   }
+  const needsBatches = { code: 'UNSUPPORTED_VERSION', message: /Odradek 0.13 or later/ }
+  await assert.rejects(queue.addMany([{ value: 'plain' }, { value: 'last', batch: 'b', isLast: true }]), needsBatches)
+  await assert.rejects(queue.cancel({ group: 'acme' }), needsBatches)
+  await assert.rejects(queue.pause({ group: 'acme' }), /needs Odradek 0.13 or later/)
+  await assert.rejects(queue.setLimits({ group: 'acme', concurrency: 1 }), /needs Odradek 0.13 or later/)
   await assert.rejects(queue.counts({ group: 'acme' }), refusal)
   await assert.rejects(queue.counts({ breakdown: true }), refusal)
 

@@ -18,6 +18,7 @@ import { lineages } from './lineages.ts'
 import { logDirectories } from './log-directories.ts'
 import { names } from './names.ts'
 import { inbox } from './outbox/inbox.ts'
+import { outboxJobBatches } from './outbox/job-batches.ts'
 import { outboxJobOrder } from './outbox/job-order.ts'
 import { outbox } from './outbox/rows.ts'
 import { outboxTopicConfig } from './outbox/topic-config.ts'
@@ -25,6 +26,7 @@ import { postgresSource } from './postgres-source.ts'
 import { producerEpochs } from './producer-epochs.ts'
 import { earlierRuns } from './queue/earlier-runs.ts'
 import { failedIds } from './queue/failed-ids.ts'
+import { jobBatches } from './queue/job-batches.ts'
 import { jobIds } from './queue/job-ids.ts'
 import { jobOrder } from './queue/job-order.ts'
 import { jobResults } from './queue/job-results.ts'
@@ -90,6 +92,7 @@ export const dataFormats = [
   removedLimits,
   retryFields,
   earlierRuns,
+  jobBatches,
   movedFailedJobs,
   journal,
   journalFences,
@@ -109,6 +112,7 @@ export const dataFormats = [
   producerEpochs,
   outbox,
   outboxJobOrder,
+  outboxJobBatches,
   outboxTopicConfig,
   inbox,
   tieredStorage,

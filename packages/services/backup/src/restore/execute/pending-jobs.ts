@@ -65,12 +65,12 @@ export async function rewriteParkedJobs(job: Job, topics: readonly PlannedTopic[
 /** Writes the delayed records that were pending at the requested time, and returns the new end offset. */
 export async function rewriteDelayedRecords(job: Job, at: LogName & { selection: Selection }, asOfMs: number) {
   const { log, jobs } = at.selection
-  const { pending, ids } = await readPendingDelays(readPieces(job.archive, log.pieces), at.selection, asOfMs)
+  const { pending, ids, cancelled } = await readPendingDelays(readPieces(job.archive, log.pieces), at.selection, asOfMs)
   const hasIds = ids.size + jobs.withIds.length + jobs.running.size > 0
   if (pending.size === 0 && !hasIds) return log.endOffset
 
   const unwritten = new Set(pending.values())
-  const first = hasIds ? encodeIds(at.selection, asOfMs) : []
+  const first = hasIds ? encodeIds(at.selection, asOfMs, cancelled) : []
   return await appendAgain(job, { ...at, first }, (record) => {
     const groupHash = pending.get(record.offset) ?? ''
     if (record.value === null || !unwritten.delete(groupHash)) return undefined
@@ -92,7 +92,7 @@ export async function rewriteDelayedRecords(job: Job, at: LogName & { selection:
  * A list of the running ids, and then the recovered jobs with ids. The list makes pending jobs wait for the running
  * ones, and stops a leader of a release without ids.
  */
-function encodeIds({ log, jobs }: Selection, timestamp: number): RecordBatch[] {
+function encodeIds({ log, jobs }: Selection, timestamp: number, cancelled: ReadonlySet<number>): RecordBatch[] {
   const running = new Map(jobs.running)
   const encode = (baseOffset: number, record: JobRecord, { isControl }: { isControl: boolean }) =>
     new RecordBatch(encodeBatch({ baseOffset, records: [record], isControl }), 0)
@@ -113,7 +113,10 @@ function encodeIds({ log, jobs }: Selection, timestamp: number): RecordBatch[] {
   })
 
   const list = { key: encodeControlKey(ExtensionValue.WAITING_LIST), value: encodeRunningIds(running) }
-  return [encode(log.endOffset, { ...list, headers: [], timestamp }, { isControl: true }), ...recovered]
+  const label = { running: [...jobs.running.values()].filter((offset) => cancelled.has(offset)), callIds: [] }
+  const headers =
+    label.running.length === 0 ? [] : [{ key: JobLabel.CANCELLED, value: Buffer.from(JSON.stringify(label)) }]
+  return [encode(log.endOffset, { ...list, headers, timestamp }, { isControl: true }), ...recovered]
 }
 
 async function appendAgain(

@@ -1,19 +1,20 @@
 // Replays the control records of delayed delivery (broker/src/queue/delivery/delivery-records.ts).
-import { decodeRecords, ExtensionValue, type RecordBatch, readEntryNames } from '@odradek/protocol'
+import { decodeRecords, ExtensionValue, JobLabel, type RecordBatch, readEntryNames } from '@odradek/protocol'
 import type { Selection } from '../plan/selection.ts'
 import { type HeldId, HeldIds } from './held-ids.ts'
-import { hashHeld, readDelivered, readHeldBatch, readNextCrc, WITHOUT_NEXT } from './held-layout.ts'
+import { hashHeld, readDelivered, readHeldBatch, readLabels, readNextCrc, WITHOUT_NEXT } from './held-layout.ts'
 
 /**
  * The hashes of the HELD records that were pending at a time, by offset, and more about those with an id. Before a
  * broker deletes the start of a log, it moves the delayed records to the end, so the only saved copy of such a record
- * may be after that time.
+ * may be after that time. `cancelled` has the offsets of the released jobs that had been cancelled.
  */
 export async function readPendingDelays(
   chunks: AsyncIterable<RecordBatch[]>,
   selection: Pick<Selection, 'keptBelow' | 'log'>,
   asOfMs: number
-): Promise<{ pending: Map<number, string>; ids: Map<number, HeldId> }> {
+): Promise<{ pending: Map<number, string>; ids: Map<number, HeldId>; cancelled: Set<number> }> {
+  const cancelled = new Set<number>()
   const pending = new Map<number, string>()
   const heldIds = new HeldIds(selection.log.unsaved, asOfMs)
   let linked: number[] = []
@@ -29,6 +30,9 @@ export async function readPendingDelays(
     for (const record of records) {
       const { offset, key, value } = record
       for (const delivered of isKept ? readDelivered(record) : []) pending.delete(delivered)
+      for (const label of isKept ? readLabels(record, JobLabel.CANCELLED) : []) {
+        for (const running of JSON.parse(label).running) cancelled.add(running)
+      }
       if (value === null || key?.readInt16BE(2) !== ExtensionValue.HELD_RECORDS) continue
       if (readEntryNames(record.headers).length > 0) continue
 
@@ -42,5 +46,5 @@ export async function readPendingDelays(
 
   const ids = heldIds.list()
   for (const [offset, { hash }] of ids) pending.set(offset, hash)
-  return { pending, ids }
+  return { pending, ids, cancelled }
 }
