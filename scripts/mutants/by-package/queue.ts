@@ -3,70 +3,73 @@ import type { Mutant } from '../mutant.ts'
 
 export const queueMutants: readonly Mutant[] = [
   {
-    name: 'batches: a running job does not block the last one',
+    name: 'job batches: a running job does not block the last one',
     breaks: 'a last job never starts early',
     file: 'packages/node/broker/src/queue/delivery/job-table.ts',
     edits: [['    this.batches.add(id)\n', '']],
     killedBy: { file: 'packages/libraries/queue/test/order/tenants.sim.ts', title: 'the last job runs when' }
   },
   {
-    name: 'batches: a new leader forgets the running jobs of a batch',
+    name: 'job batches: a new leader forgets the running jobs of a batch',
     breaks: 'a last job never starts early',
     file: 'packages/node/broker/src/queue/delivery/job-table.ts',
     edits: [['      this.batches.add(name)\n', '']],
-    killedBy: { file: 'packages/libraries/queue/test/order/tenants.sim.ts', title: 'for a plain share consumer' }
+    killedBy: {
+      file: 'packages/libraries/queue/test/order/tenants.sim.ts',
+      title: 'the last job waits for a job that runs'
+    }
   },
   {
-    name: 'batches: the end of the last part does not wake the last job',
+    name: 'job batches: the end of the last part does not wake the last job',
     breaks: 'a last job never stays blocked',
     file: 'packages/node/broker/src/queue/delivery/job-batches.ts',
     edits: [['batch.partCount === 0 ? batch.lastJobs', 'batch.partCount < 0 ? batch.lastJobs']],
     killedBy: { file: 'packages/libraries/queue/test/order/tenants.sim.ts', title: 'the last job runs when' }
   },
   {
-    name: 'batches: the last job is sent with the others',
+    name: 'job batches: the last job is sent with the others',
     breaks: 'a partly added batch never starts its last job',
     file: 'packages/libraries/queue/src/send-jobs.ts',
     edits: [['!sending.isOwnProducer || !commands', 'true || !commands']],
     killedBy: { file: 'packages/libraries/queue/test/order/tenants.sim.ts', title: 'a partly added batch' }
   },
   {
-    name: 'batches: the rest of a cancelled call is added',
+    name: 'job batches: the rest of a cancelled call is added',
     breaks: 'a partly added batch never starts its last job',
     file: 'packages/node/broker/src/queue/delivery/job-commands.ts',
     edits: [["return isCancelled ? 'late' : 'current'", "return 'current'"]],
     killedBy: { file: 'packages/libraries/queue/test/order/tenants.sim.ts', title: 'a cancellation drops the rest' }
   },
   {
-    name: 'batches: a cancellation takes the batches of other groups',
+    name: 'job batches: a cancellation takes the batches of other groups',
     breaks: 'a cancellation removes no other job',
     file: 'packages/foundation/protocol/src/queues/job-order.ts',
     edits: [['name.batch === batch && name.group === group', 'name.batch === batch']],
     killedBy: { file: 'packages/libraries/queue/test/order/tenants.sim.ts', title: 'a cancellation takes only' }
   },
   {
-    name: 'batches: the retry of a cancelled job is kept',
+    name: 'job batches: the retry of a cancelled job is kept',
     breaks: 'a cancelled job does not run again',
     file: 'packages/node/broker/src/queue/delivery/job-commands.ts',
     edits: [["if (this.#isCancelledRun(failedOffset, table)) return 'late'", '']],
     killedBy: { file: 'packages/libraries/queue/test/order/tenants.sim.ts', title: 'the retry of a job that fails' }
   },
   {
-    name: 'batches: a list omits the cancellations',
+    name: 'job batches: a list omits the cancellations',
     breaks: 'a cancelled job does not run again',
     file: 'packages/node/broker/src/queue/delivery/held-records.ts',
     edits: [['this.jobs.cancellations.summarize()', 'undefined']],
     killedBy: { file: 'packages/libraries/queue/test/order/tenants.sim.ts', title: 'for a plain share consumer' }
   },
   {
-    name: 'batches: a point-in-time restore forgets a cancellation',
+    name: 'job batches: a point-in-time restore forgets a cancellation',
     breaks: 'a cancelled job does not run again',
     file: 'packages/services/backup/src/restore/execute/pending-jobs.ts',
     edits: [['cancelled.has(offset)', 'cancelled.has(-offset)']],
     killedBy: { file: 'packages/services/backup/test/restore/batches.sim.ts', title: 'a point-in-time restore keeps' }
   },
   {
-    name: 'batches: the pause of a group is ignored',
+    name: 'job batches: the pause of a group is ignored',
     breaks: 'a paused group starts no job',
     file: 'packages/foundation/protocol/src/queues/queue-limits.ts',
     edits: [['!== undefined) return 0', '!== undefined) return 1']],

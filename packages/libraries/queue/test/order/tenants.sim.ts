@@ -62,6 +62,17 @@ scenario('a retried failed job delays a waiting last job, and repeats none that 
   assert.deepEqual(runs.slice(3), ['part', 'last'])
 })
 
+scenario('the last job waits for a job that runs through a restart', async (scene) => {
+  const { queue, sleep } = scene
+  await queue.addMany([...createJobs(['part']), LAST])
+  const ended: string[] = []
+  void queue.work(({ value }) => sleep(value === 'part' ? 20_000 : 0).then(() => ended.push(value)), { concurrency: 2 })
+  await sleep(3000)
+  await restart(scene)
+  await sleep(20_000)
+  assert.deepEqual(ended, ['part', 'last'])
+})
+
 scenario('a partly added batch has no last job', async ({ queue, sleep }) => {
   await queue.setUp()
   await queue.add('first', DOC)
@@ -114,14 +125,13 @@ for (const hasRestart of [false, true]) {
   scenario(
     `cancelled running jobs are aborted, and neither retried nor failed${hasRestart ? ', across a restart' : ''}`,
     async (scene) => {
-      const { kafka, queue, sleep } = scene
+      const { queue, sleep } = scene
       const endings = {
         throws: new Error('no'),
         fails: new PermanentError('no'),
         waits: new RetryLater({ afterMs: 100 })
       }
       await queue.addMany([...createJobs(Object.keys(endings)), LAST])
-      await kafka.admin().incrementalAlterConfigs([{ ...TOPIC, ops: [{ name: 'segment.ms', value: '200' }] }])
       const reasons: string[] = []
       void queue.work(
         async ({ value }, { signal }) => {
@@ -153,10 +163,9 @@ scenario('the retry of a job that fails before it hears of its cancellation is d
 })
 
 scenario('for a plain share consumer, the last job waits, and a cancelled job does not return', async (scene) => {
-  const { kafka, queue, sleep, now } = scene
+  const { kafka, queue, now } = scene
   await queue.setUp()
   await queue.addMany([...createJobs(['part']), LAST, { value: 'cancelled', group: 'gone' }])
-  await kafka.admin().incrementalAlterConfigs([{ ...TOPIC, ops: [{ name: 'segment.ms', value: '200' }] }])
   const open = () => {
     const consumer = kafka.shareConsumer({ groupId: TOPIC.name, shareAcknowledgementMode: 'explicit' })
     consumer.subscribe([TOPIC.name])
@@ -176,8 +185,8 @@ scenario('for a plain share consumer, the last job waits, and a cancelled job do
   assert.deepEqual((await receive(open(), 'release', 2)).sort(), ['cancelled', 'part'])
 
   await queue.cancel({ group: 'gone' })
-  // The next segment starts with a list, from which the restarted leader loads the cancellation.
-  for (const id of ['x', 'y']) await sleep(1000).then(() => queue.cancel(id))
+  // The deletion writes a new list, from which the restarted leader loads the cancellation.
+  await kafka.admin().deleteRecords([{ topic: TOPIC.name, partition: 0, beforeOffset: 1 }])
   await restart(scene)
   assert.deepEqual(await receive(open(), 'accept', Infinity), ['part', 'last'])
   assert.deepEqual(await queue.counts(), EMPTY)
