@@ -1,4 +1,4 @@
-// Accounts for every throw: the job is retried, listed as failed, or cancelled.
+// Accounts for every throw: the job is retried, listed as failed, or cancelled. A postponed one may be replaced.
 import assert from 'node:assert/strict'
 
 interface Run {
@@ -7,7 +7,7 @@ interface Run {
 }
 
 /** What has happened since the first throw of one attempt. */
-type Fact = 'ran again' | 'failed' | 'cancelled'
+type Fact = 'ran again' | 'failed' | 'cancelled' | 'replaced'
 
 export class FailureLedger {
   readonly #throws: (Run & { readonly id: string; readonly facts: Set<Fact> })[] = []
@@ -56,6 +56,20 @@ export class FailureLedger {
     }
     for (const [jobId, each] of this.#postponed) {
       if (each === id) this.#postponed.delete(jobId)
+    }
+  }
+
+  /** Only a job that was postponed at some time during the `add` may be replaced. Returns the function for its end. */
+  beginReplace(id: string): () => void {
+    const listPostponed = () => [...this.#postponed].flatMap(([jobId, each]) => (each === id ? jobId : []))
+    const before = listPostponed()
+    return () => {
+      for (const jobId of [...before, ...listPostponed()]) {
+        this.#postponed.delete(jobId)
+        for (const each of this.#throws) {
+          if (each.jobId === jobId) each.facts.add('replaced')
+        }
+      }
     }
   }
 

@@ -135,7 +135,9 @@ class Scenario {
     const added = this.#model.create({ id, kind, notBeforeMs: this.#nowMs + delayMs })
     onCreated?.(added)
     const onResolved = this.#model.beginAdd(added, action)
+    const onReplaced = action === 'replace' ? this.#failures.beginReplace(id) : undefined
     await this.#queue.add(added.name, { id, delayMs, ifPending: action })
+    onReplaced?.()
     onResolved(this.#nowMs)
     return added
   }
