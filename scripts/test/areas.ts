@@ -22,7 +22,7 @@ const FRAGMENTS: Readonly<Record<string, string>> = {
     'packages/services/console/ server/src/console/ server/test/console- node-console odradek/test/console/ operations/test/console/ operations/shop/',
   security: 'security /restricted/ /access/ /authentication/ /tls/ /secure /certificates hostile',
   kafkajs: 'kafkajs',
-  client: '/client/ packages/libraries/kafkajs/ packages/libraries/opentelemetry/ test/time/',
+  client: '/client/ packages/libraries/kafkajs/ packages/libraries/opentelemetry/ test/time/ test/values/',
   storage: 'packages/node/storage/ /disks/ /repair /crashes/ /disk-swap /damage cluster/copies/',
   groups: 'packages/node/coordinator/ /groups/ -groups. /group- /transactions /transaction-answers',
   cluster:

@@ -117,7 +117,7 @@ scenario('a misspelt value is the error of its item, and no items need no connec
   )
 
   // @ts-expect-error And this.
-  await assert.rejects(admin.listOffsets([{ ...A0, spec: {} }]), /in ms, not undefined/)
+  await assert.rejects(admin.listOffsets([{ ...A0, spec: {} }]), /must be ms since 1970, .* not undefined/)
   // @ts-expect-error And this.
   const altering = admin.incrementalAlterConfigs([{ type: 'topic', name: 'a', ops: [] }])
   await assert.rejects(altering, /topic is not a valid resource type: did you mean TOPIC\?/)
