@@ -66,7 +66,7 @@ export const queueMutants: readonly Mutant[] = [
     breaks: 'a cancelled job does not run again',
     file: 'packages/services/backup/src/restore/execute/pending-jobs.ts',
     edits: [['cancelled.has(offset)', 'cancelled.has(-offset)']],
-    killedBy: { file: 'packages/services/backup/test/restore/batches.sim.ts', title: 'a point-in-time restore keeps' }
+    killedBy: { file: 'packages/services/backup/test/restore/batches.sim.ts', title: 'a restore keeps batches' }
   },
   {
     name: 'job batches: the pause of a group is ignored',

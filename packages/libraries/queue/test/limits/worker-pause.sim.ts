@@ -84,6 +84,30 @@ scenario('a worker may request a pause, and change nothing else', async ({ queue
   assert.equal((await queue.limits()).pause?.by, 'worker')
 })
 
+scenario(
+  'a worker may request the pause of a group, and change nothing else of it',
+  async ({ queue, alter, limit }) => {
+    await queue.pause({ group: 'paused' })
+    await limit({ TOPIC: ['READ', 'WRITE', 'DESCRIBE_CONFIGS'], GROUP: ['READ'] })
+    const change = (groups: object) => alter({ name: 'odradek.queue.groups', value: JSON.stringify(groups) })
+    const own = { workerPause: 'for:60000' }
+    for (const group of ['a', 'paused']) await change({ [group]: own })
+
+    const others = [
+      {},
+      { a: { workerPause: null } },
+      { a: { ...own, concurrency: 1 } },
+      { a: own, paused: { pause: null } }
+    ]
+    for (const groups of others) await assert.rejects(change(groups), DENIED)
+    const { groups = [] } = await queue.limits()
+    assert.deepEqual(
+      groups.map(({ group, pause }) => `${group} ${pause?.by}`),
+      ['paused operator', 'a worker']
+    )
+  }
+)
+
 scenario('only a worker may request a pause', async ({ alter, limit }) => {
   const others: Parameters<Scene['limit']>[0][] = [
     { TOPIC: ['READ'], GROUP: ['READ'] },

@@ -185,6 +185,7 @@ scenario('for a plain share consumer, the last job waits, and a cancelled job do
   assert.deepEqual((await receive(open(), 'release', 2)).sort(), ['cancelled', 'part'])
 
   await queue.cancel({ group: 'gone' })
+  assert.deepEqual([await queue.counts({ group: 'gone' }), (await queue.counts()).waiting], [EMPTY, 2])
   // The deletion writes a new list, from which the restarted leader loads the cancellation.
   await kafka.admin().deleteRecords([{ topic: TOPIC.name, partition: 0, beforeOffset: 1 }])
   await restart(scene)

@@ -38,7 +38,7 @@ export function* queueLimitFamilies(
       jobs.push({ labels, value: rate.jobs })
       windows.push({ labels, value: rate.perMs / 1000 })
     }
-    if (!isPaused && (concurrency ?? concurrencyPerGroup ?? rate) === undefined) continue
+    if (!isPaused && (concurrency ?? concurrencyPerGroup ?? rate ?? settings.groups) === undefined) continue
 
     const heldBy = isPaused ? 'pause' : broker.queues.findHoldReason(name)
     for (const reason of HOLD_REASONS) held.push({ labels: { ...labels, reason }, value: Number(reason === heldBy) })

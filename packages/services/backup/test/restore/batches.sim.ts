@@ -26,34 +26,37 @@ async function work(site: Fixture, queue: Queue<string>, handle: (value: string,
 }
 
 for (const isPointInTime of [false, true]) {
-  const kind = isPointInTime ? 'a point-in-time restore' : 'a restore'
-  scenario(`${kind} keeps batches, cancellations and the limits of groups`, { settings: WITH_SHARES }, async (site) => {
-    await using queue = site.kafka.queue<string>('mail')
-    await queue.setLimits({ group: 'g', concurrency: 7 })
-    await addBatch(queue, 'kept', ['done', 'running'])
-    await addBatch(queue, 'cancelled', ['running'])
-    await work(site, queue, async (value, signal) => {
-      while (value.endsWith('running')) {
-        signal.throwIfAborted()
-        await site.sleep(500)
-      }
-    })
-    await addBatch(queue, 'held', ['part'])
-    await queue.cancel({ group: 'g', batch: 'cancelled' })
-    await site.backUp({ topics: TOPICS })
-
-    const asOfMs = isPointInTime ? site.pause() : undefined
-    if (isPointInTime) {
-      await work(site, queue, () => {})
-      await queue.trim()
+  scenario(
+    `a restore keeps batches, cancellations and group limits${isPointInTime ? ', as of a time' : ''}`,
+    { settings: WITH_SHARES },
+    async (site) => {
+      await using queue = site.kafka.queue<string>('mail')
+      await queue.setLimits({ group: 'g', concurrency: 7 })
+      await addBatch(queue, 'kept', ['done', 'running'])
+      await addBatch(queue, 'cancelled', ['running'])
+      await work(site, queue, async (value, signal) => {
+        while (value.endsWith('running')) {
+          signal.throwIfAborted()
+          await site.sleep(500)
+        }
+      })
+      await addBatch(queue, 'held', ['part'])
+      await queue.cancel({ group: 'g', batch: 'cancelled' })
       await site.backUp({ topics: TOPICS })
-    }
-    await site.admin.deleteTopics(TOPICS)
-    await site.restore({ topics: TOPICS, asOfMs })
 
-    assert.deepEqual((await queue.limits()).groups, [{ group: 'g', pause: null, concurrency: 7 }])
-    const delaysMs: Record<string, number> = { 'held part': 5000, 'kept running': 12_000 }
-    const ended = await work(site, queue, (value) => site.sleep(delaysMs[value] ?? 0))
-    assert.deepEqual(ended, ['held part', 'held last', 'kept running', 'kept last'])
-  })
+      const asOfMs = isPointInTime ? site.pause() : undefined
+      if (isPointInTime) {
+        await work(site, queue, () => {})
+        await queue.trim()
+        await site.backUp({ topics: TOPICS })
+      }
+      await site.admin.deleteTopics(TOPICS)
+      await site.restore({ topics: TOPICS, asOfMs })
+
+      assert.deepEqual((await queue.limits()).groups, [{ group: 'g', pause: null, concurrency: 7 }])
+      const delaysMs: Record<string, number> = { 'held part': 5000, 'kept running': 12_000 }
+      const ended = await work(site, queue, (value) => site.sleep(delaysMs[value] ?? 0))
+      assert.deepEqual(ended, ['held part', 'held last', 'kept running', 'kept last'])
+    }
+  )
 }

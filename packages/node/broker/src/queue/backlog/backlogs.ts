@@ -28,7 +28,13 @@ import { describeHeld, EMPTY_REPORT, listReleased, selectSchedules } from './hel
 import { countBeyondLimit, reportBreakdown } from './job-breakdown.ts'
 import { type ListLimits, type LogView, limitMet, measureBytesBefore, viewLog } from './log-view.ts'
 import { findCommandEffects, TicketLookups } from './ticket-lookups.ts'
-import { type BlockCounts, countUnfinished, hasFinishedLater, listUnfinished } from './unfinished-records.ts'
+import {
+  type BlockCounts,
+  countUnfinished,
+  hasFinishedLater,
+  listUnfinished,
+  omitWaiting
+} from './unfinished-records.ts'
 
 interface BacklogSources {
   readonly cluster: ClusterView
@@ -249,7 +255,11 @@ export class Backlogs {
   async #openProgress(partition: Partition, { groupId, isQueue }: BacklogOptions): Promise<Progress | undefined> {
     const { cluster, partitions, limiters, store } = this.#sources
     const { log, topicId, leaderEpoch } = partition
-    const inMemory = () => partitions.find(groupId, partition)?.listUnfinished()
+    const omitCancelled = (ranges: UnfinishedRange[] | undefined) =>
+      ranges && groupId === partition.topic
+        ? omitWaiting(ranges, findDelivery(partition)?.listCancelled() ?? [])
+        : ranges
+    const inMemory = () => omitCancelled(partitions.find(groupId, partition)?.listUnfinished())
     if (inMemory() !== undefined) return { hasBegun: true, listUnfinished: inMemory }
 
     if (!(await limiters.loadRate(groupId, partition))) return undefined
@@ -265,7 +275,7 @@ export class Backlogs {
     const findFirst = () => (isQueue ? log.logStartOffset : findStartOffset(log, start))
     const stored = new SharedRecords(hasBegun ? startOffset : await findFirst(), batches)
     stored.skipTo(log.logStartOffset)
-    return { hasBegun, listUnfinished: () => inMemory() ?? stored.listUnfinished(log.logEndOffset) }
+    return { hasBegun, listUnfinished: () => inMemory() ?? omitCancelled(stored.listUnfinished(log.logEndOffset)) }
   }
 
   #countedBlocks(partition: Partition): CountedBlocks {

@@ -198,3 +198,21 @@ export function decode({ log }: Pick<LogView, 'log'>, batch: RecordBatch): Kafka
 function findRange<Range extends OffsetRange>(ranges: readonly Range[], offset: number): Range | undefined {
   return ranges.find(({ firstOffset, lastOffset }) => firstOffset <= offset && offset <= lastOffset)
 }
+
+/** Removes these offsets from the ranges that no member holds. A cancelled job waits only to be archived. */
+export function omitWaiting(ranges: UnfinishedRange[], offsets: readonly number[]): UnfinishedRange[] {
+  if (offsets.length === 0) return ranges
+
+  const sorted = offsets.toSorted((a, b) => a - b)
+  let at = 0
+  return ranges.flatMap((range) => {
+    const parts: UnfinishedRange[] = []
+    let { firstOffset } = range
+    for (; at < sorted.length && sorted[at] <= range.lastOffset; at++) {
+      if (range.isAcquired || sorted[at] < firstOffset) continue
+      if (sorted[at] > firstOffset) parts.push({ ...range, firstOffset, lastOffset: sorted[at] - 1 })
+      firstOffset = sorted[at] + 1
+    }
+    return firstOffset <= range.lastOffset ? [...parts, { ...range, firstOffset }] : parts
+  })
+}
