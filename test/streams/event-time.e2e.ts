@@ -12,7 +12,6 @@ import { chooseScenario } from '../../packages/libraries/streams/test/event-time
 import { quickGroups } from '../../packages/libraries/streams/test/support/streams-groups.ts'
 import { brokerOfSuite, withoutKafka } from '../client/broker-of-suite.ts'
 
-const HOUR_MS = 3_600_000
 const overrides = {
   ...quickGroups,
   'offsets.topic.num.partitions': '1',
@@ -29,8 +28,7 @@ describe('event time on Apache Kafka', { timeout: 900_000, concurrency: 6, skip:
   for (const seed of testSeeds(6, { isFixed: true })) {
     test(`windows and joins equal a batch computation (seed ${seed})`, async () => {
       const name = `seed${seed}`
-      const nowMs = Date.now()
-      const scenario = chooseScenario(createPrng(seed), nowMs - (nowMs % HOUR_MS) - HOUR_MS)
+      const scenario = chooseScenario(createPrng(seed), Date.now())
       const { inputs, outputs } = topicCounts(scenario, name)
       const topics = Object.entries({ ...inputs, ...outputs })
       await own.kafka.admin().createTopics(topics.map(([name, numPartitions]) => ({ name, numPartitions })))

@@ -9,7 +9,39 @@ const byLimit = (title: string) => ({
   killedBy: { file: 'packages/libraries/streams/test/event-time/limits.sim.ts', title }
 })
 
+const byTest = (file: string, title: string) => ({
+  breaks,
+  killedBy: { file: `packages/libraries/streams/test/watermarks/${file}`, title }
+})
+
 export const streamsEventTimeMutants: readonly Mutant[] = [
+  {
+    name: 'event time: operators follow a record from the future',
+    file: 'packages/libraries/streams/src/processor/task.ts',
+    edits: [['if (isFuture) this.#onFutureRecord()', '']],
+    ...byTest('future-times.sim.ts', 'it closes windows when the clock reaches it, and is counted in its own')
+  },
+  {
+    name: 'event time: the clock reaches a timestamp in the middle of a backlog',
+    file: 'packages/libraries/streams/src/watermarks/future-times.ts',
+    edits: [['time <= until && round >= fromRound', 'time <= until']],
+    ...byTest(
+      'time-order.test.ts',
+      'time follows producers that are all ahead, but not one clock among records that lag'
+    )
+  },
+  {
+    name: 'event time: a commit passes the held records',
+    file: 'packages/libraries/streams/src/processor/record-queues.ts',
+    edits: [['offset: held.from, held', 'held']],
+    ...byTest('time-order.test.ts', 'each record of a sorted link is taken once, wherever its owners commit and stop')
+  },
+  {
+    name: 'event time: records run ahead of the punctuators',
+    file: 'packages/libraries/streams/src/processor/task.ts',
+    edits: [['this.#links.every((topic) => this.#canSort(topic))', 'false']],
+    ...byTest('watermarks.sim.ts', 'a stream-time punctuation waits for the slowest partition')
+  },
   {
     name: 'event time: an operator ignores the watermark',
     file: 'packages/libraries/streams/src/processor/observed-time.ts',

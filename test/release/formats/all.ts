@@ -50,6 +50,7 @@ import { recordedDeclarations } from './storage/recorded-declarations.ts'
 import { savedRetention } from './storage/saved-retention.ts'
 import { startupFiles } from './storage/startup-files.ts'
 import { coverage } from './streams/coverage.ts'
+import { heldRecords } from './streams/held-records.ts'
 import { joinLogs } from './streams/join-logs.ts'
 import { storedValues } from './streams/stored-values.ts'
 import { tableTombstones } from './streams/table-tombstones.ts'
@@ -105,6 +106,7 @@ export const dataFormats = [
   changelogs,
   coverage,
   watermarks,
+  heldRecords,
   joinLogs,
   tableTombstones,
   storedValues,

@@ -1,8 +1,11 @@
 // A task's unprocessed records, in one queue per partition. The next record is the queue head with the lowest
-// timestamp, so the available records are processed in timestamp order.
+// timestamp, so the available records are processed in timestamp order. The queues also own the task's stream time,
+// which a record from the future does not advance (watermarks/future-times.ts).
 import { Heap } from '@odradek/base'
 import type { Serde, TopicPartition } from '@odradek/client'
 import { requireSynchronous } from '../errors.ts'
+import { FutureTimes } from '../watermarks/future-times.ts'
+import { type HeldRange, TimeOrder } from '../watermarks/time-order.ts'
 import type { RawRecord, RecordContext } from './record.ts'
 import type { RunningNode, TimestampExtractor } from './types.ts'
 
@@ -21,6 +24,29 @@ export interface QueuedRecord {
   readonly value: unknown
   /** The size of key and value. */
   readonly bytes: number
+  /** The timestamp was ahead of the reader's clock. */
+  readonly isFuture: boolean
+}
+
+export interface ReaderClock {
+  now(): number
+  /** The number of queued records above which a partition is no longer fetched. */
+  readonly queuedMax: number
+}
+
+export interface QueueProgress extends TopicPartition {
+  readonly offset: number
+  readonly partitionTime: number
+  readonly held?: HeldRange
+}
+
+/** What the queues of a task share. */
+interface Shared {
+  readonly events: QueueEvents
+  readonly future: FutureTimes
+  readonly queuedMax: number
+  /** The time up to which sorted links hand out their records; Infinity if the task sorts none. */
+  completeTime: number
 }
 
 /** Callbacks for records that cannot be deserialized or have no valid timestamp. They may throw. */
@@ -33,22 +59,27 @@ class PartitionQueue {
   readonly topic: string
   readonly partition: number
   readonly source: QueueSource
-  readonly #events: QueueEvents
+  readonly #shared: Shared
   readonly #records: RawRecord[] = []
   #taken = 0
   /** The topic id of the newest record that has one. */
   #topicId: string | undefined
+  /** The records after a head from the future that have been examined, and the timestamp of the first one on time. */
+  #ahead: { count: number; time: number | undefined } | undefined
   head: QueuedRecord | undefined
+  /** The head's place among the heads of all queues. */
+  mergeTime = -1
+  order: TimeOrder | undefined
   /** The highest timestamp so far; -1 without one. */
   partitionTime: number
-  /** The offset after the last record that was processed or skipped. */
+  /** The offset after the last record that was processed, skipped or held. */
   nextOffset: number | undefined
 
-  constructor(topicPartition: TopicPartition, source: QueueSource, events: QueueEvents, partitionTime: number) {
+  constructor(topicPartition: TopicPartition, source: QueueSource, shared: Shared, partitionTime: number) {
     this.topic = topicPartition.topic
     this.partition = topicPartition.partition
     this.source = source
-    this.#events = events
+    this.#shared = shared
     this.partitionTime = partitionTime
   }
 
@@ -64,33 +95,64 @@ class PartitionQueue {
     this.#topicId = record.topicId ?? this.#topicId
     if (this.size === 0) this.#offer(record)
     else this.#records.push(record)
-    if (this.head === undefined) this.#advance()
+    this.advance()
   }
 
   take(): QueuedRecord {
     const record = this.head as QueuedRecord
-    this.partitionTime = Math.max(this.partitionTime, record.context.timestamp)
-    this.#pass(record.raw)
+    if (!record.isFuture) this.partitionTime = Math.max(this.partitionTime, record.context.timestamp)
+    if (!this.order?.remove(record.raw)) this.#pass(record.raw)
     this.head = undefined
-    this.#advance()
+    this.advance()
     return record
   }
 
   /** Reads the next record that can be used. */
-  #advance(): void {
-    while (this.head === undefined && this.#taken < this.#records.length) {
-      const record = this.#records[this.#taken++]
-      // Under load the queue never becomes empty, so processed records are removed once they make up half of the array.
-      if (this.#taken * 2 >= this.#records.length) {
-        this.#records.splice(0, this.#taken)
-        this.#taken = 0
-      }
-      this.#offer(record)
+  advance(): void {
+    while (this.head === undefined) {
+      const due = this.order?.due(this.#shared.completeTime)
+      if (due !== undefined) {
+        this.head = this.#read(due)
+        if (this.head === undefined) this.order?.remove(due)
+      } else if (this.#taken < this.#records.length) this.#offer(this.#shift())
+      else return
     }
   }
 
+  /**
+   * A head from the future takes the place of the next record on time, which would otherwise wait behind it while the
+   * other queues advance time. Returns false if that record may still be on the broker.
+   */
+  placeFutureHead({ context: { timestamp } }: QueuedRecord): boolean {
+    this.mergeTime = -1
+    if (this.order !== undefined) return true
+
+    this.#ahead ??= { count: 0, time: undefined }
+    const ahead = this.#ahead
+    while (ahead.time === undefined && this.#taken + ahead.count < this.#records.length) {
+      const time = this.#peekTime(this.#records[this.#taken + ahead.count++])
+      if (time >= 0 && !this.#shared.future.isFuture(time)) ahead.time = time
+    }
+    // A full queue gets no further record. The negative time puts it first, in timestamp order with other such queues.
+    if (this.size > this.#shared.queuedMax) ahead.time ??= -1
+    this.mergeTime = ahead.time === -1 ? -1 / timestamp : Math.min(timestamp, ahead.time ?? timestamp)
+    return ahead.time !== undefined
+  }
+
+  #shift(): RawRecord {
+    const record = this.#records[this.#taken++]
+    if (this.#ahead !== undefined && --this.#ahead.count <= 0) this.#ahead = undefined
+    // Under load the queue never becomes empty, so processed records are removed once they make up half of the array.
+    if (this.#taken * 2 >= this.#records.length) {
+      this.#records.splice(0, this.#taken)
+      this.#taken = 0
+    }
+    return record
+  }
+
   #offer(record: RawRecord): void {
-    this.head = this.#read(record)
+    const { completeTime, future } = this.#shared
+    if (!this.order?.keep(record, completeTime, future.isFuture(record.timestamp))) this.head = this.#read(record)
     if (this.head === undefined) this.#pass(record)
   }
 
@@ -103,29 +165,35 @@ class PartitionQueue {
     return topicId !== undefined && topicId !== this.#topicId
   }
 
+  /** Returns -1 after a failure, which is reported when the record becomes the head. */
+  #peekTime(raw: RawRecord): number {
+    try {
+      const [key, value] = [this.#deserialize(raw, 'key'), this.#deserialize(raw, 'value')]
+      const { topic, partition, offset, timestamp, headers } = raw
+      return this.source.extract({ topic, partition, offset, timestamp, headers, key, value }, this.partitionTime)
+    } catch {
+      return -1
+    }
+  }
+
+  #deserialize(raw: RawRecord, part: 'key' | 'value'): unknown {
+    const bytes = part === 'key' ? raw.key : raw.value
+    if (bytes === null) return null
+    const serde = part === 'key' ? this.source.key : this.source.value
+    const plain = serde.withHeaders?.(bytes, raw.headers, part) ?? bytes
+    return requireSynchronous(serde.deserialize(plain, raw.topic), 'a serde')
+  }
+
   #read(raw: RawRecord): QueuedRecord | undefined {
-    const { topic, partition, offset, headers, key: keyBytes, value: valueBytes } = raw
-    const { key: keys, value: values } = this.source
+    const { topic, partition, offset, headers } = raw
 
     let key: unknown
     let value: unknown
     try {
-      key =
-        keyBytes === null
-          ? null
-          : requireSynchronous(
-              keys.deserialize(keys.withHeaders?.(keyBytes, headers, 'key') ?? keyBytes, topic),
-              'a serde'
-            )
-      value =
-        valueBytes === null
-          ? null
-          : requireSynchronous(
-              values.deserialize(values.withHeaders?.(valueBytes, headers, 'value') ?? valueBytes, topic),
-              'a serde'
-            )
+      key = this.#deserialize(raw, 'key')
+      value = this.#deserialize(raw, 'value')
     } catch (error) {
-      this.#events.unreadable(raw, error)
+      this.#shared.events.unreadable(raw, error)
       return undefined
     }
 
@@ -133,11 +201,13 @@ class PartitionQueue {
       { topic, partition, offset, timestamp: raw.timestamp, headers, key, value },
       this.partitionTime
     )
-    const bytes = (keyBytes?.length ?? 0) + (valueBytes?.length ?? 0)
-    if (timestamp >= 0)
-      return { raw, bytes, source: this.source, context: { topic, partition, offset, timestamp, headers }, key, value }
+    if (timestamp >= 0) {
+      const bytes = (raw.key?.length ?? 0) + (raw.value?.length ?? 0)
+      const context = { topic, partition, offset, timestamp, headers }
+      return { raw, bytes, source: this.source, context, key, value, isFuture: this.#shared.future.isFuture(timestamp) }
+    }
 
-    this.#events.withoutTime(raw)
+    this.#shared.events.withoutTime(raw)
     return undefined
   }
 }
@@ -145,18 +215,32 @@ class PartitionQueue {
 export class RecordQueues {
   /** By topic and partition. */
   readonly #queues = new Map<string, PartitionQueue[]>()
-  readonly #byTime = new Heap<PartitionQueue>((a, b) => headTimestamp(a) - headTimestamp(b))
-  readonly #events: QueueEvents
+  #byTime = new Heap<PartitionQueue>(compareHeads)
+  /** The queues whose head is from the future, and has no record on time behind it. */
+  readonly #unplaced = new Set<PartitionQueue>()
+  /** The queues with a `TimeOrder`. */
+  #sorted: PartitionQueue[] = []
+  #sortedTopics: readonly string[] = []
+  readonly #shared: Shared
+  readonly #now: () => number
+  #count = 0
   readonly #findSource: (topic: string) => QueueSource
   readonly #sources = new Map<string, QueueSource>()
   /** The number of empty queues. */
   #emptyCount = 0
-  /** The highest timestamp of the records taken so far; -1 before the first record. */
+  /** The highest timestamp of the records taken so far, except those from the future; -1 before the first. */
   streamTime = -1
 
-  constructor(sourceOf: (topic: string) => QueueSource, events: QueueEvents) {
+  /** Without a clock, no record is from the future. */
+  constructor(sourceOf: (topic: string) => QueueSource, events: QueueEvents, clock?: ReaderClock) {
+    const { now = () => Number.POSITIVE_INFINITY, queuedMax = 0 } = clock ?? {}
     this.#findSource = sourceOf
-    this.#events = events
+    this.#now = now
+    this.#shared = { events, future: new FutureTimes(now), queuedMax, completeTime: Number.POSITIVE_INFINITY }
+  }
+
+  get future(): FutureTimes {
+    return this.#shared.future
   }
 
   findSource(topic: string): QueueSource {
@@ -165,9 +249,12 @@ export class RecordQueues {
     return source
   }
 
-  /** `partitionTime` is the stored time from before a restart. */
-  open(topic: string, partition: number, partitionTime = -1): PartitionQueue {
-    const queue = new PartitionQueue({ topic, partition }, this.findSource(topic), this.#events, partitionTime)
+  /** `storedTime` and `held` were committed before a restart, possibly by an owner with another clock. */
+  open(topic: string, partition: number, storedTime = -1, held?: HeldRange): PartitionQueue {
+    const partitionTime = Math.min(storedTime, this.#now())
+    const queue = new PartitionQueue({ topic, partition }, this.findSource(topic), this.#shared, partitionTime)
+    if (held !== undefined || this.#sortedTopics.includes(topic)) this.#sort(queue, held)
+    this.#count++
     const ofTopic = this.#queues.get(topic) ?? []
     ofTopic[partition] = queue
     this.#queues.set(topic, ofTopic)
@@ -182,6 +269,10 @@ export class RecordQueues {
     if (queue === undefined) return
     if (queue.head === undefined) this.#emptyCount--
     queue.head = undefined
+    queue.mergeTime = -1
+    this.#count--
+    this.#unplaced.delete(queue)
+    this.#sorted = this.#sorted.filter((each) => each !== queue)
     delete this.#queues.get(topic)?.[partition]
   }
 
@@ -189,13 +280,77 @@ export class RecordQueues {
     const queue = this.#at(record.topic, record.partition) ?? this.open(record.topic, record.partition)
     const wasEmpty = queue.head === undefined
     queue.add(record)
-    if (!wasEmpty || queue.head === undefined) return
-    this.#emptyCount--
-    this.#byTime.add(queue)
+    if (queue.head === undefined) return
+    if (wasEmpty) {
+      this.#emptyCount--
+      this.#enqueue(queue, queue.head)
+    } else if (queue.head.isFuture && this.#unplaced.has(queue) && queue.placeFutureHead(queue.head)) {
+      this.#unplaced.delete(queue)
+      this.#byTime = new Heap(compareHeads)
+      for (const each of this.#all().filter(({ head }) => head !== undefined)) this.#byTime.add(each)
+    }
   }
 
+  /** True if a record can be taken. */
   get hasRecords(): boolean {
-    return this.#byTime.first !== undefined
+    const { first } = this.#byTime
+    if (first === undefined) return false
+    // Other input waits for the sorted links, unless one of those already hands out a later record.
+    if (first.mergeTime <= this.#shared.completeTime || first.head?.isFuture) return true
+    return this.#sorted.some(({ head }) => head !== undefined)
+  }
+
+  /** From now on, records are taken in timestamp order, as far as `release` has declared these links complete. */
+  sortLinks(links: readonly string[], completeTime: number): void {
+    this.#sortedTopics = links
+    this.#shared.completeTime = completeTime
+    for (const queue of this.#all()) {
+      if (queue.order === undefined && links.includes(queue.topic)) this.#sort(queue)
+    }
+  }
+
+  get isSorting(): boolean {
+    return this.#sortedTopics.length > 0
+  }
+
+  /** True if records have been read that wait for `release`, or for their turn after it. */
+  get isHolding(): boolean {
+    return this.#sorted.some(({ order }) => Number.isFinite(order?.oldestTime))
+  }
+
+  /** Lets the records up to `time` be taken. */
+  release(time: number): void {
+    this.#shared.completeTime = Math.max(this.#shared.completeTime, time)
+    for (const queue of this.#sorted) {
+      if (queue.head !== undefined) continue
+      queue.order?.onRead(queue.nextOffset ?? -1)
+      queue.advance()
+      if (queue.head === undefined) continue
+      this.#emptyCount--
+      this.#enqueue(queue, queue.head)
+    }
+  }
+
+  /** No record of a sorted link that is still to be taken is older, unless it is late. */
+  get sortedTime(): number {
+    let time = this.#shared.completeTime
+    for (const { order } of this.#sorted) time = Math.min(time, order?.oldestTime ?? time)
+    return time
+  }
+
+  /** The stream time that the task would reach if no record had to wait for `release`. */
+  get readTime(): number {
+    if (!this.isSorting) return this.streamTime
+    const { head } = this.#byTime.first ?? {}
+    const headTime = head === undefined || head.isFuture ? -1 : head.context.timestamp
+    return Math.max(this.streamTime, headTime, ...this.#sorted.map(({ order }) => order?.newestTime ?? -1))
+  }
+
+  /** Lets a timestamp that has waited for the clock count. */
+  reach(time: number): void {
+    if (time <= this.streamTime) return
+    this.streamTime = time
+    for (const queue of this.#all()) queue.partitionTime = time
   }
 
   get size(): number {
@@ -216,15 +371,15 @@ export class RecordQueues {
     else this.skipTo(topicPartition, position)
   }
 
-  /** True when every partition has a queued record. */
+  /** True when every partition has a queued record on time. */
   get isComplete(): boolean {
-    return this.#emptyCount === 0
+    return this.#emptyCount === 0 && this.#unplaced.size === 0
   }
 
-  /** The partitions without a queued record. Their next record may be older than the records of other partitions. */
+  /** The partitions whose next record is on the broker, and may be older than the records of other partitions. */
   *empty(): IterableIterator<TopicPartition> {
     for (const queue of this.#all()) {
-      if (queue.head === undefined) yield queue
+      if (queue.head === undefined ? !this.#sortedTopics.includes(queue.topic) : this.#unplaced.has(queue)) yield queue
     }
   }
 
@@ -233,16 +388,27 @@ export class RecordQueues {
     // The queue was closed while it was in the heap.
     if (queue === undefined || queue.head === undefined) return queue && this.take()
     const record = queue.take()
+    if (record.isFuture) this.#unplaced.delete(queue)
     if (queue.head === undefined) this.#emptyCount++
-    else this.#byTime.add(queue)
-    this.streamTime = Math.max(this.streamTime, record.context.timestamp)
+    else this.#enqueue(queue, queue.head)
+
+    const { future } = this.#shared
+    if (record.isFuture) {
+      this.reach(future.takeUndisputed())
+      future.add(record.context.timestamp)
+    } else {
+      future.onTime()
+      this.streamTime = Math.max(this.streamTime, record.context.timestamp)
+    }
     return record
   }
 
   /** The offset of the next record if it is queued, and the highest timestamp up to and including that record. */
   front({ topic, partition }: TopicPartition): { readonly offset: number | undefined; readonly time: number } {
-    const { head, partitionTime = -1 } = this.#at(topic, partition) ?? {}
-    return { offset: head?.raw.offset, time: Math.max(partitionTime, head?.context.timestamp ?? -1) }
+    const { head, order, nextOffset, partitionTime = -1 } = this.#at(topic, partition) ?? {}
+    const time = head === undefined || head.isFuture ? partitionTime : Math.max(partitionTime, head.context.timestamp)
+    // Held records have been read, so the front of a sorted link is behind them.
+    return { offset: head && (order === undefined ? head.raw.offset : (nextOffset ?? head.raw.offset)), time }
   }
 
   queueSize(topic: string, partition: number): number {
@@ -250,17 +416,34 @@ export class RecordQueues {
   }
 
   /** The next offset to process in each partition. Partitions without a known offset are omitted. */
-  *progress(): IterableIterator<TopicPartition & { readonly offset: number; readonly partitionTime: number }> {
-    for (const { topic, partition, nextOffset, partitionTime } of this.#all()) {
-      if (nextOffset !== undefined) yield { topic, partition, offset: nextOffset, partitionTime }
+  *progress(): IterableIterator<QueueProgress> {
+    for (const { topic, partition, nextOffset, partitionTime, head, order } of this.#all()) {
+      if (nextOffset === undefined) continue
+      const held = order?.range(nextOffset)
+      // Input that waits for the links must not hold back the tasks that write those.
+      const isWaiting = this.isSorting && order === undefined && head?.isFuture === false
+      const waitedTime = isWaiting ? Math.min(head.context.timestamp, this.#shared.completeTime + 1) : -1
+      const progress = { topic, partition, offset: nextOffset, partitionTime: Math.max(partitionTime, waitedTime) }
+      yield held === undefined ? progress : { ...progress, offset: held.from, held }
     }
+  }
+
+  #sort(queue: PartitionQueue, held?: HeldRange): void {
+    queue.order = new TimeOrder(held)
+    this.#sorted.push(queue)
+  }
+
+  #enqueue(queue: PartitionQueue, head: QueuedRecord): void {
+    queue.mergeTime = head.context.timestamp
+    if (head.isFuture && this.#count > 1 && !queue.placeFutureHead(head)) this.#unplaced.add(queue)
+    this.#byTime.add(queue)
   }
 
   #at(topic: string, partition: number): PartitionQueue | undefined {
     return this.#queues.get(topic)?.[partition]
   }
 
-  *#all(): IterableIterator<PartitionQueue> {
+  *#all(): Generator<PartitionQueue> {
     for (const ofTopic of this.#queues.values()) {
       for (const queue of ofTopic) {
         if (queue !== undefined) yield queue
@@ -269,6 +452,6 @@ export class RecordQueues {
   }
 }
 
-function headTimestamp({ head }: PartitionQueue): number {
-  return head?.context.timestamp ?? -1
+function compareHeads(a: PartitionQueue, b: PartitionQueue): number {
+  return a.mergeTime - b.mergeTime
 }

@@ -384,7 +384,7 @@ export class RunningProcessor implements RunningNode, TaskContext {
   }
 
   currentStreamTimeMs(): number {
-    return Math.min(this.origin.streamTime, this.watermark)
+    return this.origin.streamTime
   }
 
   currentSystemTimeMs(): number {

@@ -8,7 +8,7 @@ import type { TopologyBuilder, TopologyNode } from '../topology/topology-builder
 import type { TimeSlicer } from './agenda.ts'
 import type { StreamsMetrics } from './custom-metrics.ts'
 import type { OutgoingRecord, RawRecord, RecordContext } from './record.ts'
-import type { QueuedRecord } from './record-queues.ts'
+import type { QueuedRecord, ReaderClock } from './record-queues.ts'
 import type { TaskId } from './task-id.ts'
 import type { AppConfigs, DropReason, Processor, ProcessorWrapper, TimestampExtractor } from './types.ts'
 
@@ -42,6 +42,8 @@ export interface TaskOptions {
   readonly idleAdvanceMs?: number
   /** The task's input topics that another subtopology writes. With any, the driver calls `advanceWatermark`. */
   readonly links?: readonly string[]
+  /** Identifies records from the future. Default: there are none, as with the invented times of a test. */
+  readonly readerClock?: ReaderClock
   readonly processorWrapper?: ProcessorWrapper
   /** Stores of global tables. */
   readonly globalStores: { get(name: string): StateStore | undefined }

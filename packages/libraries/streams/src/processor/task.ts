@@ -13,16 +13,19 @@ import { resolveSerde } from '../serdes/serde-source.ts'
 import { WrittenSerdes } from '../serdes/written-serdes.ts'
 import type { StateStore, StoreBuilder } from '../state/state-store.ts'
 import { matches, type SourceNode, type TopologyBuilder, type TopologyNode } from '../topology/topology-builder.ts'
+import { FUTURE_TIME } from '../watermarks/future-times.ts'
 import { Agenda } from './agenda.ts'
+import { TableAggregate } from './aggregate.ts'
 import { areKeysIndependent, Gates } from './gates.ts'
 import { IdleTime } from './idle-time.ts'
 import { NO_KEY } from './pending-steps.ts'
 import { Punctuations } from './punctuations.ts'
 import { noHeaders, Origin, type OutgoingRecord, type RawRecord, StreamRecord } from './record.ts'
-import { type QueueSource, RecordQueues } from './record-queues.ts'
+import { type QueueEvents, type QueueSource, RecordQueues } from './record-queues.ts'
 import type { NodeHost } from './running-nodes.ts'
 import { type RunningNodes, type RunningProcessor, runNodes } from './running-nodes.ts'
 import { StoreFills } from './store-fills.ts'
+import { TableSource } from './table-functions.ts'
 import type { TaskId } from './task-id.ts'
 import type { TaskOptions } from './task-options.ts'
 import { TaskStores } from './task-stores.ts'
@@ -37,6 +40,8 @@ export const GLOBAL: TaskId = '-1_-1'
 const IDLE_TIME = '#idle'
 /** The `metadata` key for the task's watermark. */
 export const WATERMARK = '#watermark'
+/** How often a task advances its own watermark. Each advance may flush its caches. */
+const OWN_WATERMARK_MS = 100
 
 export class StreamTask implements NodeHost {
   readonly id: TaskId
@@ -54,9 +59,12 @@ export class StreamTask implements NodeHost {
   wantsCommit = false
   /** The stream time of the committed offsets, when the changelogs may be ahead of them (store-time.ts). */
   committedTime = Number.POSITIVE_INFINITY
-  /** True if the task's time advances only with `advanceWatermark` and idle time. */
+  /**
+   * True if the task's time advances only with `advanceWatermark` and idle time. Any other task has a watermark of its
+   * own while a timestamp waits for the clock, and that follows its stream time.
+   */
   hasWatermark: boolean
-  /** The timestamp of the last record. */
+  /** The timestamp of the last record that was not from the future. */
   lastTime = -1
   /** The number of records taken from topics that are not links, and the timestamp of the last one. */
   readonly externalInput = { count: 0, time: -1 }
@@ -69,6 +77,8 @@ export class StreamTask implements NodeHost {
   #sequence = 0
   /** The watermark follows once the agenda reaches it. */
   #requestedWatermark = -1
+  #hasOwnWatermark = false
+  #ownWatermarkAtMs = 0
   #isFlushPending = false
   #isCancelled = false
   #captured: OutgoingRecord[] | undefined
@@ -95,7 +105,7 @@ export class StreamTask implements NodeHost {
     const host = {
       written: this.written,
       partition: this.partition,
-      committedTime: () => this.committedTime,
+      committedTime: () => Math.min(this.committedTime, options.readerClock?.now() ?? Number.POSITIVE_INFINITY),
       watermark: () => this.watermark,
       origin: (store: string) => this.#originOfStore(store),
       send: (record: OutgoingRecord) => this.send(record)
@@ -104,14 +114,15 @@ export class StreamTask implements NodeHost {
     this.gates = new Gates(nodes, (store) => this.#stores.isCached(store))
     this.#nodes = runNodes(nodes, this)
 
-    this.queues = new RecordQueues((topic) => this.#queueSource(topic), {
+    const events: QueueEvents = {
       unreadable: (record, error) => {
         const message = `${describeRecord(record)} cannot be read: ${messageOf(error)}`
         this.#fail(processingFailed(message, error), record, undefined)
       },
       withoutTime: (record) =>
         options.onDropped?.(`Task ${id}`, { kind: 'unusable', text: 'it has no valid timestamp' }, record)
-    })
+    }
+    this.queues = new RecordQueues((topic) => this.#queueSource(topic), events, options.readerClock)
   }
 
   // ---- methods for drivers
@@ -119,7 +130,13 @@ export class StreamTask implements NodeHost {
   /** Starts the processors. The stores must already be restored. */
   start(): void {
     const storedIdleTime = this.idleTime
-    if (this.hasWatermark) this.#startWatermark()
+    const futureTime = this.metadata.get(FUTURE_TIME)
+    if (futureTime !== undefined) {
+      // Records on time may have followed it.
+      this.queues.future.add(futureTime)
+      this.queues.future.onTime()
+    }
+    if (this.hasWatermark || futureTime !== undefined || this.metadata.has(WATERMARK)) this.#startWatermark()
     this.#idleTime?.onRecord(Math.max(storedIdleTime, this.streamTime), this.options.now())
 
     this.#run(() => {
@@ -174,21 +191,22 @@ export class StreamTask implements NodeHost {
       const next = queues.take()
       if (next === undefined) return false
 
-      const { raw, source, context, key, value } = next
+      const { raw, source, context, key, value, isFuture } = next
+      if (isFuture) this.#onFutureRecord()
       this.#sequence++
       agenda.sequence = this.#sequence
       origin.record = context
       origin.raw = raw
-      origin.streamTime = queues.streamTime
+      origin.streamTime = this.#time
       this.options.observer?.consumed(next, queues.streamTime)
 
-      this.lastTime = context.timestamp
+      this.lastTime = isFuture ? queues.streamTime : context.timestamp
       if (!this.#links.includes(raw.topic)) {
         this.externalInput.count++
-        this.externalInput.time = context.timestamp
+        this.externalInput.time = this.lastTime
       }
 
-      this.#idleTime?.onRecord(context.timestamp, this.options.now())
+      this.#idleTime?.onRecord(this.lastTime, this.options.now())
       source.node.process(new StreamRecord(key, value, context.timestamp, context.headers))
       this.#afterRecord()
       return true
@@ -216,6 +234,33 @@ export class StreamTask implements NodeHost {
   }
 
   /**
+   * Lets the timestamps count that the clock had reached when the brokers last reported no further records.
+   * `caughtUpAgoMs` returns Infinity if the brokers may have more records.
+   */
+  reachFutureTimes(caughtUpAgoMs: () => number): void {
+    const { queues } = this
+    if ((queues.future.highest < 0 && !this.#hasOwnWatermark) || this.#isCancelled || this.isFilling) return
+
+    const nowMs = this.options.now()
+    const before = this.streamTime
+    queues.reach(queues.future.takeUntil(queues.size > 0 ? before : Math.max(before, nowMs - caughtUpAgoMs())))
+    if (this.streamTime > before) {
+      this.lastTime = this.streamTime
+      this.#idleTime?.onRecord(this.streamTime, nowMs)
+      this.#run(() => this.#afterRecord())
+    }
+    if (queues.future.highest < 0) this.metadata.delete(FUTURE_TIME)
+
+    if (!this.#hasOwnWatermark || Math.abs(nowMs - this.#ownWatermarkAtMs) < OWN_WATERMARK_MS) return
+    this.#ownWatermarkAtMs = nowMs
+    this.advanceWatermark(this.streamTime)
+    if (queues.future.highest >= 0 || this.isBusy) return
+    this.#hasOwnWatermark = false
+    this.metadata.delete(WATERMARK)
+    for (const processor of this.#nodes.processors) processor.watermark = Number.POSITIVE_INFINITY
+  }
+
+  /**
    * Advances the stream time of an idle task with the wall clock, but only up to the time at which the brokers last
    * reported no further records. `caughtUpAgoMs` returns Infinity if the brokers may have more records.
    */
@@ -225,7 +270,7 @@ export class StreamTask implements NodeHost {
 
     const nowMs = this.options.now()
     const agoMs = caughtUpAgoMs()
-    if (this.queues.hasRecords || agoMs === Number.POSITIVE_INFINITY) idleTime.onActivity(nowMs)
+    if (this.queues.size > 0 || this.queues.isHolding || agoMs === Number.POSITIVE_INFINITY) idleTime.onActivity(nowMs)
     const time = idleTime.streamTime(nowMs - Math.ceil(agoMs))
     if (time > this.streamTime && !this.isBusy) this.#run(() => this.#advanceStreamTime(time))
   }
@@ -235,19 +280,19 @@ export class StreamTask implements NodeHost {
    * watermark, its windows have closed by stream time.
    */
   get watermark(): number {
-    return this.hasWatermark ? (this.metadata.get(WATERMARK) ?? this.streamTime) : Number.POSITIVE_INFINITY
+    return this.metadata.get(WATERMARK) ?? (this.hasWatermark ? this.streamTime : Number.POSITIVE_INFINITY)
   }
 
   get hasLinkRecords(): boolean {
     return this.#links.some((topic) => this.queues.queueSize(topic, this.partition) > 0)
   }
 
-  /** Called when the task has started all records that may be more than the grace older than `time`. */
+  /** Called when the task has started or holds all records that may be more than the grace older than `time`. */
   advanceWatermark(time: number): void {
-    const watermark = Math.min(time, this.streamTime)
-    if (watermark <= Math.max(this.watermark, this.#requestedWatermark)) return
-    this.#requestedWatermark = watermark
-    this.#run(() => this.#advanceOperators(watermark, { isIdle: false }))
+    this.#run(() => {
+      this.queues.release(time)
+      this.#requestWatermark(this.queues.isSorting ? this.#time : Math.min(time, this.streamTime))
+    })
   }
 
   /** Forwards and logs the changes that stores have buffered. A commit may follow once the task is no longer busy. */
@@ -358,7 +403,7 @@ export class StreamTask implements NodeHost {
     { intervalMs, type, startMs }: { intervalMs: number; type: PunctuationType; startMs: number | undefined },
     callback: (timestamp: number) => void
   ): Cancellable {
-    if (type === 'STREAM_TIME' && !this.hasWatermark && this.#links.length > 0) this.#startWatermark()
+    if (type === 'STREAM_TIME' && this.#links.length > 0 && !this.queues.isSorting) this.#followLinks()
 
     const time = startMs ?? (type === 'STREAM_TIME' ? 0 : this.options.now() + intervalMs)
     let isWaiting = false
@@ -367,7 +412,7 @@ export class StreamTask implements NodeHost {
       if (isWaiting && type === 'WALL_CLOCK_TIME') return
 
       isWaiting = true
-      this.#beginWithoutRecord(timestamp, type === 'STREAM_TIME' ? timestamp : this.streamTime)
+      this.#beginWithoutRecord(timestamp, type === 'STREAM_TIME' ? timestamp : this.#time)
       this.agenda.enter(owner.gate, () => {
         isWaiting = false
         if (!scheduled.isCancelled) callback(timestamp)
@@ -400,7 +445,7 @@ export class StreamTask implements NodeHost {
     this.agenda.isRunning = true
     // New work is ordered after the latest input record, regardless of which step ran last.
     this.agenda.sequence = this.#sequence
-    this.origin.streamTime = this.streamTime
+    this.origin.streamTime = this.#time
 
     try {
       return action()
@@ -419,18 +464,36 @@ export class StreamTask implements NodeHost {
   }
 
   /** Sets the origin for work that has no input record, such as a punctuation. */
-  #beginWithoutRecord(timestamp: number, streamTime = this.streamTime): void {
+  #beginWithoutRecord(timestamp: number, streamTime = this.#time): void {
     this.origin.record = { topic: null, partition: -1, offset: -1, timestamp, headers: noHeaders }
     this.origin.raw = undefined
     this.origin.streamTime = streamTime
   }
 
+  /** The stream time that processors and their punctuators see. */
+  get #time(): number {
+    const { queues } = this
+    if (!this.hasWatermark) return queues.streamTime
+    const sortedTime = queues.isSorting ? queues.sortedTime : -1
+    return Math.min(queues.streamTime, Math.max(this.watermark, this.#requestedWatermark, sortedTime))
+  }
+
+  /** Operators and stores see the record's timestamp, so a watermark has to keep their time from following it. */
+  #onFutureRecord(): void {
+    this.metadata.set(FUTURE_TIME, this.queues.future.highest)
+    if (this.hasWatermark || this.#hasOwnWatermark) return
+    this.#startWatermark()
+    // The record must not overtake cached changes, which are older than the watermark.
+    this.#flush()
+  }
+
   /** Calls the punctuators that are due by stream time, and flushes a full cache. */
   #afterRecord(): void {
     const { agenda } = this
-    const streamTime = Math.min(this.streamTime, this.watermark)
+    const streamTime = this.#time
     const punctuations = this.#punctuations.STREAM_TIME
     if (punctuations.next <= streamTime) {
+      this.#requestWatermark(streamTime)
       agenda.enter(this.gates.barrier, () => this.#punctuate(() => punctuations.call(streamTime)))
     } else if (!agenda.isEmpty) {
       // A processor that has not received the record yet may schedule a punctuation that is due immediately.
@@ -465,14 +528,41 @@ export class StreamTask implements NodeHost {
   }
 
   #startWatermark(): void {
-    this.hasWatermark = true
-    this.metadata.set(WATERMARK, this.watermark)
-    for (const processor of this.#nodes.processors) processor.watermark = this.watermark
+    this.#hasOwnWatermark = !this.hasWatermark
+    const watermark = this.metadata.getOrInsert(WATERMARK, this.streamTime)
+    for (const processor of this.#nodes.processors) processor.watermark = watermark
+  }
+
+  /** Makes stream-time punctuators wait for the upstream tasks, and the records wait for the punctuators. */
+  #followLinks(): void {
+    if (!this.hasWatermark) {
+      this.hasWatermark = true
+      this.#startWatermark()
+    }
+    if (this.#links.every((topic) => this.#canSort(topic))) this.queues.sortLinks(this.#links, this.watermark)
+  }
+
+  /** The changes of a table must keep their order, and a restart finds held records by the timestamps in the topic. */
+  #canSort(topic: string): boolean {
+    const { nodes, timestampExtractor = failOnInvalidTimestamp } = this.options
+    const source = sourceFor(nodes, topic, (name) => this.topicName(name))
+    if (source === undefined || (source.timestampExtractor ?? timestampExtractor) !== failOnInvalidTimestamp)
+      return false
+    const readsTable = (node: TopologyNode): boolean =>
+      node.kind === 'processor' && (node.supplier instanceof TableSource || node.supplier instanceof TableAggregate)
+    return !nodes.some((node) => readsTable(node) && node.parents.some((parent) => parent === source.name))
+  }
+
+  #requestWatermark(time: number): void {
+    if (time <= Math.max(this.watermark, this.#requestedWatermark)) return
+    this.#requestedWatermark = time
+    this.#advanceOperators(time, { isIdle: false })
   }
 
   /** Advances stream time without a record. */
   #advanceStreamTime(time: number): void {
     this.queues.streamTime = Math.max(this.streamTime, time)
+    this.queues.release(time)
     this.metadata.set(IDLE_TIME, time)
     this.#advanceOperators(time, { isIdle: true })
     this.#afterRecord()
@@ -487,10 +577,11 @@ export class StreamTask implements NodeHost {
     this.#sequence++
     agenda.sequence = this.#sequence
 
+    const hasWatermark = this.hasWatermark || this.#hasOwnWatermark
     for (const processor of this.#nodes.processors) {
-      if (!processor.hasOwnTime && !this.hasWatermark) continue
+      if (!processor.hasOwnTime && !hasWatermark) continue
       agenda.enter(gates.barrier, () => {
-        this.#beginWithoutRecord(time)
+        this.#beginWithoutRecord(time, time)
         if (processor.hasOwnTime && (isIdle || gates.followsCache(processor.gate))) this.#flush()
         agenda.enter(gates.barrier, () => {
           processor.watermark = Math.max(processor.watermark, time)
@@ -498,7 +589,7 @@ export class StreamTask implements NodeHost {
         })
       })
     }
-    if (!this.hasWatermark) return
+    if (!hasWatermark) return
 
     agenda.enter(gates.barrier, () => this.#punctuate(() => this.#punctuations.STREAM_TIME.call(time)))
     // The stores follow last, because operators and punctuators read the entries that expire now.

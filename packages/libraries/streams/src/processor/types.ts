@@ -87,8 +87,8 @@ interface ProcessingContext {
   /** Requests a commit soon; it does not happen in this call. */
   commit(): void
   /**
-   * The highest timestamp that this task has seen; -1 before the first record. Behind a repartition, a task with windows
-   * or stream-time punctuations returns its watermark, which can be -1 for the first records.
+   * The highest timestamp that this task has seen, except those from the future; -1 before the first record. Behind a
+   * repartition, a task with windows and no stream-time punctuation returns its watermark, which starts at -1.
    */
   currentStreamTimeMs(): number
   currentSystemTimeMs(): number

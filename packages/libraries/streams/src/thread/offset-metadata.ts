@@ -6,10 +6,12 @@ import { isOptional } from '../processor/observed-time.ts'
 import { WATERMARK } from '../processor/task.ts'
 import { longBytes, readLong } from '../state/bytes.ts'
 import { intBytes, sized } from '../state/record-context.ts'
+import type { HeldRange } from '../watermarks/time-order.ts'
 
 const FORMAT = 2
 const ONLY_TIME = 1
 const FIRST_PARTITIONS = '#first-partitions'
+const HELD_FIELDS = ['from', 'to', 'time', 'offset', 'passedTime'] as const
 /** The default of offset.metadata.max.bytes. */
 const METADATA_LENGTH_MAX = 4096
 
@@ -19,11 +21,20 @@ export interface OffsetMetadata {
   readonly processors: ReadonlyMap<string, number>
   /** The topic's partitions at the application's first start. It is stored like a processor's value. */
   readonly firstPartitions?: number | undefined
+  /** The records after the offset that have been read. It is stored in the same way. */
+  readonly held?: HeldRange | undefined
 }
 
 /** Omits the optional entries if the brokers could reject the result as too long. */
-export function encodeOffsetMetadata({ partitionTime, processors: own, firstPartitions }: OffsetMetadata): string {
-  const processors = firstPartitions === undefined ? own : new Map(own).set(FIRST_PARTITIONS, firstPartitions)
+export function encodeOffsetMetadata({
+  partitionTime,
+  processors: own,
+  firstPartitions,
+  held
+}: OffsetMetadata): string {
+  const processors = new Map(own)
+  if (firstPartitions !== undefined) processors.set(FIRST_PARTITIONS, firstPartitions)
+  if (held !== undefined) for (const field of HELD_FIELDS) processors.set(`#held-${field}`, held[field])
   const text = encode({ partitionTime, processors })
   if (text.length <= METADATA_LENGTH_MAX) return text
   return encode({ partitionTime, processors: new Map([...processors].filter(([name]) => !isOptional(name))) })
@@ -48,8 +59,17 @@ export function decodeOffsetMetadata(text: string | undefined): OffsetMetadata {
   }
 
   const firstPartitions = processors.get(FIRST_PARTITIONS)
-  const decoded = { partitionTime: readLong(bytes, 1), processors }
+  const fields = HELD_FIELDS.map((field) => [field, processors.get(`#held-${field}`)] as const)
+  const isHeld = HELD_FIELDS.filter((field) => processors.delete(`#held-${field}`)).length === HELD_FIELDS.length
+  const held = isHeld && { held: Object.fromEntries(fields) as Record<keyof HeldRange, number> }
+  const decoded = { partitionTime: readLong(bytes, 1), processors, ...held }
   return processors.delete(FIRST_PARTITIONS) ? { ...decoded, firstPartitions } : decoded
+}
+
+/** Other releases and mirrors keep the metadata while they change the offset, and a held range then no longer applies. */
+export function decodeCommit(found: OffsetAndMetadata | undefined): OffsetMetadata {
+  const decoded = decodeOffsetMetadata(found?.metadata)
+  return decoded.held?.from === found?.offset ? decoded : { ...decoded, held: undefined }
 }
 
 /** Keyed by `partitionKey`. */

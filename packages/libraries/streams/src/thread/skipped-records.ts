@@ -18,7 +18,7 @@ export class SkippedRecords {
   }
 
   /**
-   * `streamTime` is the task's highest timestamp. It is logged because a record far in the future closes windows early.
+   * `streamTime` is logged because it shows how late the record is.
    */
   add(node: string, { kind, text }: DropReason, record: RecordContext, streamTime: number): void {
     if (kind === 'superseded') return

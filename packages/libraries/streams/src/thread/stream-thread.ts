@@ -27,7 +27,7 @@ import { RECENT_MS } from '../upgrade/missing-offsets.ts'
 import { Watermarks } from '../watermarks/watermarks.ts'
 import { DeletedTopicsWatch } from './deleted-topics.ts'
 import { MissedTombstones } from './missed-tombstones.ts'
-import { decodeOffsetMetadata, encodeOffsetMetadata } from './offset-metadata.ts'
+import { decodeCommit, decodeOffsetMetadata, encodeOffsetMetadata } from './offset-metadata.ts'
 import {
   type CommittedOffset,
   isRecoverable,
@@ -609,13 +609,13 @@ export class StreamThread {
 
       task.fills.updateMarkers()
       // The metadata can change while the offset does not, when idle time has closed windows.
-      for (const { partitionTime, ...position } of task.progress()) {
+      for (const { partitionTime, held, ...position } of task.progress()) {
         const isCommitted = this.#committed.get(partitionKey(position.topic, position.partition)) === position.offset
-        if (isCommitted && !hasRecords && !task.fills.hasUncommittedWork) continue
+        if (isCommitted && held === undefined && !hasRecords && !task.fills.hasUncommittedWork) continue
         const firstPartitions = this.#maySkipRecords
           ? this.#consumer[START_OFFSETS].firstCount(position.topic)
           : undefined
-        const metadata = encodeOffsetMetadata({ partitionTime, processors: task.metadata, firstPartitions })
+        const metadata = encodeOffsetMetadata({ partitionTime, processors: task.metadata, firstPartitions, held })
         offsets.push({ ...position, metadata })
       }
     }
@@ -731,8 +731,8 @@ export class StreamThread {
       const isNew = slot.partitions.length === 0
       for (const topicPartition of own) {
         const found = committed.get(partitionKey(topicPartition.topic, topicPartition.partition))
-        const { partitionTime, processors } = decodeOffsetMetadata(found?.metadata)
-        this.#tasks.add(slot, topicPartition, partitionTime)
+        const { partitionTime, processors, held } = decodeCommit(found)
+        this.#tasks.add(slot, topicPartition, partitionTime, held)
         const { metadata } = slot.task
         for (const [name, value] of processors) metadata.set(name, Math.max(value, metadata.get(name) ?? value))
         await this.#seek(slot, topicPartition, found?.offset)

@@ -97,6 +97,7 @@ export class TaskExecutor {
       if (this.#parts.global.isRebuilding) return
       slices.measure(() => {
         task.punctuateWallClock()
+        task.reachFutureTimes(() => this.#fetchedAgoMs(partitions))
         task.followWallClock(() => this.#caughtUpAgoMs(partitions))
       })
     }
@@ -107,10 +108,15 @@ export class TaskExecutor {
    * records. Returns Infinity during an outage, which resets the idle time, because producers could not write either.
    */
   #caughtUpAgoMs(partitions: readonly TopicPartition[]): number {
-    const { consumer, upstream } = this.#parts
-    const agoMs = Math.max(0, ...partitions.map((partition) => consumer.caughtUpAgoMs(partition, 'read_uncommitted')))
+    const { upstream } = this.#parts
+    const agoMs = this.#fetchedAgoMs(partitions)
     if (agoMs > this.#freshMs) return Number.POSITIVE_INFINITY
     return Math.max(agoMs, ...partitions.map(({ topic }) => upstream.caughtUpAgoMs(topic, agoMs)))
+  }
+
+  #fetchedAgoMs(partitions: readonly TopicPartition[]): number {
+    const { consumer } = this.#parts
+    return Math.max(0, ...partitions.map((partition) => consumer.caughtUpAgoMs(partition, 'read_uncommitted')))
   }
 
   /** Removes expired entries from the stores of idle tasks. Busy tasks remove them as part of their writes. */

@@ -10,7 +10,14 @@ import type { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import type { GlobalTask } from '../processor/global-task.ts'
 import type { OutgoingRecord } from '../processor/record.ts'
 import type { StoreFill } from '../processor/store-fills.ts'
-import { connectedStores, qualifiedTopicName, StreamTask, sourceFor, WATERMARK } from '../processor/task.ts'
+import {
+  connectedStores,
+  hasExpiringStores,
+  qualifiedTopicName,
+  StreamTask,
+  sourceFor,
+  WATERMARK
+} from '../processor/task.ts'
 import type { TaskId } from '../processor/task-id.ts'
 import { hasChangelog, storeChangelogTopic } from '../processor/task-stores.ts'
 import type { Processor } from '../processor/types.ts'
@@ -30,6 +37,7 @@ import { commitInBackground, MemoryStorage, type MemoryStore, type TaskStorage }
 import type { NodeGroup, SourceNode, TopologyBuilder } from '../topology/topology-builder.ts'
 import { checkTaskWithoutOffsets } from '../upgrade/missing-offsets.ts'
 import { findLinks, readSubtopologies } from '../watermarks/pipelines.ts'
+import type { HeldRange } from '../watermarks/time-order.ts'
 import { decideOnFailure, handlesFailures } from './failed-records.ts'
 import { type CommittedOffsets, committedTime, committedWatermark } from './offset-metadata.ts'
 import type { RecordCollector } from './record-collector.ts'
@@ -242,6 +250,7 @@ export class ThreadTasks {
       callsMax: settings['max.in.flight.calls.per.task'],
       idleAdvanceMs: settings['stream.time.idle.advance.ms'],
       links,
+      readerClock: { now: () => world.clock.now(), queuedMax: settings['buffered.records.per.partition'] },
       keepsRawRecords: handlesFailures(options),
       timeSlicer: slices,
       onReady: slices.wake,
@@ -293,9 +302,9 @@ export class ThreadTasks {
   }
 
   /** Routes records of the partition to this task. */
-  add(slot: TaskSlot, topicPartition: TopicPartition, partitionTime: number): void {
+  add(slot: TaskSlot, topicPartition: TopicPartition, partitionTime: number, held?: HeldRange): void {
     slot.partitions.push(topicPartition)
-    slot.task.queues.open(topicPartition.topic, topicPartition.partition, partitionTime)
+    slot.task.queues.open(topicPartition.topic, topicPartition.partition, partitionTime, held)
     const slots = this.#byPartition.get(topicPartition.topic) ?? []
     slots[topicPartition.partition] = slot
     this.#byPartition.set(topicPartition.topic, slots)
@@ -307,7 +316,7 @@ export class ThreadTasks {
    */
   restore(slot: TaskSlot, committed: CommittedOffsets, restartOffsets: CommittedOffsets): void {
     const time = committedTime(slot.partitions, committed)
-    if (this.#canReplay) slot.task.committedTime = time
+    slot.task.committedTime = this.#canReplay ? time : Number.POSITIVE_INFINITY
     // The time of a checkpoint applies only with the task's own offsets, which a tool or their expiry may have removed.
     if (time < 0 || time === Number.POSITIVE_INFINITY) {
       for (const [, store] of slot.task.stores()) segmentedState(store)?.forgetCheckpointTime()
@@ -401,7 +410,7 @@ export class ThreadTasks {
         changelogs: this.#restorations(slot, new Map()),
         inputs,
         onOffsets: (committed) => {
-          if (this.#canReplay) task.committedTime = committedTime(inputs, committed)
+          task.committedTime = committedTime(inputs, committed)
           if (task.hasWatermark) task.metadata.set(WATERMARK, committedWatermark(inputs, committed))
         },
         commit: () => slot.writer.flush(readPositions(slot))
@@ -423,7 +432,8 @@ export class ThreadTasks {
   #timedInputs({ options, partition, hasWatermark }: StreamTask): TopicPartition[] {
     const sources = options.nodes.filter((node) => node.kind === 'source')
     const hasPattern = sources.some(({ pattern }) => pattern !== undefined)
-    if (!hasWatermark && (hasPattern || !this.#canReplay)) return []
+    const expires = hasExpiringStores(connectedStores(options.topology, options.nodes))
+    if (!hasWatermark && (hasPattern || !expires)) return []
     return sources.flatMap(({ topics }) => topics.map((name) => ({ topic: this.qualifiedName(name), partition })))
   }
 

@@ -11,6 +11,8 @@ export interface Progress {
   readonly end: number
   /** The highest timestamp before `offset`; -1 if it is unknown. */
   readonly time: number
+  /** The lowest timestamp of the records before `offset` that the task still holds. */
+  readonly heldTime?: number | undefined
   /** The time that the task needs the pipeline to pass, or it will pause; -1 if there is none. */
   readonly awaitedTime: number
 }
@@ -64,13 +66,9 @@ export class Marks {
   }
 
   /** `seenTime` is a timestamp that a task had read before the snapshot was taken. */
-  update(snapshot: Snapshot, { seenTime, nowMs }: { readonly seenTime: number; readonly nowMs: number }): void {
+  update(snapshot: Snapshot, seenTime: number): void {
     this.#snapshot = snapshot
-    // A timestamp in the future counts only if a task waits for it, because a filter may have removed its record.
-    this.#newest = this.#inputs().reduce(
-      (newest, { time }) => (time > newest && time <= nowMs ? time : newest),
-      seenTime
-    )
+    this.#newest = this.#inputs().reduce((newest, { time }) => Math.max(newest, time), seenTime)
 
     const { groups, links } = this.pipeline
     for (const topic of links) {
@@ -112,7 +110,12 @@ export class Marks {
 
   #committed(link: string): Bound {
     const partitions = this.#snapshot.get(link) ?? []
-    return lowest(partitions.map(({ offset }, partition) => this.inLink({ topic: link, partition }, offset)))
+    return lowest(
+      partitions.flatMap(({ offset, heldTime = Number.POSITIVE_INFINITY }, partition) => {
+        const holder = { topic: link, partition }
+        return [this.inLink(holder, offset), { time: heldTime - 1, holder }]
+      })
+    )
   }
 
   /** The time up to which all tasks of a subtopology have committed their output. */

@@ -3,7 +3,7 @@
 import type { CallOptions, TopicPartition } from '@odradek/client'
 import { partitionKey } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
-import { type CommittedOffsets, decodeOffsetMetadata } from '../thread/offset-metadata.ts'
+import { type CommittedOffsets, decodeCommit } from '../thread/offset-metadata.ts'
 import type { TasksHost } from '../thread/thread-tasks.ts'
 import { AWAITED_TIME } from './lead.ts'
 import type { Progress, Snapshot } from './marks.ts'
@@ -47,12 +47,14 @@ export class SnapshotReader {
     for (const { topic, partition } of partitions) {
       const key = partitionKey(topic, partition)
       const found = committed.get(key)
-      const { partitionTime, processors } = decodeOffsetMetadata(found?.metadata)
+      const { partitionTime, processors, held } = decodeCommit(found)
       const own = snapshot.get(topic) ?? []
       own[partition] = {
-        offset: Math.max(found?.offset ?? 0, this.#starts.get(key) ?? 0),
+        offset: Math.max(held?.to ?? found?.offset ?? 0, this.#starts.get(key) ?? 0),
         end: ends.get(key) ?? 0,
-        time: partitionTime,
+        // Its owner may have another clock.
+        time: Math.min(partitionTime, this.#host.world.clock.now()),
+        heldTime: held?.time,
         awaitedTime: processors.get(AWAITED_TIME) ?? -1
       }
       snapshot.set(topic, own)

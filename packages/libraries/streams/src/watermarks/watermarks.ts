@@ -40,6 +40,8 @@ export class Watermarks {
   readonly #leads = new WeakMap<StreamTask, Lead>()
   /** The subtopologies without expiring stores whose processors have scheduled a stream-time punctuation. */
   readonly #punctuated = new Set<number>()
+  /** The subtopologies whose records wait for the watermark. */
+  readonly #sorting = new Set<number>()
   /** The subtopologies whose results wait for the watermark. */
   readonly #delaying: Set<number>
   #pipelines: readonly Marks[] = []
@@ -83,6 +85,9 @@ export class Watermarks {
   step({ isPaused }: { readonly isPaused: boolean }): void {
     const running = this.#parts.tasks.running()
     for (const { task } of running) {
+      // The previous owner may have held records, although this task sorts none.
+      if (!task.hasWatermark && task.queues.isHolding) task.advanceWatermark(-1)
+      if (task.queues.isSorting) this.#sorting.add(subtopologyId(task))
       if (!task.hasWatermark || this.#pipelineOf(task) !== undefined) continue
       this.#punctuated.add(subtopologyId(task))
       this.#plan([])
@@ -105,7 +110,8 @@ export class Watermarks {
 
     if (this.#seenTimes.size === 0) this.#failures.end()
     else {
-      this.#isUrgent ||= this.#isAwaited
+      const holdsRecords = ({ pipeline }: Marks): boolean => pipeline.groups.some(({ id }) => this.#sorting.has(id))
+      this.#isUrgent ||= this.#isAwaited || this.#seenTimes.keys().some(holdsRecords)
       if (!this.#isReading && this.waitMs <= 0) void this.#refresh()
     }
   }
@@ -174,14 +180,14 @@ export class Watermarks {
     } else task.metadata.delete(AWAITED_TIME)
 
     // Only a snapshot tells this thread that a task elsewhere awaits its commit.
-    if (!marks.hasPassed(task.lastTime) && task.lastTime <= this.#host.world.clock.now())
-      this.#await(marks, task.lastTime)
+    if (!marks.hasPassed(task.lastTime)) this.#await(marks, task.lastTime)
     return slot.isAhead ? [{ ...marks.passed, lagMs: time - marks.passed.time }] : []
   }
 
   /** Advances the task's watermark. Returns what the task still waits for. */
   #advance({ task, partitions }: TaskSlot, marks: Marks): (Bound & { lagMs: number })[] {
-    if (task.watermark >= task.streamTime) return []
+    const { readTime, isSorting, isHolding } = task.queues
+    if (!task.hasWatermark || (task.watermark >= readTime && !isHolding)) return []
     const consumed = this.#parts.consumer.consumedOffsets()
     const boundIn = ({ topic, partition }: TopicPartition): Bound => {
       const { offset: queued, time } = task.queues.front({ topic, partition })
@@ -190,13 +196,15 @@ export class Watermarks {
       if (marks.pipeline.links.includes(topic)) return marks.inLink({ topic, partition }, offset)
       return marks.inExternal({ topic, partition }, { offset, time })
     }
-    const { time, holder } = lowest(partitions.map(boundIn))
+    // A task that sorts its links merges them with its other input by timestamp.
+    const inputs = partitions.filter(({ topic }) => !isSorting || marks.pipeline.links.includes(topic))
+    const { time, holder } = lowest(inputs.map(boundIn))
     this.#parts.slices.measure(() => task.advanceWatermark(time))
-    if (time >= task.streamTime) return []
+    if (time >= readTime) return []
 
-    this.#await(marks, task.streamTime)
+    this.#await(marks, readTime)
     const watermark = Math.max(time, task.watermark)
-    return [{ time: watermark, holder, lagMs: task.streamTime - watermark }]
+    return [{ time: watermark, holder, lagMs: readTime - watermark }]
   }
 
   #report(hold: (Bound & { lagMs: number }) | undefined): void {
@@ -246,12 +254,12 @@ export class Watermarks {
   }
 
   async #takeSnapshot(seenTimes: ReadonlyMap<Marks, number>): Promise<void> {
-    const { admin, world } = this.#host
+    const { admin } = this.#host
     const options = { signal: this.#closing.signal }
     const committed = await this.#reader.committed(options)
 
     const beginMs = this.#now()
-    const fingerprint = `${sumOffsets(committed)} ${[...seenTimes.values()]}`
+    const fingerprint = `${describeCommits(committed)} ${[...seenTimes.values()]}`
     const isSame = fingerprint === this.#last.fingerprint
     if (isSame && beginMs - this.#last.completedAtMs < SNAPSHOT_MS.quiet) return
 
@@ -265,8 +273,7 @@ export class Watermarks {
     const pipelines = this.#pipelines
     const topics = pipelines.flatMap(({ pipeline }) => pipeline.groups.flatMap(({ sources }) => [...sources]))
     const snapshot = await this.#reader.complete(committed, topics, options)
-    for (const marks of pipelines)
-      marks.update(snapshot, { seenTime: seenTimes.get(marks) ?? -1, nowMs: world.clock.now() })
+    for (const marks of pipelines) marks.update(snapshot, seenTimes.get(marks) ?? -1)
     this.#isAwaited = pipelines.some((marks) => seenTimes.has(marks) && marks.isAwaited)
     this.#last = { fingerprint, completedAtMs: beginMs, changedAtMs: isSame ? this.#last.changedAtMs : beginMs }
   }
@@ -276,6 +283,7 @@ function subtopologyId({ id }: StreamTask): number {
   return Number.parseInt(id, 10)
 }
 
-function sumOffsets(committed: CommittedOffsets): number {
-  return committed.values().reduce((sum, each) => sum + (each?.offset ?? 0), 0)
+/** The offset stands still while a task holds its record, and only the metadata shows the progress. */
+function describeCommits(committed: CommittedOffsets): string {
+  return Array.from(committed.values(), (each) => `${each?.offset} ${each?.metadata}`).join()
 }

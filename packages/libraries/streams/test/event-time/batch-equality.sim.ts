@@ -7,11 +7,9 @@ import { SESSION_MS, SimulatedCluster } from '../simulated.ts'
 import { type Machine, play, topicCounts } from './play.ts'
 import { chooseScenario } from './scenario.ts'
 
-const HOUR_MS = 3_600_000
-
 async function compareWithBatch(sim: Simulation, { isRestricted }: { isRestricted: boolean }): Promise<void> {
   const nowMs = sim.node('client').world.clock.now()
-  const scenario = chooseScenario(sim.prng.fork('scenario'), nowMs - (nowMs % HOUR_MS) - HOUR_MS)
+  const scenario = chooseScenario(sim.prng.fork('scenario'), nowMs)
   const { inputs, outputs } = topicCounts(scenario, 'app')
   const cluster = isRestricted
     ? await startRestrictedCluster(sim, inputs, outputs)

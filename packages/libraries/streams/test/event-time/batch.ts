@@ -5,7 +5,7 @@ import type { Event, JoinType, Query, Scenario, Side, WindowQuery } from './scen
 export interface Result {
   readonly key: string
   readonly value: string
-  /** No later record closes the window of a closer, so its result may be missing. */
+  /** No later record closes the window of a closer or of a record from the future, so its result may be missing. */
   readonly isOptional: boolean
 }
 
@@ -31,7 +31,9 @@ function computeKey(query: Exclude<Query, { kind: 'tableAggregate' }>, key: stri
       ...lefts.filter((left) => !rights.some((right) => matches(left, right))).map((left) => ({ left })),
       ...rights.filter((right) => !lefts.some((left) => matches(left, right))).map((right) => ({ right }))
     ]
-    return joinResults(query.type, pairs, (pair) => `${key} ${pair}`)
+    const isOpen = ({ left, right }: Pair): boolean => !(left && right) && (left ?? right)?.isFuture === true
+    const closed = pairs.filter((pair) => !isOpen(pair))
+    return joinResults(query.type, closed, (pair) => `${key} ${pair}`)
   }
   if (query.kind === 'lookup') {
     const pairs = lefts.map((left) => ({ left, right: versionAt(rights, left.timestamp) }))
@@ -46,7 +48,7 @@ function computeKey(query: Exclude<Query, { kind: 'tableAggregate' }>, key: stri
   return findWindows(query, times).flatMap(([first, last]) => {
     const members = rows.filter(({ timestamp }) => timestamp >= first && timestamp <= last)
     const end = query.kind === 'hopping' ? last + 1 : last
-    return members.length === 0 ? [] : [groupResult(`${key} ${first}-${end}`, members)]
+    return members.length === 0 ? [] : [groupResult(`${key} ${first}-${end}`, members, query.emit !== 'update')]
   })
 }
 
@@ -82,9 +84,10 @@ function aggregateTable(rows: readonly Row[], isVersioned: boolean): Result[] {
   return [...Map.groupBy(current, ({ via }) => via)].map(([via, members]) => groupResult(via, members))
 }
 
-function groupResult(key: string, members: readonly Row[]): Result {
+function groupResult(key: string, members: readonly Row[], isFinal = false): Result {
   const ids = members.map(({ id }) => id).sort((a, b) => a - b)
-  return { key, value: ids.join(), isOptional: members.some(({ role }) => role === 'closer') }
+  const isOptional = members.some(({ role, isFuture }) => role === 'closer' || (isFinal && isFuture))
+  return { key, value: ids.join(), isOptional }
 }
 
 interface Pair {

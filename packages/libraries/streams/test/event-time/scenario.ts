@@ -20,6 +20,8 @@ export interface Event {
   readonly sentAt: number
   /** The topology filters out `noise`. A `deletion` is a tombstone in a table. A `closer` ends all earlier windows. */
   readonly role: 'data' | 'noise' | 'deletion' | 'closer'
+  /** Its producer's clock is so far ahead that no reader's clock reaches the timestamp. */
+  readonly isFuture?: true
 }
 
 export interface WindowQuery {
@@ -27,7 +29,8 @@ export interface WindowQuery {
   /** The size, time difference or inactivity gap. */
   readonly sizeMs: number
   readonly advanceMs: number
-  readonly emit: 'update' | 'onWindowClose' | 'suppress'
+  /** With `punctuator`, a processor computes the windows with its own store and timers. */
+  readonly emit: 'update' | 'onWindowClose' | 'suppress' | 'punctuator'
   readonly inputs: 'single' | 'merge' | 'cogroup'
 }
 
@@ -49,6 +52,8 @@ export interface Route {
   readonly slowPartition: number
   readonly slowVia: string
   readonly slowMs: number
+  /** Before and after the repartitions, an async function takes this long for a few records. */
+  readonly stallMs?: number
   /** A partition without input. It is empty, or has had records that no reader sees. */
   readonly unused: { readonly partition: number; readonly history: 'none' | 'aborted' | 'deleted' } | undefined
 }
@@ -95,6 +100,9 @@ const TICK_MS = 100
 const LAG_TRUST_MS = 2500
 /** Longer than any window of a query. */
 const WINDOW_MS_MAX = 2500
+const HOUR_MS = 3_600_000
+/** Brokers accept timestamps up to an hour ahead. */
+const AHEAD_MS = 50 * 60_000
 
 const partitionForKey = (key: string, count: number): number => (murmur2(Buffer.from(key)) & 0x7fffffff) % count
 
@@ -102,13 +110,17 @@ export function isWindowQuery(query: Query): query is WindowQuery {
   return query.kind === 'hopping' || query.kind === 'sliding' || query.kind === 'session'
 }
 
+export function hasPunctuator(query: Query): boolean {
+  return isWindowQuery(query) && query.emit === 'punctuator'
+}
+
 export function usedSides(query: Query): readonly Side[] {
   const isSingle = query.kind === 'tableAggregate' || (isWindowQuery(query) && query.inputs === 'single')
   return isSingle ? ['left'] : SIDES
 }
 
-/** The first timestamp is shortly after `originMs`. */
-export function chooseScenario(random: Prng, originMs: number): Scenario {
+/** The scenario is to start at `nowMs`. */
+export function chooseScenario(random: Prng, nowMs: number): Scenario {
   const backlogShare = random.pick([1, 1, 1, 0.6, 0, 0])
   const isLive = backlogShare < 1
   const partitions = random.pick([1, 2, 3, 3, 4])
@@ -120,12 +132,16 @@ export function chooseScenario(random: Prng, originMs: number): Scenario {
   const hasDirectSide = SIDES.some((side) => routes[side].repartitions === 0)
   const graceFor = (readsInputBesideAnother: boolean): number =>
     disorderMs + (isLive && readsInputBesideAnother ? LAG_TRUST_MS : 0)
-  const query = chooseQuery(random, routes, graceFor(hasDirectSide))
+  const query = chooseQuery(random, routes, graceFor(hasDirectSide), isLive)
   const isMerge = isWindowQuery(query) && query.inputs === 'merge'
   const graceMs = graceFor(usedSides(query).length === 2 && (hasDirectSide || isMerge))
 
   const shape = { query, graceMs, disorderMs, partitions, routes }
+  // The timestamps are an hour old, or those of producers whose clocks are all ahead by a few seconds.
+  const isSkewed = backlogShare === 0 && !hasPunctuator(query) && random.chance(0.5)
+  const originMs = isSkewed ? nowMs - (nowMs % 2000) + random.pick([2000, 6000]) : nowMs - (nowMs % HOUR_MS) - HOUR_MS
   const events = chooseEvents(random, shape, { originMs, ticks: random.between(30, isLive ? 70 : 250) })
+  setClocksAhead(random, shape, events, nowMs - (nowMs % 2000) + AHEAD_MS - originMs)
   if (options.streamTimeIdleAdvanceMs === undefined) addClosers(random, shape, events)
 
   const actions: Fault['action'][] = ['restart', 'add', 'remove']
@@ -163,11 +179,12 @@ function chooseRoute(random: Prng, partitions: number, options: Tuning): Route {
     slowPartition: random.below(partitions),
     slowVia: random.pick(KEYS),
     slowMs: random.pick([0, 0, 30, 150]),
+    stallMs: random.pick([0, 0, 0, 2000]),
     unused: partitions > 1 && random.chance(0.4) ? { partition: random.below(partitions), history } : undefined
   }
 }
 
-function chooseQuery(random: Prng, routes: Scenario['routes'], graceMs: number): Query {
+function chooseQuery(random: Prng, routes: Scenario['routes'], graceMs: number, isLive: boolean): Query {
   const type = random.pick(['inner', 'left', 'outer'] as const)
   const historyMs = graceMs + random.pick([0, 500])
   const kinds = ['hopping', 'hopping', 'sliding', 'session', 'streamJoin', 'lookup'] as const
@@ -184,6 +201,11 @@ function chooseQuery(random: Prng, routes: Scenario['routes'], graceMs: number):
   }
 
   const sizeMs = random.pick(kind === 'hopping' ? [500, 1000, 2000] : [200, 500, 1000])
+  // A punctuator has no grace, so its input is in order.
+  if (kind !== 'sliding' && graceMs === 0 && random.chance(0.6)) {
+    const inputs = isLive || random.chance(0.6) ? 'single' : 'merge'
+    return { kind, sizeMs, advanceMs: sizeMs, emit: 'punctuator', inputs }
+  }
   const inputs = random.pick(['single', 'single', 'merge', 'cogroup'] as const)
   const emit = random.pick(['update', 'suppress', inputs === 'cogroup' ? 'update' : 'onWindowClose'] as const)
   return { kind, sizeMs, advanceMs: random.pick([sizeMs, Math.min(sizeMs, 400)]), emit, inputs }
@@ -230,6 +252,18 @@ function chooseEvents(random: Prng, shape: Shape, { originMs, ticks }: { originM
     }
   }
   return events
+}
+
+/** Moves the timestamps of a few records, or of all that one key has, into the future. */
+function setClocksAhead(random: Prng, { query }: Shape, events: Event[], aheadMs: number): void {
+  const share = random.pick([0, 0.01, 0.05])
+  const wrongKey = random.chance(0.15) ? random.pick(KEYS) : undefined
+  for (const [at, event] of events.entries()) {
+    if (event.key !== wrongKey && !random.chance(share)) continue
+    // The version of the table that a lookup from the future finds depends on when it arrives.
+    const role = query.kind === 'lookup' && event.side === 'left' ? 'noise' : event.role
+    events[at] = { ...event, role, timestamp: event.timestamp + aheadMs, isFuture: true }
+  }
 }
 
 /** Every task of the query gets one later record. If that is repartitioned, all come from one input partition. */

@@ -12,7 +12,8 @@ import {
   type Topology,
   type Windowed
 } from '@odradek/streams'
-import type { Event, Scenario, Side, WindowQuery } from './scenario.ts'
+import { computeWithPunctuators } from './processors.ts'
+import { type Event, hasPunctuator, type Scenario, type Side, type WindowQuery } from './scenario.ts'
 
 export const eventSerdes = { key: string(), value: json<Event>() }
 const joinSerdes = { ...eventSerdes, otherValue: eventSerdes.value }
@@ -40,9 +41,13 @@ export function buildTopology(scenario: Scenario, name: string, sleep: Sleep): T
     const { repartitions, isExplicit, isPattern, viaPartitions, slowPartition, slowVia, slowMs } = scenario.routes[side]
     const delay = (events: Events, isSlow: (event: Event) => boolean): Events =>
       slowMs === 0 ? events : events.peek((_, event) => (isSlow(event) ? sleep(slowMs) : undefined))
+    const { stallMs = 0 } = scenario.routes[side]
+    const stall = (events: Events, remainder: number): Events =>
+      stallMs === 0 ? events : events.peek((_, { id }) => (id % 211 === remainder ? sleep(stallMs) : undefined))
 
     const source = builder.stream(isPattern ? new RegExp(`${name}\\.${side}.*`) : `${name}.${side}`, eventSerdes)
     let events = delay(source, ({ partition }) => partition === slowPartition).filter((_, { role }) => role !== 'noise')
+    events = stall(events, 7)
     if (repartitions === 0) return events
 
     if (repartitions === 2) {
@@ -50,14 +55,15 @@ export function buildTopology(scenario: Scenario, name: string, sleep: Sleep): T
       events = delay(events, ({ via }) => via === slowVia)
     }
     events = events.selectKey((_, { target }) => target)
-    return isExplicit ? events.repartition({ ...eventSerdes, partitions: scenario.partitions }) : events
+    if (!isExplicit && !hasPunctuator(scenario.query)) return events
+    return stall(events.repartition({ ...eventSerdes, partitions: scenario.partitions }), 30)
   }
 
-  buildQuery(scenario, read).to(`${name}.out`, { key: string(), value: string() })
+  buildQuery(builder, scenario, read).to(`${name}.out`, { key: string(), value: string() })
   return builder.build()
 }
 
-function buildQuery({ query, graceMs }: Scenario, read: (side: Side) => Events): Results {
+function buildQuery(builder: StreamsBuilder, { query, graceMs }: Scenario, read: (side: Side) => Events): Results {
   const readTable = (side: Side, historyMs: number | undefined): KTable<string, Event> =>
     read(side)
       .mapValues((_, event) => (event.role === 'deletion' ? null : event) as Event)
@@ -91,6 +97,10 @@ function buildQuery({ query, graceMs }: Scenario, read: (side: Side) => Events):
         .toStream({ tombstones: 'keep' })
         .mapValues((_, ids) => formatIds(ids))
     default: {
+      if (query.emit === 'punctuator') {
+        const events = query.inputs === 'merge' ? read('left').merge(read('right')) : read('left')
+        return computeWithPunctuators(builder, events, query)
+      }
       const table = aggregateWindows(query, graceMs, read)
       return (query.emit === 'suppress' ? table.suppress({ untilWindowCloses: true }) : table)
         .toStream({ tombstones: 'keep' })

@@ -38,6 +38,7 @@ function create(idleMs = 0) {
       return this.expired-- > 0 && work(name)
     },
     punctuateWallClock: () => [1, 2, 3].map(() => work(name)),
+    reachFutureTimes() {},
     followWallClock: (agoMs: () => number) => calls.note('follow', agoMs())
   }))
   const slots = tasks.map((task) => ({ task, partitions, metrics }))

@@ -21,7 +21,7 @@ test('a timestamp is not complete while unread records may have it too', () => {
       ['input', progress(offset, 2, 1000)],
       ['link', progress(offset, offset)]
     ])
-    marks.update(snapshot, { seenTime: 1000, nowMs: 5000 })
+    marks.update(snapshot, 1000)
     return [marks.inExternal(INPUT, { offset, time: 1000 }).time, marks.inLink(LINK, offset).time]
   }
 

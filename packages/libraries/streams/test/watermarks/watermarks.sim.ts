@@ -167,8 +167,8 @@ scenario('a stream-time punctuation waits for the slowest partition', async (clu
   await cluster.instance('a', program).start()
   await cluster.sleep(3000)
   await blocking.commitTransaction()
-  await cluster.until(() => events.length >= 4)
-  assert.deepEqual(events, ['1000', '5000', '500', '5000=5000'])
+  await cluster.until(() => events.length >= 6)
+  assert.deepEqual(events, ['500', '500=500', '1000', '1000=1000', '5000', '5000=5000'])
 })
 
 for (const added of ['partition', 'topic'])
