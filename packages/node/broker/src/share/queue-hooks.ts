@@ -2,7 +2,6 @@
 // share group of the same name. No other group calls these hooks.
 import type { HoldReason, QueueSettings } from '@odradek/protocol'
 import type { Partition } from '../replica/partition.ts'
-import type { OffsetRange } from './shared-records.ts'
 
 export interface QueueHooks {
   /** Returns the limiter for the partition's current leader epoch. */
@@ -35,7 +34,7 @@ export interface Limiter {
   readonly isStoring: boolean
   readonly needsLoad: boolean
   load(): Promise<boolean>
-  decide(running: number, listWaiting: () => readonly OffsetRange[]): Allowance
+  decide(running: number, listWaiting: () => readonly Record<'firstOffset' | 'lastOffset', number>[]): Allowance
   reserve(countDemand: () => number): number
   awaitReservation(count: number): Promise<void>
   onStarted(starts: Starts): void

@@ -270,7 +270,7 @@ export class JobTable {
 
   /** The number of due jobs whose group may start one. The result is exact only up to `countMax`. */
   countReady(nowMs: number, countMax: number): number {
-    this.#jobs.advance(nowMs)
+    this.#advance(nowMs)
     return this.#jobs.countReady(countMax)
   }
 
