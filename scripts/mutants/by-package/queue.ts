@@ -286,7 +286,7 @@ export const queueMutants: readonly Mutant[] = [
     name: 'a worker does not name the failed record in its retry',
     breaks: 'a retry belongs to the run that failed',
     file: 'packages/libraries/queue/src/retry-store.ts',
-    edits: [['{ ...state, failedOffset, isPostponed }', 'state']],
+    edits: [['...state, failedOffset,', '...state,']],
     killedBy: {
       file: 'packages/libraries/queue/test/ids/retries.sim.ts',
       title: 'a stored retry has the offset of the record that failed'
