@@ -288,10 +288,7 @@ const cancel: Verb = {
       if (what !== '') io.out(`${isDryRun ? 'would cancel' : 'cancelled'} ${what} of ${id}\n`)
       else
         io.err(`${id} has neither a pending job nor a schedule: see customId and group in odradek queue jobs ${name}\n`)
-      if (result.isRunning) {
-        const unless = isDryRun ? '. If it is only waiting for its retry, it would be cancelled' : ''
-        io.err(`a job of ${id} is running: it continues, and is retried if it fails${unless}\n`)
-      }
+      if (result.isRunning) io.err(`a job of ${id} is running: it continues, and is retried if it fails\n`)
     }
     return results.every((result) => describeCancelled(result) !== '') ? 0 : 1
   })

@@ -15,7 +15,7 @@ export interface ScheduleRow {
 
 export interface Cancellation {
   readonly id: string
-  /** A job that waits for its retry counts as pending, except in a dry run, which sees it as running. */
+  /** A job that waits for its retry counts as pending. */
   readonly hadJob: boolean
   readonly hadSchedule: boolean
   /** A running job is not cancelled, and is retried if it fails. */

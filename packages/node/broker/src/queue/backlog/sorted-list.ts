@@ -28,6 +28,14 @@ export class SortedList<T> {
       return
     }
 
+    // Most elements arrive in order.
+    const last = this.#chunks[this.#chunks.length - 1]
+    if (this.#compare(last[last.length - 1], element) < 0) {
+      if (last.length < CHUNK_LENGTH_MAX) last.push(element)
+      else this.#chunks.push([element])
+      return
+    }
+
     const [chunkAt, at] = this.#locate((each) => this.#compare(each, element) < 0)
     const chunk = this.#chunks[chunkAt]
     chunk.splice(at, 0, element)

@@ -1,7 +1,7 @@
 // Shares the leader's table of held jobs, so that neither a bulk nor one group locks the others out.
 import { findJobGroup } from '@odradek/protocol'
 
-/** The largest number of held groups in a partition, about 60 MB of memory. */
+/** The largest number of held groups in a partition, about 85 MB of memory. */
 export const HELD_GROUPS_MAX = 250_000
 
 interface Admission {
