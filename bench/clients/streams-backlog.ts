@@ -35,7 +35,7 @@ const builder = new StreamsBuilder()
 builder
   .stream(topic, text)
   .groupBy((_, value) => value, text)
-  .windowedBy(new TimeWindows(1000))
+  .windowedBy(new TimeWindows(1000, { graceMs: 0 }))
   .emitStrategy('onWindowClose')
   .aggregate(openWindow, addRecord)
   .toStream()

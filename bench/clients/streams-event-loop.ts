@@ -19,7 +19,7 @@ const [left, right] = ['left', 'right'].map((side) =>
   })
 )
 const add = (a: { cents: number; note: string }, b: typeof a) => ({ cents: a.cents + b.cents, note: b.note })
-if (workload === 'join') left.join(right, add, new JoinWindows(HOUR_MS)).to('out', serdes)
+if (workload === 'join') left.join(right, add, new JoinWindows(HOUR_MS, { graceMs: 0 })).to('out', serdes)
 else {
   left
     .merge(right)

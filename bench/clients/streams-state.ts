@@ -13,7 +13,7 @@ else if (store === 'window')
   builder
     .stream('in', text)
     .groupByKey()
-    .windowedBy(new TimeWindows(3_600_000))
+    .windowedBy(new TimeWindows(3_600_000, { graceMs: 0 }))
     .reduce((_, last) => last, options)
 else builder.table('in', options)
 

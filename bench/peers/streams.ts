@@ -48,7 +48,9 @@ if (load.row === 'window') {
     cents: left.cents + right.cents,
     address: right.address
   })
-  read('left').join(read('right'), merge, new JoinWindows(HOUR_MS)).to(output)
+  read('left')
+    .join(read('right'), merge, new JoinWindows(HOUR_MS, { graceMs: 0 }))
+    .to(output)
 }
 
 const processingGuarantee = 'exactly_once_v2'

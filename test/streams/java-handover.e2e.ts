@@ -28,7 +28,7 @@ function wordCount(): Topology {
     .groupBy((_, word) => word, { ...text, name: 'words' })
   words.count({ store: 'words' }).toStream().to(counts)
   words
-    .windowedBy(new TimeWindows(86_400_000))
+    .windowedBy(new TimeWindows(86_400_000, { graceMs: 0 }))
     .count({ store: 'days' })
     .toStream(({ key }) => key)
     .to(dailyCounts)

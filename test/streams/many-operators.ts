@@ -27,7 +27,7 @@ export function manyOperators(): Topology {
     .suppress({ untilWindowCloses: true })
     .toStream(({ key }) => key)
     .to(topic('numbers', { key: string(), value: number('long') }))
-  grouped.windowedBy(new SessionWindows(120_000)).count({ store: 'sessions' })
+  grouped.windowedBy(new SessionWindows(120_000, { graceMs: 0 })).count({ store: 'sessions' })
   users.groupBy((key, value) => [value, key], text).count({ store: 'users-by-city' })
   builder.table(topic('prices', text), { store: 'prices', historyMs: 3_600_000 })
   payments.repartition({ name: 'wide', partitions: 5 }).to(out)

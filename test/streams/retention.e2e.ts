@@ -76,7 +76,7 @@ describe('window changelogs on Apache Kafka with ACLs', { timeout: 240_000 }, ()
       builder
         .stream(input, text)
         .groupByKey()
-        .windowedBy(new TimeWindows(HOUR))
+        .windowedBy(new TimeWindows(HOUR, { graceMs: 0 }))
         .emitStrategy('onWindowClose')
         .count({ store: 'hourly' })
         .toStream()

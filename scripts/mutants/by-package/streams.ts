@@ -221,7 +221,7 @@ export const streamsMutants: readonly Mutant[] = [
     name: 'closed resolves although the Streams application has failed',
     breaks: 'a failure is never silent',
     file: 'packages/libraries/streams/src/runtime/kafka-streams.ts',
-    edits: [["if (this.#state === 'PENDING_ERROR' || this.#state === 'ERROR') throw this.#error", '']],
+    edits: [['if (this.#hasFailed) throw this.#error', '']],
     killedBy: { file: 'packages/libraries/streams/test/failures/closed.sim.ts', title: 'closed rejects with the cause' }
   },
   {

@@ -79,7 +79,7 @@ async function click(node: TestNode, { timestamp, count }: Record<'timestamp' | 
   builder
     .stream(topic('clicks', TEXT))
     .groupByKey()
-    .windowedBy(new TimeWindows(MINUTE_MS))
+    .windowedBy(new TimeWindows(MINUTE_MS, { graceMs: 0 }))
     .count({ store: 'minutes' })
     .toStream()
     .map(({ key }, clicks) => [key, String(clicks)])

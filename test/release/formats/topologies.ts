@@ -76,7 +76,11 @@ function createApplication({ broker }: TestNode, { windowMs = MINUTE_MS } = {}):
 
   orders.join(badges, (item, { label }) => `${label} orders ${item}`).to(topic('greeted', TEXT))
   orders
-    .leftJoin(payments, (item, method) => `${item} by ${method ?? 'nobody'}`, new JoinWindows(MINUTE_MS))
+    .leftJoin(
+      payments,
+      (item, method) => `${item} by ${method ?? 'nobody'}`,
+      new JoinWindows(MINUTE_MS, { graceMs: 0 })
+    )
     .to(topic('paid', TEXT))
   badges
     .join(cities, ({ label }, city) => `${label} in ${city}`)
@@ -94,7 +98,7 @@ function createApplication({ broker }: TestNode, { windowMs = MINUTE_MS } = {}):
   cities.suppress({ untilTimeLimitMs: MINUTE_MS }).toStream().to(topic('settled', TEXT))
   orders
     .groupBy((_, item) => item, TEXT)
-    .windowedBy(new TimeWindows(windowMs))
+    .windowedBy(new TimeWindows(windowMs, { graceMs: 0 }))
     .count()
     .suppress({ untilWindowCloses: true, name: 'final' })
     .toStream()

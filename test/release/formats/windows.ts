@@ -49,7 +49,7 @@ async function runUntil(node: TestNode, expected: Record<'counts' | 'deleted', r
   builder
     .stream(topic('clicks', TEXT))
     .groupByKey()
-    .windowedBy(new TimeWindows(60_000))
+    .windowedBy(new TimeWindows(60_000, { graceMs: 0 }))
     .count({ store: 'minutes' })
     .toStream()
     .map(({ key }, count) => [key, `${key} ${count}`])

@@ -58,7 +58,7 @@ test('a slow record is not overtaken by one that would close its window', async 
     .stream('in', text)
     .mapValues((key, value) => (key === 'slow' ? nextTurn(value) : value))
     .groupByKey()
-    .windowedBy(new TimeWindows(10))
+    .windowedBy(new TimeWindows(10, { graceMs: 0 }))
     .count()
     .toStream(({ key }) => key)
     .to('out')
@@ -211,7 +211,11 @@ test('async functions are refused where their results are needed at once', () =>
     (b) => stream(b).split().branch(later).noDefaultBranch(),
     (b) => stream(b).groupByKey().aggregate(String, later),
     (b) => stream(b).groupByKey().aggregate(later, String),
-    (b) => stream(b).groupByKey().windowedBy(new SessionWindows(5)).aggregate(String, String, later),
+    (b) =>
+      stream(b)
+        .groupByKey()
+        .windowedBy(new SessionWindows(5, { graceMs: 0 }))
+        .aggregate(String, String, later),
     (b) => stream(b).leftJoin(other(b), later),
     (b) => stream(b).leftJoin(b.globalTable('other', text), later, String),
     (b) => stream(b).leftJoin(b.stream('other', text), later, JoinWindows.of(5)),

@@ -79,7 +79,11 @@ test('a time beyond the range of dates is logged as a number', () => {
 })
 
 test('a gap in the time of records loses no result of a closed window', () => {
-  for (const windows of [new TimeWindows(10), new SlidingWindows(9), new SessionWindows(5)]) {
+  for (const windows of [
+    new TimeWindows(10, { graceMs: 0 }),
+    new SlidingWindows(9, { graceMs: 0 }),
+    new SessionWindows(5, { graceMs: 0 })
+  ]) {
     const builder = new StreamsBuilder()
     const grouped = builder.stream(topic('in', { key: string(), value: string() })).groupByKey()
     const counted = grouped

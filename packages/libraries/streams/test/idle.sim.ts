@@ -14,7 +14,7 @@ const counting =
     for (let left = repartitions; left > 0; left--) stream = stream.repartition()
     stream
       .groupByKey()
-      .windowedBy(new TimeWindows(1000))
+      .windowedBy(new TimeWindows(1000, { graceMs: 0 }))
       .emitStrategy('onWindowClose')
       .count()
       .toStream()
@@ -69,7 +69,9 @@ test('a join waits for a partition whose broker has stopped responding', async (
     const joining: Program = (builder) =>
       builder
         .stream('orders', text)
-        .leftJoin(builder.stream('payments', text), (_, payment) => payment, new JoinWindows(100), { logging: false })
+        .leftJoin(builder.stream('payments', text), (_, payment) => payment, new JoinWindows(100, { graceMs: 0 }), {
+          logging: false
+        })
         .foreach((_, payment) => void results.push(payment))
     const results: (string | null)[] = []
     const run = async (): Promise<void> => {

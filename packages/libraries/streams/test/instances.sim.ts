@@ -133,11 +133,12 @@ async function amongFaults(sim: Simulation, given: StreamsOptions): Promise<void
   const outputs = Object.fromEntries(['copies', 'refunds', 'lists'].map((name) => [name, PARTITIONS]))
   const cluster = await startAnyCluster(sim, { in: PARTITIONS }, outputs)
   const random = sim.prng.fork('options')
+  const groupProtocol = random.pick(['classic', 'streams'] as const)
   const options: StreamsOptions = {
     ...given,
-    groupProtocol: random.pick(['classic', 'streams'] as const),
+    groupProtocol,
     statestoreCacheMaxBytes: random.pick([0, 600, 1_000_000]),
-    numStandbyReplicas: random.below(2),
+    numStandbyReplicas: random.below(2) === 1 && groupProtocol === 'classic' ? 1 : 0,
     commitIntervalMs: random.pick([100, 1000]),
     maxInFlightCallsPerTask: CALLS_MAX
   }

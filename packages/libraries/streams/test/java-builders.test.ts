@@ -110,14 +110,14 @@ test('the builders of joins keep their two sides apart', () => {
 test("Java's factories make the same windows as the constructors", () => {
   const grace = { graceMs: 2 }
   for (const [built, plain] of [
-    [TimeWindows.ofSizeWithNoGrace(9), new TimeWindows(9)],
+    [TimeWindows.ofSizeWithNoGrace(9), new TimeWindows(9, { graceMs: 0 })],
     [TimeWindows.ofSizeAndGrace(9, 2).advanceBy(3), new TimeWindows(9, { ...grace, advanceMs: 3 })],
     [UnlimitedWindows.of().startOn(4), new UnlimitedWindows(4)],
-    [SlidingWindows.ofTimeDifferenceWithNoGrace(9), new SlidingWindows(9)],
+    [SlidingWindows.ofTimeDifferenceWithNoGrace(9), new SlidingWindows(9, { graceMs: 0 })],
     [SlidingWindows.ofTimeDifferenceAndGrace(9, 2), new SlidingWindows(9, grace)],
-    [SessionWindows.ofInactivityGapWithNoGrace(9), new SessionWindows(9)],
+    [SessionWindows.ofInactivityGapWithNoGrace(9), new SessionWindows(9, { graceMs: 0 })],
     [SessionWindows.ofInactivityGapAndGrace(9, 2), new SessionWindows(9, grace)],
-    [JoinWindows.ofTimeDifferenceWithNoGrace(9), new JoinWindows(9)],
+    [JoinWindows.ofTimeDifferenceWithNoGrace(9), new JoinWindows(9, { graceMs: 0 })],
     [JoinWindows.ofTimeDifferenceAndGrace(9, 2), new JoinWindows(9, grace)]
   ])
     assert.deepEqual(built, plain)

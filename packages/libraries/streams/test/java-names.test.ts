@@ -73,7 +73,7 @@ test('suppliers name the stores of a join', () => {
     Stores.persistentWindowStore('x', 4, 4, true),
     Stores.inMemoryWindowStore('y', 4, 4, true)
   )
-  builder.stream('a').leftJoin(builder.stream('b'), () => '', new JoinWindows(2), stores as never)
+  builder.stream('a').leftJoin(builder.stream('b'), () => '', new JoinWindows(2, { graceMs: 0 }), stores as never)
   assert.deepEqual(storesOf(builder), ['x', 'y', 'x-left-shared-join-store'])
 })
 
@@ -91,7 +91,11 @@ test('a left join with the deprecated windows forwards a record before its partn
 
 test('a record exactly one gap after a session continues it', () => {
   const builder = new StreamsBuilder()
-  builder.stream('in', text).groupByKey().windowedBy(new SessionWindows(10)).count({ store: 's' })
+  builder
+    .stream('in', text)
+    .groupByKey()
+    .windowedBy(new SessionWindows(10, { graceMs: 0 }))
+    .count({ store: 's' })
   using driver = new TopologyTestDriver(builder.build())
   const input = driver.createInputTopic('in')
   input.pipeRecordList(['a', 'b', 'a'].map((key, at) => ({ key, value: 'v', timestamp: at === 0 ? 100 : 110 })))

@@ -105,8 +105,8 @@ test('a table reads its topic with the serdes of Consumed, not those of Material
 test('only the changelogs of windows have a retention', () => {
   const builder = new StreamsBuilder()
   const grouped = builder.stream('in', text).groupByKey()
-  grouped.count({ store: 'totals', retentionMs: 1000 })
-  grouped.windowedBy(new TimeWindows(10)).count({ store: 'windows', retentionMs: 1000, historyMs: 5 })
+  grouped.count({ store: 'totals' })
+  grouped.windowedBy(new TimeWindows(10, { graceMs: 0 })).count({ store: 'windows', retentionMs: 1000 })
   const { internal } = planTopics(builder.build().builder, {
     applicationId: 'a',
     counts: new Map([['in', 1]]),

@@ -16,7 +16,7 @@ import { MemoryStorage } from '../src/state/task-storage.ts'
 import { TaskRun } from './task-run.ts'
 
 const text = { key: string(), value: string() }
-const windows = new JoinWindows(1000)
+const windows = new JoinWindows(1000, { graceMs: 0 })
 const sides = { ...text, otherValue: text.value }
 const everyPiece = { monotonicMs: () => 0, isSliceOver: () => true }
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { JoinWindows, Materialized, StreamsBuilder, TimeWindows } from '../src/index.ts'
 import { readOptions } from '../src/runtime/options.ts'
 
 const read = (options: object) => readOptions({ applicationId: 'app', ...options })
@@ -47,6 +48,66 @@ test('settings that cannot work are refused with advice', () => {
     [{ rackAwareAssignmentTags: ['zone'] }, /set client.tag.zone/]
   ]
   for (const [options, message] of cases) assert.throws(() => read(options), { code: 'INVALID_CONFIG', message })
+})
+
+test('an option that the application would override is refused, in every spelling', () => {
+  const exactlyOnce = { processingGuarantee: 'exactly_once_v2' }
+  const inConsumers = (name: string, dotted: string, value: unknown): object[] => [
+    { [name]: value },
+    { [dotted]: value },
+    { consumer: { [name]: value } },
+    { consumer: { [dotted]: value } },
+    ...['', 'main.', 'restore.', 'global.'].map((kind) => ({ [`${kind}consumer.${dotted}`]: value }))
+  ]
+  const inStreamsGroup = (options: object): object[] => [{ groupProtocol: 'streams', ...options }]
+  const refused: Record<string, object[]> = {
+    isolationLevel: inConsumers('isolationLevel', 'isolation.level', 'read_uncommitted'),
+    enableAutoCommit: inConsumers('enableAutoCommit', 'enable.auto.commit', 'true'),
+    groupId: inConsumers('groupId', 'group.id', 'other'),
+    partitionAssignmentStrategy: inConsumers('partitionAssignmentStrategy', 'partition.assignment.strategy', ['range']),
+    groupProtocol: [{ consumer: { groupProtocol: 'consumer' } }],
+    groupInstanceId: [{ 'restore.consumer.group.instance.id': 'one' }],
+    autoOffsetReset: [{ 'global.consumer.auto.offset.reset': 'latest' }],
+    transactionalId: [{ transactionalId: 'id' }, { producer: { 'transactional.id': 'id' } }],
+    taskAssignor: inStreamsGroup({ taskAssignor: () => new Map() }),
+    'num.standby.replicas': inStreamsGroup({ numStandbyReplicas: 1 }),
+    'max.warmup.replicas': inStreamsGroup({ maxWarmupReplicas: 5 }),
+    'rack.aware.assignment.strategy': inStreamsGroup({ rackAwareAssignmentStrategy: 'min_traffic' })
+  }
+  for (const [name, forms] of Object.entries(refused)) {
+    const message = new RegExp(`^${name} cannot apply`)
+    for (const form of forms)
+      assert.throws(() => read({ ...exactlyOnce, ...form }), { code: 'INVALID_CONFIG', message })
+  }
+
+  const uncommitted = { processingGuarantee: 'at_least_once', consumer: { isolationLevel: 'read_uncommitted' } }
+  assert.equal(read(uncommitted).consumers.main.isolationLevel, 'read_uncommitted')
+  const agreeing = { 'isolation.level': 'READ_COMMITTED ', 'enable.auto.commit': false, groupId: 'app' }
+  assert.equal(read({ ...exactlyOnce, ...agreeing }).consumers.main.isolationLevel, 'read_committed')
+})
+
+test('an option that cannot apply to its kind of join or table is refused', () => {
+  const builder = new StreamsBuilder()
+  const [stream, table, global] = [builder.stream('s'), builder.table('t'), builder.globalTable('g')]
+  const grouped = stream.groupByKey()
+  const windowed = grouped.windowedBy(new TimeWindows(10, { graceMs: 0 }))
+  const calls: [names: string[], call: (options: never) => unknown][] = [
+    [['graceMs', 'caching'], (options) => stream.join(stream, String, new JoinWindows(1), options)],
+    [['store', 'logging', 'thisStore'], (options) => stream.leftJoin(table, String, options)],
+    [['graceMs', 'store'], (options) => stream.join(global, String, String, options)],
+    [['partitioner', 'otherPartitioner', 'retentionMs'], (options) => table.join(table, String, options)],
+    [['retentionMs'], (options) => builder.table('other', options)],
+    [['retentionMs'], () => grouped.count(Materialized.as<never, number>('counts').withRetention(1))],
+    [['historyMs', 'entriesMax'], (options) => windowed.count(options)],
+    [['untilTimeLimitMs'], () => windowed.count().suppress({ untilWindowCloses: true, untilTimeLimitMs: 1 })]
+  ]
+  for (const [names, call] of calls) {
+    for (const name of names) {
+      const message = new RegExp(`^${name} cannot apply`)
+      assert.throws(() => call({ [name]: 1 } as never), { code: 'TOPOLOGY_INVALID', message })
+    }
+  }
+  assert.throws(() => windowed.emitStrategy('onClose' as never), { code: 'TOPOLOGY_INVALID' })
 })
 
 test('a topology with a store is exactly-once by default, and explicit values keep their meaning', () => {

@@ -76,10 +76,10 @@ function windowsOf({
   diffMs
 }: Record<string, number> & { type?: never }): unknown {
   const makes: Record<string, () => unknown> = {
-    tumbling: () => new TimeWindows(sizeMs, { graceMs }),
-    hopping: () => new TimeWindows(sizeMs, { graceMs, advanceMs }),
-    sliding: () => new SlidingWindows(diffMs, { graceMs }),
-    session: () => new SessionWindows(gapMs, { graceMs }),
+    tumbling: () => new TimeWindows(sizeMs, { graceMs: graceMs ?? 0 }),
+    hopping: () => new TimeWindows(sizeMs, { graceMs: graceMs ?? 0, advanceMs }),
+    sliding: () => new SlidingWindows(diffMs, { graceMs: graceMs ?? 0 }),
+    session: () => new SessionWindows(gapMs, { graceMs: graceMs ?? 0 }),
     unlimited: () => new UnlimitedWindows()
   }
   return makes[type as unknown as string]()
@@ -90,7 +90,7 @@ function joinArguments(args: Readonly<Record<string, unknown>>, other: unknown):
   const options = optionsOf(args)
   if (args.window !== undefined) {
     const { diffMs, ...rest } = args.window as { diffMs: number }
-    return [other, joiner, new JoinWindows(diffMs, rest), ...options]
+    return [other, joiner, new JoinWindows(diffMs, { graceMs: 0, ...rest }), ...options]
   }
   const keyOf = args.keySelector ?? args.foreignKey
   return keyOf === undefined ? [other, joiner, ...options] : [other, functions[keyOf as string], joiner, ...options]

@@ -73,7 +73,7 @@ const stateful: readonly Operator[] = [
     changes(
       stream.toTable(storeOptions(parts)).suppress({ untilTimeLimitMs: 60_000, maxRecords: 2, whenFull: 'emit' })
     ),
-  (stream) => stream.join(stream, mix, new JoinWindows(20_000), { ...text, otherValue: text.value }),
+  (stream) => stream.join(stream, mix, new JoinWindows(20_000, { graceMs: 0 }), { ...text, otherValue: text.value }),
   (stream, parts) => changes(stream.toTable(storeOptions(parts)).outerJoin(parts.table, mix, text)),
   (stream, parts) =>
     changes(stream.toTable(storeOptions(parts)).leftJoin(parts.table, (_, value) => `k${hash(value) % 3}`, mix, text)),
@@ -81,10 +81,15 @@ const stateful: readonly Operator[] = [
   windowed,
   (stream, { table, isVersioned }) => stream.leftJoin(table, mix, { ...text, ...(isVersioned && { graceMs: 15_000 }) }),
   (stream, { other, random }) =>
-    stream[random.pick(['join', 'leftJoin', 'outerJoin'] as const) as 'outerJoin'](other, mix, new JoinWindows(6000), {
-      ...text,
-      otherValue: text.value
-    }),
+    stream[random.pick(['join', 'leftJoin', 'outerJoin'] as const) as 'outerJoin'](
+      other,
+      mix,
+      new JoinWindows(6000, { graceMs: 0 }),
+      {
+        ...text,
+        otherValue: text.value
+      }
+    ),
   processed,
   processed
 ]

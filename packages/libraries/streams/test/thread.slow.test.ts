@@ -306,7 +306,7 @@ scenario('a window that the clock has closed stays closed after a restart', asyn
     builder
       .stream('in', text)
       .groupByKey()
-      .windowedBy(new TimeWindows(1000))
+      .windowedBy(new TimeWindows(1000, { graceMs: 0 }))
       .reduce((a, b) => a + b)
       .suppress({ untilWindowCloses: true })
       .toStream(({ key }) => key)

@@ -53,7 +53,7 @@ test('joined topics have equal partition counts', () => {
   const join = (isRekeyed: boolean) => (builder: StreamsBuilder) => {
     const left = builder.stream('left', text)
     const changed = isRekeyed ? left.selectKey((_, value) => value) : left
-    changed.join(builder.stream('right', text), (a, b) => a + b, new JoinWindows(10))
+    changed.join(builder.stream('right', text), (a, b) => a + b, new JoinWindows(10, { graceMs: 0 }))
   }
   assert.throws(() => planOf(join(false), { left: 2, right: 4 }), {
     code: 'TOPOLOGY_INVALID',

@@ -13,8 +13,11 @@ test('the types refuse programs that fail at run time', () => {
   const builder = new StreamsBuilder()
   const stream = builder.stream(orders, { timestampExtractor: ({ value }) => value.at })
   const table = builder.table(topic('names', { key: string(), value: string() }))
-  const sessions = () => stream.groupByKey().windowedBy(new SessionWindows(0))
-  const minutes = stream.groupByKey().windowedBy(new TimeWindows(60_000)).count()
+  const sessions = () => stream.groupByKey().windowedBy(new SessionWindows(0, { graceMs: 0 }))
+  const minutes = stream
+    .groupByKey()
+    .windowedBy(new TimeWindows(60_000, { graceMs: 0 }))
+    .count()
   // @ts-expect-error A deleted key has no value.
   table.toStream({ tombstones: 'keep' }).mapValues((_, name) => name.length)
   const open = sessions().count()
@@ -41,7 +44,11 @@ test('the types refuse programs that fail at run time', () => {
 
 test('the stream of a table keeps or drops the tombstones of merged sessions', () => {
   const builder = new StreamsBuilder()
-  const sessions = builder.stream(orders).groupByKey().windowedBy(new SessionWindows(10)).count()
+  const sessions = builder
+    .stream(orders)
+    .groupByKey()
+    .windowedBy(new SessionWindows(10, { graceMs: 0 }))
+    .count()
   const seen = { plain: [] as unknown[], keep: [] as unknown[], drop: [] as unknown[] }
   sessions.toStream().foreach((_, count) => seen.plain.push(count))
   sessions.toStream({ tombstones: 'keep' }).foreach((_, count) => seen.keep.push(count))

@@ -22,7 +22,7 @@ for (const [aheadMs, expected] of [
     views
       .cogroup(append)
       .cogroup(orders, append)
-      .windowedBy(new TimeWindows(10_000))
+      .windowedBy(new TimeWindows(10_000, { graceMs: 0 }))
       .aggregate(() => '', text)
       .toStream(({ key }) => key)
       .to('out', text)
@@ -37,7 +37,11 @@ for (const [aheadMs, expected] of [
 test('the final result of a window finds its partner, whose window has just expired', () => {
   const builder = new StreamsBuilder()
   const reduced = (name: string) =>
-    builder.stream(name, text).groupByKey().windowedBy(new TimeWindows(1000)).reduce(add)
+    builder
+      .stream(name, text)
+      .groupByKey()
+      .windowedBy(new TimeWindows(1000, { graceMs: 0 }))
+      .reduce(add)
   reduced('a')
     .suppress({ untilWindowCloses: true })
     .join(reduced('b'), add)
@@ -54,7 +58,11 @@ const grouped = (stream: Stream) => stream.groupByKey()
 /** Each has one result for the records at 10 000 and 10 001, which is due by the stream time 11 002. */
 const closing: Record<string, (stream: Stream, builder: StreamsBuilder) => { foreach(action: () => void): void }> = {
   'a tumbling window': (s) =>
-    grouped(s).windowedBy(new TimeWindows(1000)).emitStrategy('onWindowClose').count().toStream(),
+    grouped(s)
+      .windowedBy(new TimeWindows(1000, { graceMs: 0 }))
+      .emitStrategy('onWindowClose')
+      .count()
+      .toStream(),
   'a sliding window': (s) =>
     grouped(s)
       .windowedBy(new SlidingWindows(0, { graceMs: 1000 }))
@@ -62,12 +70,23 @@ const closing: Record<string, (stream: Stream, builder: StreamsBuilder) => { for
       .count()
       .toStream()
       .filter(({ window }) => window.start === 10_001),
-  'a session': (s) => grouped(s).windowedBy(new SessionWindows(1000)).emitStrategy('onWindowClose').count().toStream(),
+  'a session': (s) =>
+    grouped(s)
+      .windowedBy(new SessionWindows(1000, { graceMs: 0 }))
+      .emitStrategy('onWindowClose')
+      .count()
+      .toStream(),
   'a suppressed window': (s) =>
-    grouped(s).windowedBy(new TimeWindows(1000)).count().suppress({ untilWindowCloses: true }).toStream(),
+    grouped(s)
+      .windowedBy(new TimeWindows(1000, { graceMs: 0 }))
+      .count()
+      .suppress({ untilWindowCloses: true })
+      .toStream(),
   'a time limit': (s) => s.toTable().suppress({ untilTimeLimitMs: 1000 }).toStream(),
   'an outer join': (s, builder) =>
-    s.filter((_, value) => value === 'b').outerJoin(builder.stream('other', text), add, new JoinWindows(1000)),
+    s
+      .filter((_, value) => value === 'b')
+      .outerJoin(builder.stream('other', text), add, new JoinWindows(1000, { graceMs: 0 })),
   'the grace of a join': (s, builder) =>
     s
       .filter((_, value) => value === 'b')
@@ -103,7 +122,11 @@ test('late records hold the clock back as long as they arrive', () => {
   assert.equal(driver.createOutputTopic('out').queueSize, 0)
 })
 
-for (const windows of [new TimeWindows(1_000), new SlidingWindows(1_000), new SessionWindows(1_000)])
+for (const windows of [
+  new TimeWindows(1_000, { graceMs: 0 }),
+  new SlidingWindows(1_000, { graceMs: 0 }),
+  new SessionWindows(1_000, { graceMs: 0 })
+])
   test(`a late record does not open closed ${windows.constructor.name} again after a restart`, async () => {
     const builder = new StreamsBuilder()
     builder

@@ -72,7 +72,9 @@ async function pay(node: TestNode, key: string, expected: readonly string[]): Pr
   const builder = new StreamsBuilder()
   builder
     .stream(topic('orders', TEXT))
-    .join(builder.stream(topic('payments', TEXT)), (order) => order, new JoinWindows(HOUR_MS), { store: 'paid' })
+    .join(builder.stream(topic('payments', TEXT)), (order) => order, new JoinWindows(HOUR_MS, { graceMs: 0 }), {
+      store: 'paid'
+    })
     .to(topic('paid', TEXT))
 
   let restoredCount = 0

@@ -62,7 +62,7 @@ async function runUntil(node: TestNode, check: () => Promise<void>): Promise<voi
   builder
     .stream(topic('clicks', TEXT))
     .groupBy((_, page) => page, { name: 'pages', ...TEXT })
-    .windowedBy(new TimeWindows(MINUTE_MS))
+    .windowedBy(new TimeWindows(MINUTE_MS, { graceMs: 0 }))
     .count({ store: 'minutes' })
     .suppress({ untilWindowCloses: true, name: 'final' })
     .toStream()

@@ -8,10 +8,8 @@ import {
   type AggregateOptions,
   type Aggregator,
   aggregation,
-  closingDelayMs,
   type KGroupedStream,
   materializeWindows,
-  minimumRetentionMs,
   sessionAggregate,
   windowAggregate,
   windowedKeySerde
@@ -77,28 +75,19 @@ export class TimeWindowedCogroupedKStream<K, VOut> {
     const given = merged(options)
     const windows = this.#windows
     const own = { graph: sharedGraph(this.#groups), key: sharedKeySerde(this.#groups) }
-    const materialized = materializeWindows(own, given, PREFIX, {
-      neededMs: minimumRetentionMs(windows),
-      value: undefined
-    })
+    const materialized = materializeWindows(own, given, PREFIX, { windows })
     const key = windowedKeySerde(windows, materialized.key)
     const { name: store, isQueryable, value } = materialized
     let first: TableOperator<Windowed<K>, VOut> | undefined
-    return join(
-      this.#groups,
-      given.name,
-      { store, isQueryable, key, value, traits: { graceMs: closingDelayMs(windows) } },
-      (aggregator) => {
-        const operator = windowAggregate(
-          windows,
-          { ...aggregation(initializer, aggregator), isCogrouped: true },
-          materialized,
-          false
-        )
-        first ??= operator
-        return shared(operator, first)
-      }
-    )
+    return join(this.#groups, given.name, { store, isQueryable, key, value, traits: { windows } }, (aggregator) => {
+      const operator = windowAggregate(
+        windows,
+        { ...aggregation(initializer, aggregator), isCogrouped: true },
+        materialized
+      )
+      first ??= operator
+      return shared(operator, first)
+    })
   }
 }
 
@@ -117,21 +106,15 @@ export class SessionWindowedCogroupedKStream<K, VOut> {
     ...options: readonly AggregateOptions<K, VOut>[]
   ): KTable<Windowed<K>, VOut> {
     const given = merged(options)
-    const graceMs = this.#windows.inactivityGapMs + this.#windows.graceMs
     const own = { graph: sharedGraph(this.#groups), key: sharedKeySerde(this.#groups) }
-    const materialized = materializeWindows(own, given, PREFIX, { neededMs: graceMs, value: undefined })
+    const materialized = materializeWindows(own, given, PREFIX, { windows: this.#windows })
     const { name: store, isQueryable, value } = materialized
     const key = sessionWindowedSource(materialized.key)
     const merge = merger as (key: K, a: VOut | null, b: VOut) => VOut
     let first: TableOperator<Windowed<K>, VOut> | undefined
-    const traits = { graceMs: closingDelayMs(this.#windows) }
+    const traits = { windows: this.#windows }
     return join(this.#groups, given.name, { store, isQueryable, key, value, traits }, (aggregator) => {
-      const operator = sessionAggregate(
-        this.#windows,
-        { ...aggregation(initializer, aggregator), merge },
-        materialized,
-        false
-      )
+      const operator = sessionAggregate(this.#windows, { ...aggregation(initializer, aggregator), merge }, materialized)
       first ??= operator
       return shared(operator, first)
     })

@@ -5,6 +5,7 @@ import type { StreamPartitioner } from '../processor/types.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'
 import type { OffsetReset } from '../topology/topology-builder.ts'
 import { TopologyBuilder } from '../topology/topology-builder.ts'
+import type { AggregationWindows } from './grace.ts'
 
 /** A topic between two subtopologies, which brings records with the same key together. */
 export interface Repartition {
@@ -51,8 +52,8 @@ export interface NodeTraits {
   /** The names of the two nodes that store the records of a self-join. The optimisation keeps only one of them. */
   selfJoin?: { readonly left: string; readonly right: string }
   isSelfJoin?: boolean
-  /** How long after its end a window may change. */
-  graceMs?: number
+  /** Set for a windowed aggregation. */
+  windows?: AggregationWindows
   /** Whether the node's table is versioned; undefined if the node inherits this from its parents. */
   isVersioned?: boolean
   /** The grace period of a stream-table join, for which the table's stores must keep their versions. */

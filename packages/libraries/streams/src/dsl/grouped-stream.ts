@@ -4,6 +4,7 @@ import { readDuration } from '@odradek/base'
 import { number } from '@odradek/client'
 import { requireSynchronous, topologyInvalid } from '../errors.ts'
 import { type Aggregation, StreamAggregate } from '../processor/aggregate.ts'
+import type { Grace } from '../processor/close-time.ts'
 import { SessionAggregate } from '../processor/session-aggregate.ts'
 import type { TableOperator } from '../processor/table.ts'
 import { canEmitFinal, FixedWindowAggregate, SlidingWindowAggregate } from '../processor/window-aggregate.ts'
@@ -17,6 +18,7 @@ import {
 } from '../state/create-store.ts'
 import { setStoreTraits } from '../topology/store-traits.ts'
 import type { CogroupedKStream } from './cogrouped-stream.ts'
+import { type AggregationWindows, chooseGraceMs, windowSpanMs } from './grace.ts'
 import type { GraphNode, NodeTraits } from './graph.ts'
 import { type InDslGraph, KTable } from './k-table.ts'
 import { hasStoreOptions, type MaterializedOptions, materialize, merged, type NamedOptions } from './options.ts'
@@ -37,6 +39,12 @@ export const EmitStrategy = {
   onWindowUpdate: (): EmitStrategy => 'onWindowUpdate',
   /** Emits only the final result, when the window closes. */
   onWindowClose: (): EmitStrategy => 'onWindowClose'
+}
+
+function isFinal(strategy: EmitStrategy): boolean {
+  if (strategy !== 'onWindowClose' && strategy !== 'onWindowUpdate')
+    throw topologyInvalid("emitStrategy() takes 'onWindowUpdate' or 'onWindowClose'")
+  return strategy === 'onWindowClose'
 }
 
 /** `aggregate` is the result of `initializer` or of the last call. Returning null deletes the key's aggregate. */
@@ -184,17 +192,31 @@ export interface WindowMaterialization<K, VOut> {
   readonly key: SerdeSource<K>
   readonly value: SerdeSource<VOut>
   readonly retentionMs: number
+  readonly grace: Grace
+  readonly emitsFinal: boolean
   readonly options: MaterializedOptions<K, VOut>
+}
+
+interface WindowUse<VOut> {
+  readonly windows: AggregationWindows
+  readonly emitsFinal?: boolean
+  readonly value?: SerdeSource<VOut>
 }
 
 export function materializeWindows<K, VOut>(
   own: Pick<Part<K, unknown>, 'graph' | 'key'>,
   options: MaterializedOptions<K, VOut>,
   prefix: string,
-  { neededMs, value }: { readonly neededMs: number; readonly value: SerdeSource<VOut> }
+  { windows, emitsFinal = false, value }: WindowUse<VOut>
 ): WindowMaterialization<K, VOut> {
   const name = options.store ?? own.graph.nextStoreName(prefix)
-  const retentionMs = readDuration('retentionMs', options.retentionMs ?? neededMs)
+  const givenMs = options.retentionMs == null ? undefined : readDuration('retentionMs', options.retentionMs)
+  const graceMs = chooseGraceMs(windows, {
+    waiting: emitsFinal ? "emitStrategy('onWindowClose')" : undefined,
+    allowedMs: (givenMs ?? Number.POSITIVE_INFINITY) - windowSpanMs(windows)
+  })
+  const neededMs = windowSpanMs(windows) + graceMs
+  const retentionMs = givenMs ?? neededMs
   if (retentionMs < neededMs)
     throw topologyInvalid(
       `Store ${name} keeps its windows for ${retentionMs} ms, but they can change for ${neededMs} ms`
@@ -205,6 +227,8 @@ export function materializeWindows<K, VOut>(
     key: options.key ?? own.key,
     value: options.value ?? value,
     retentionMs,
+    grace: { graceMs, isDefault: windows.graceMs === undefined },
+    emitsFinal,
     options
   }
 }
@@ -213,15 +237,14 @@ export function materializeWindows<K, VOut>(
 export function windowAggregate<K, V, VOut>(
   windows: FixedWindows | SlidingWindows,
   what: Aggregation<K, V, VOut>,
-  { name, key, value, retentionMs, options }: WindowMaterialization<K, VOut>,
-  emitsFinal: boolean
+  { name, key, value, retentionMs, grace, emitsFinal, options }: WindowMaterialization<K, VOut>
 ): TableOperator<Windowed<K>, VOut> {
   const sizeMs = windows instanceof SlidingWindows ? windows.timeDifferenceMs : windows.sizeMs
   const caching = options.caching !== false && !emitsFinal
   const ofStore = { ...options, key, value, sizeMs, retentionMs, caching, isByTime: emitsFinal }
   const store = timestampedWindowStore<K, VOut>(name, ofStore).ofDsl(windowStoreWithHeaders(name, ofStore))
   setStoreTraits(store, { kind: 'window', windows: describeWindows(windows) })
-  const settings = { store, emitsFinal, ...what }
+  const settings = { store, grace, emitsFinal, ...what }
   return windows instanceof SlidingWindows
     ? new SlidingWindowAggregate(windows, settings)
     : new FixedWindowAggregate(windows, settings)
@@ -232,16 +255,6 @@ function describeWindows(windows: FixedWindows | SlidingWindows): string | undef
   if (windows instanceof SlidingWindows) return `sliding ${windows.timeDifferenceMs} ms`
   if (windows instanceof UnlimitedWindows) return 'unlimited'
   return windows instanceof TimeWindows ? `${windows.sizeMs} ms every ${windows.advanceMs} ms` : undefined
-}
-
-export function minimumRetentionMs(windows: FixedWindows | SlidingWindows): number {
-  return windows.graceMs + (windows instanceof SlidingWindows ? 2 * windows.timeDifferenceMs : windows.sizeMs)
-}
-
-/** How long after its end a window closes. Sliding and session windows include their end, so they need 1 ms more. */
-export function closingDelayMs(windows: FixedWindows | SlidingWindows | SessionWindows): number {
-  if (windows instanceof SessionWindows) return windows.inactivityGapMs + windows.graceMs + 1
-  return windows.graceMs + (windows instanceof SlidingWindows ? 1 : 0)
 }
 
 export function windowedKeySerde<K>(
@@ -263,7 +276,7 @@ export class TimeWindowedKStream<K, V> {
 
   /** Default: `onWindowUpdate`. */
   emitStrategy(strategy: EmitStrategy): this {
-    this.#emitsFinal = strategy === 'onWindowClose'
+    this.#emitsFinal = isFinal(strategy)
     if (this.#emitsFinal && !(this.#windows instanceof SlidingWindows) && !canEmitFinal(this.#windows))
       throw topologyInvalid('Windows without an end never close: onWindowClose cannot be used with them')
     return this
@@ -303,18 +316,14 @@ export class TimeWindowedKStream<K, V> {
   ): KTable<Windowed<K>, VOut> {
     const own = this.#group[part]
     const materialized = materializeWindows(own, options, prefix, {
-      neededMs: minimumRetentionMs(this.#windows),
+      windows: this.#windows,
+      emitsFinal: this.#emitsFinal,
       value
     })
     const name = own.graph.named(options.name, prefix)
-    const operator = windowAggregate(this.#windows, what, materialized, this.#emitsFinal)
+    const operator = windowAggregate(this.#windows, what, materialized)
     const key = windowedKeySerde(this.#windows, materialized.key)
-    return this.#group.toTable(
-      name,
-      operator,
-      { ...materialized, key },
-      { isVersioned: false, graceMs: closingDelayMs(this.#windows) }
-    )
+    return this.#group.toTable(name, operator, { ...materialized, key }, { isVersioned: false, windows: this.#windows })
   }
 }
 
@@ -333,7 +342,7 @@ export class SessionWindowedKStream<K, V> {
   }
 
   emitStrategy(strategy: EmitStrategy): this {
-    this.#emitsFinal = strategy === 'onWindowClose'
+    this.#emitsFinal = isFinal(strategy)
     return this
   }
 
@@ -382,15 +391,18 @@ export class SessionWindowedKStream<K, V> {
     value: SerdeSource<VOut>
   ): KTable<Windowed<K>, VOut> {
     const own = this.#group[part]
-    const graceMs = this.#windows.inactivityGapMs + this.#windows.graceMs
-    const materialized = materializeWindows(own, options, prefix, { neededMs: graceMs, value })
+    const materialized = materializeWindows(own, options, prefix, {
+      windows: this.#windows,
+      emitsFinal: this.#emitsFinal,
+      value
+    })
     const name = own.graph.named(options.name, prefix)
-    const operator = sessionAggregate(this.#windows, what, materialized, this.#emitsFinal)
+    const operator = sessionAggregate(this.#windows, what, materialized)
     return this.#group.toTable(
       name,
       operator,
       { ...materialized, key: sessionWindowedSource(materialized.key) },
-      { isVersioned: false, graceMs: closingDelayMs(this.#windows) }
+      { isVersioned: false, windows: this.#windows }
     )
   }
 }
@@ -402,11 +414,10 @@ export interface SessionAggregation<K, V, VOut> extends Aggregation<K, V, VOut> 
 export function sessionAggregate<K, V, VOut>(
   windows: SessionWindows,
   what: SessionAggregation<K, V, VOut>,
-  { name, key, value, retentionMs, options }: WindowMaterialization<K, VOut>,
-  emitsFinal: boolean
+  { name, key, value, retentionMs, grace, emitsFinal, options }: WindowMaterialization<K, VOut>
 ): TableOperator<Windowed<K>, VOut> {
   const caching = options.caching !== false && !emitsFinal
   const ofStore = { ...options, key, value, retentionMs, caching, isByTime: emitsFinal }
   const store = sessionStore<K, VOut>(name, ofStore).ofDsl(sessionStoreWithHeaders(name, ofStore))
-  return new SessionAggregate(windows, { store, emitsFinal, ...what })
+  return new SessionAggregate(windows, { store, grace, emitsFinal, ...what })
 }

@@ -13,6 +13,7 @@ import { StoreBuilder } from '../state/state-store.ts'
 import { SuppressBuffer } from '../state/suppress-buffer.ts'
 import type { CogroupedKStream } from './cogrouped-stream.ts'
 import { joinByForeignKey } from './foreign-key-join.ts'
+import { closingDelayMs } from './grace.ts'
 import { GraphNode, type LogicalGraph } from './graph.ts'
 import type { KGroupedTable } from './grouped-table.ts'
 import type { KStream } from './k-stream.ts'
@@ -399,7 +400,7 @@ export class KTable<K, V> {
 
 /** How long after its end an upstream window can still change. */
 function findGraceMs(node: GraphNode): number {
-  if (node.traits.graceMs !== undefined) return node.traits.graceMs
+  if (node.traits.windows !== undefined) return closingDelayMs(node.traits.windows)
   if (node.parents.size === 0)
     throw topologyInvalid('Only windowed tables have windows that close: suppress this one with untilTimeLimitMs')
   return Math.max(...[...node.parents].map(findGraceMs))

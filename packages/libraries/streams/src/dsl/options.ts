@@ -60,7 +60,7 @@ export interface StoreOptions {
 }
 
 export interface MaterializedOptions<K, V> extends StoreOptions, SerdeOptions<K, V> {
-  /** The retention of windows and sessions, in ms. Other tables ignore it. Default: until they close. */
+  /** The retention of windows and sessions, in ms. Other tables refuse it. Default: until they close. */
   readonly retentionMs?: DurationInput
   /** Creates a versioned store with this history retention, in ms. */
   readonly historyMs?: DurationInput
@@ -79,8 +79,8 @@ export interface StreamJoinedOptions<K, V, VOther> extends NamedOptions, StoreOp
   /** Opens a custom store for each of the join's stores that is not configured by `thisStore` or `otherStore`. */
   readonly storeSupplier?: OpenBytesStore
   /** The name and type of the store of each side, in place of `store` and `storeType`. */
-  readonly thisStore?: Pick<StoreSupplier, 'name' | 'storeType'> | BytesStoreSupplier
-  readonly otherStore?: Pick<StoreSupplier, 'name' | 'storeType'> | BytesStoreSupplier
+  readonly thisStore?: Pick<StoreSupplier, 'name' | 'storeType' | 'retentionMs'> | BytesStoreSupplier
+  readonly otherStore?: Pick<StoreSupplier, 'name' | 'storeType' | 'retentionMs'> | BytesStoreSupplier
 }
 
 export interface JoinedOptions<K, V, VOther> extends NamedOptions, SerdeOptions<K, V> {

@@ -1,6 +1,7 @@
 // The nodes of a stream-stream join in the graph: two that store records, two that look up matches, and one that merges
 // the results.
 
+import { readDuration } from '@odradek/base'
 import { passThrough } from '../processor/stream-functions.ts'
 import { type Joiner, StreamJoin, selfJoin, storeForJoin } from '../processor/stream-join.ts'
 import { supplierStores } from '../processor/types.ts'
@@ -12,6 +13,7 @@ import { customStore } from '../state/stores.ts'
 import type { WindowStore } from '../state/window-store.ts'
 import { setStoreTraits } from '../topology/store-traits.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
+import { chooseGraceMs } from './grace.ts'
 import { GraphNode, type LogicalGraph } from './graph.ts'
 import type { StreamJoinedOptions } from './options.ts'
 import { copartition, processorNode, type StreamPart } from './part.ts'
@@ -30,7 +32,17 @@ export function joinStreams<K, V, VOther, VOut>(
   join: StreamStreamJoin<K, V, VOther>
 ): StreamPart<K, VOut> {
   const { graph } = left
-  const { joiner, windows, outer, options } = join
+  const { joiner, outer, options } = join
+  const { beforeMs, afterMs, sizeMs, isEager } = join.windows
+  const holdsUnmatched = outer.left && !isEager
+  const retentionsMs = [options.thisStore, options.otherStore].map((store) =>
+    store?.retentionMs === undefined ? Number.POSITIVE_INFINITY : readDuration('retentionMs', store.retentionMs)
+  )
+  const graceMs = chooseGraceMs(join.windows, {
+    waiting: holdsUnmatched ? 'a left or outer join' : undefined,
+    allowedMs: Math.min(...retentionsMs) - sizeMs
+  })
+  const windows = { beforeMs, afterMs, sizeMs, graceMs }
   const sources = copartition(left, right)
   const names = nameNodes(graph, options.name, outer)
   const serdes = {
@@ -63,16 +75,15 @@ export function joinStreams<K, V, VOther, VOut>(
     left: newStore(storesByName.left, serdes.left as SerdeSource<unknown>, options.thisStore),
     right: newStore(storesByName.right, serdes.right as SerdeSource<unknown>, options.otherStore)
   }
-  const unmatched =
-    outer.left && !windows.isEager
-      ? new StoreBuilder({
-          logging: options.logging,
-          storeType: options.thisStore?.storeType ?? options.storeType,
-          storeSupplier: options.storeSupplier,
-          name: storesByName.unmatched,
-          build: () => new OuterJoinStore<unknown, unknown, unknown>(storesByName.unmatched, serdes as never)
-        }).ofDsl()
-      : undefined
+  const unmatched = holdsUnmatched
+    ? new StoreBuilder({
+        logging: options.logging,
+        storeType: options.thisStore?.storeType ?? options.storeType,
+        storeSupplier: options.storeSupplier,
+        name: storesByName.unmatched,
+        build: () => new OuterJoinStore<unknown, unknown, unknown>(storesByName.unmatched, serdes as never)
+      }).ofDsl()
+    : undefined
   setStoreTraits(unmatched, { kind: 'outer-join' })
   if (unmatched !== undefined) graph.topology.needingTransactions.add('a left or outer join of streams')
   const settings = { windows, joiner, outer, stores, unmatched }

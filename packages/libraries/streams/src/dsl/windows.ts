@@ -27,14 +27,17 @@ export class Windowed<K = unknown> {
 }
 
 export interface GraceOptions {
-  /** The grace period: how long after its end a window accepts late records. Default 0. */
+  /**
+   * The grace period: how long after its end a window accepts late records. It is required where results wait for the
+   * window to close. Default: two minutes, or as much of that as an explicit `retentionMs` allows.
+   */
   readonly graceMs?: DurationInput
 }
 
 /** Windows whose bounds do not depend on the records. */
 export interface FixedWindows {
   readonly sizeMs: number
-  readonly graceMs: number
+  readonly graceMs: number | undefined
   /** The windows that contain this time, the earliest first. */
   windowsFor(timestamp: number): Window[]
 }
@@ -43,12 +46,12 @@ export interface FixedWindows {
 export class TimeWindows implements FixedWindows {
   readonly sizeMs: number
   readonly advanceMs: number
-  readonly graceMs: number
+  readonly graceMs: number | undefined
 
   constructor(size: DurationInput, options: GraceOptions & { readonly advanceMs?: DurationInput } = {}) {
     rejectUnknownNames('TimeWindows', options, ['advanceMs', 'graceMs'])
     const sizeMs = readDuration('sizeMs', size)
-    const { advanceMs = sizeMs, graceMs = 0 } = withDurations('TimeWindows', options)
+    const { advanceMs = sizeMs, graceMs } = withDurations('TimeWindows', options)
     requirePositive('sizeMs', sizeMs)
     requirePositive('advanceMs', advanceMs)
     if (advanceMs > sizeMs)
@@ -59,7 +62,7 @@ export class TimeWindows implements FixedWindows {
   }
 
   static ofSizeWithNoGrace(sizeMs: DurationInput): TimeWindows {
-    return new TimeWindows(sizeMs)
+    return new TimeWindows(sizeMs, { graceMs: 0 })
   }
 
   static ofSizeAndGrace(sizeMs: DurationInput, graceMs: DurationInput): TimeWindows {
@@ -105,12 +108,12 @@ export class UnlimitedWindows implements FixedWindows {
 /** A window for every set of records within `timeDifferenceMs` of each other. */
 export class SlidingWindows {
   readonly timeDifferenceMs: number
-  readonly graceMs: number
+  readonly graceMs: number | undefined
 
   constructor(timeDifference: DurationInput, options: GraceOptions = {}) {
     rejectUnknownNames('SlidingWindows', options, ['graceMs'])
     const timeDifferenceMs = readDuration('timeDifferenceMs', timeDifference)
-    const { graceMs = 0 } = withDurations('SlidingWindows', options)
+    const { graceMs } = withDurations('SlidingWindows', options)
     if (!(timeDifferenceMs >= 0))
       throw topologyInvalid(`timeDifferenceMs is ${timeDifferenceMs}: it must not be negative`)
     this.timeDifferenceMs = timeDifferenceMs
@@ -118,7 +121,7 @@ export class SlidingWindows {
   }
 
   static ofTimeDifferenceWithNoGrace(timeDifferenceMs: DurationInput): SlidingWindows {
-    return new SlidingWindows(timeDifferenceMs)
+    return new SlidingWindows(timeDifferenceMs, { graceMs: 0 })
   }
 
   static ofTimeDifferenceAndGrace(timeDifferenceMs: DurationInput, graceMs: DurationInput): SlidingWindows {
@@ -129,19 +132,19 @@ export class SlidingWindows {
 /** A session contains the records of one key that are separated by gaps of at most `inactivityGapMs`. */
 export class SessionWindows {
   readonly inactivityGapMs: number
-  readonly graceMs: number
+  readonly graceMs: number | undefined
 
   constructor(inactivityGap: DurationInput, options: GraceOptions = {}) {
     rejectUnknownNames('SessionWindows', options, ['graceMs'])
     const inactivityGapMs = readDuration('inactivityGapMs', inactivityGap)
-    const { graceMs = 0 } = withDurations('SessionWindows', options)
+    const { graceMs } = withDurations('SessionWindows', options)
     if (!(inactivityGapMs >= 0)) throw topologyInvalid(`inactivityGapMs is ${inactivityGapMs}: it must not be negative`)
     this.inactivityGapMs = inactivityGapMs
     this.graceMs = checkGrace(graceMs)
   }
 
   static ofInactivityGapWithNoGrace(inactivityGapMs: DurationInput): SessionWindows {
-    return new SessionWindows(inactivityGapMs)
+    return new SessionWindows(inactivityGapMs, { graceMs: 0 })
   }
 
   static ofInactivityGapAndGrace(inactivityGapMs: DurationInput, graceMs: DurationInput): SessionWindows {
@@ -162,7 +165,7 @@ export interface JoinWindowsOptions extends GraceOptions {
 export class JoinWindows {
   readonly beforeMs: number
   readonly afterMs: number
-  readonly graceMs: number
+  readonly graceMs: number | undefined
   readonly isEager: boolean
 
   constructor(timeDifference: DurationInput, options: JoinWindowsOptions = {}) {
@@ -171,7 +174,7 @@ export class JoinWindows {
     const {
       beforeMs = timeDifferenceMs,
       afterMs = timeDifferenceMs,
-      graceMs = 0,
+      graceMs,
       isEager = false
     } = withDurations('JoinWindows', options)
     this.isEager = isEager
@@ -183,7 +186,7 @@ export class JoinWindows {
   }
 
   static ofTimeDifferenceWithNoGrace(timeDifferenceMs: DurationInput): JoinWindows {
-    return new JoinWindows(timeDifferenceMs)
+    return new JoinWindows(timeDifferenceMs, { graceMs: 0 })
   }
 
   static ofTimeDifferenceAndGrace(timeDifferenceMs: DurationInput, graceMs: DurationInput): JoinWindows {
@@ -219,7 +222,7 @@ function requirePositive(name: string, value: number): void {
   if (!(value > 0)) throw topologyInvalid(`${name} is ${value}: it must be more than 0`)
 }
 
-function checkGrace(graceMs: number): number {
-  if (!(graceMs >= 0)) throw topologyInvalid(`graceMs is ${graceMs}: it must not be negative`)
+function checkGrace(graceMs: number | undefined): number | undefined {
+  if (graceMs !== undefined && !(graceMs >= 0)) throw topologyInvalid(`graceMs is ${graceMs}: it must not be negative`)
   return graceMs
 }

@@ -6,7 +6,7 @@ import { hasHeaders, plainSessions } from '../state/plain-values.ts'
 import type { SessionStore } from '../state/session-store.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import type { Aggregation } from './aggregate.ts'
-import { ObservedTime } from './observed-time.ts'
+import { CloseTime, type Grace } from './close-time.ts'
 import { type Change, noHeaders, StreamRecord } from './record.ts'
 import { type TableOperator, type TableView, taskContext } from './table.ts'
 import type { Processor, ProcessorContext, TaskContext, TimedProcessor } from './types.ts'
@@ -15,6 +15,7 @@ import { FinalResults } from './window-aggregate.ts'
 export interface SessionAggregateOptions<K, V, VOut> extends Aggregation<K, V, VOut> {
   readonly store: StoreBuilder<SessionStore<K, VOut>>
   readonly merge: (key: K, a: VOut | null, b: VOut) => VOut | null
+  readonly grace: Grace
   readonly emitsFinal: boolean
 }
 
@@ -68,7 +69,7 @@ class SessionProcessor<K, V, VOut> implements TimedProcessor {
   #context!: TaskContext<Windowed<K>, Change<VOut>>
   #store!: SessionStore<K, VOut>
   #final!: FinalResults
-  #streamTime!: ObservedTime
+  #time!: CloseTime
   #isCached = false
 
   constructor(windows: SessionWindows, options: SessionAggregateOptions<K, V, VOut>, sendsOld: boolean) {
@@ -78,13 +79,19 @@ class SessionProcessor<K, V, VOut> implements TimedProcessor {
   }
 
   init(given: ProcessorContext): void {
-    const { store, emitsFinal } = this.#options
+    const { store, grace, emitsFinal } = this.#options
     const context = taskContext(given)
     const own = given.getStateStore(store.name)
     this.#context = context
     this.#store = plainSessions(own)
-    this.#streamTime = new ObservedTime(context, store.name)
     this.#final = new FinalResults(context, store.name)
+    const { emittedTo } = this.#final
+    this.#time = new CloseTime(
+      context,
+      store.name,
+      grace,
+      emittedTo < 0 ? -1 : emittedTo + this.#windows.inactivityGapMs
+    )
     if (emitsFinal) return
     this.#isCached = this.#store.listen((session, newValue, oldValue) =>
       context.forward(
@@ -104,11 +111,11 @@ class SessionProcessor<K, V, VOut> implements TimedProcessor {
   }
 
   get #closeTime(): number {
-    return this.#streamTime.value - this.#windows.graceMs - this.#windows.inactivityGapMs
+    return this.#time.value - this.#windows.inactivityGapMs
   }
 
   #advance(time: number, headers: StreamRecord['headers'], update: (() => void) | undefined): void {
-    this.#streamTime.advance(time)
+    this.#time.advance(time)
     const closeTime = this.#closeTime
     const from = Math.max(0, this.#final.emittedTo)
     if (!this.#options.emitsFinal || closeTime <= from) update?.()

@@ -1,7 +1,6 @@
 // Stream-stream joins: each side stores its records as long as matches may arrive, and looks for matches in the other
 // side's store.
 import { assert } from '@odradek/base'
-import type { JoinWindows } from '../dsl/windows.ts'
 import { requireSynchronous } from '../errors.ts'
 import type { JoinSide, OuterJoinStore } from '../state/outer-join-store.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
@@ -51,7 +50,7 @@ class SharedTime {
 }
 
 export interface StreamJoinOptions {
-  readonly windows: JoinWindows
+  readonly windows: Readonly<Record<'beforeMs' | 'afterMs' | 'sizeMs' | 'graceMs', number>>
   readonly joiner: AnyJoiner
   /** Whether records of each side are forwarded without a match. */
   readonly outer: Readonly<Record<JoinSide, boolean>>

@@ -5,13 +5,14 @@ import type { ValueAndTimestamp } from '../state/key-value-store.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import type { TimestampedWindowStore } from '../state/window-store.ts'
 import type { Aggregation } from './aggregate.ts'
-import { ObservedTime } from './observed-time.ts'
+import { CloseTime, type Grace } from './close-time.ts'
 import { type Change, noHeaders, StreamRecord } from './record.ts'
 import { forwardOnFlush, type TableOperator, type TableView, taskContext } from './table.ts'
 import type { Processor, ProcessorContext, TaskContext, TimedProcessor } from './types.ts'
 
 export interface WindowAggregateOptions<K, V, VOut> extends Aggregation<K, V, VOut> {
   readonly store: StoreBuilder<TimestampedWindowStore<K, VOut>>
+  readonly grace: Grace
   readonly emitsFinal: boolean
 }
 
@@ -102,7 +103,7 @@ abstract class WindowProcessor<K, V, VOut> implements TimedProcessor {
   protected readonly options: WindowAggregateOptions<K, V, VOut>
   protected context!: TaskContext<Windowed<K>, Change<VOut>>
   protected store!: TimestampedWindowStore<K, VOut>
-  protected streamTime!: ObservedTime
+  protected closeTime!: CloseTime
   protected final!: FinalResults
   readonly #sendsOld: boolean
   #isCached = false
@@ -113,7 +114,6 @@ abstract class WindowProcessor<K, V, VOut> implements TimedProcessor {
   }
 
   abstract process(record: StreamRecord): void
-  protected abstract get closeTime(): number
   /** The start times of the windows that have closed since the last emit; undefined if there cannot be any. */
   protected abstract closedStarts(closeTime: number): Starts | undefined
 
@@ -121,8 +121,8 @@ abstract class WindowProcessor<K, V, VOut> implements TimedProcessor {
     this.context = taskContext(context) as TaskContext<Windowed<K>, Change<VOut>>
     this.store = context.getStateStore(this.options.store.name)
     if (this.options.isCogrouped) this.store.retainSegments()
-    this.streamTime = new ObservedTime(this.context, this.options.store.name)
     this.final = new FinalResults(this.context, this.options.store.name)
+    this.closeTime = new CloseTime(this.context, this.options.store.name, this.options.grace, this.final.emittedTo)
     if (this.options.emitsFinal) return
     this.#isCached = this.store.listen(forwardOnFlush(context, this.#sendsOld), { needsBefore: this.#sendsOld })
   }
@@ -156,13 +156,13 @@ abstract class WindowProcessor<K, V, VOut> implements TimedProcessor {
   }
 
   advanceTime(streamTime: number): void {
-    this.streamTime.advance(streamTime)
+    this.closeTime.advance(streamTime)
     this.emitClosed(noHeaders, undefined)
   }
 
   /** Forwards the final results that are due, with these headers, and then calls `update`. */
   protected emitClosed(headers: StreamRecord['headers'], update: (() => void) | undefined): void {
-    const { closeTime } = this
+    const closeTime = this.closeTime.value
     const starts = this.options.emitsFinal && this.final.isDue(closeTime) ? this.closedStarts(closeTime) : undefined
     if (starts === undefined) update?.()
     else this.final.emit(closeTime, this.#results(starts, headers), update)
@@ -198,18 +198,14 @@ class FixedWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
   process(given: StreamRecord) {
     const record = given as StreamRecord<K, V>
     if (record.key === null) return this.context.dropped('it has no key')
-    this.streamTime.advance(record.timestamp)
-    const { closeTime } = this
+    this.closeTime.advance(record.timestamp)
+    const closeTime = this.closeTime.value
     this.emitClosed(record.headers, () => {
       for (const window of this.#windows.windowsFor(record.timestamp)) {
         if (window.end > closeTime) this.update(record, window, this.store.fetch(record.key, window.start))
         else this.context.dropped(`its window from ${window.start} to ${window.end} is closed`, 'late')
       }
     })
-  }
-
-  protected get closeTime(): number {
-    return this.streamTime.value - this.#windows.graceMs
   }
 
   protected closedStarts(closeTime: number): Starts | undefined {
@@ -253,19 +249,15 @@ class SlidingWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
     const record = given as StreamRecord<K, V>
     const { key, value, timestamp } = record
     if (key === null || value === null) return this.context.dropped('it has no key or no value')
-    this.streamTime.advance(timestamp)
+    this.closeTime.advance(timestamp)
     const { timeDifferenceMs: difference } = this.#windows
-    const { closeTime } = this
+    const closeTime = this.closeTime.value
     if (timestamp + difference < closeTime) return this.context.dropped('all its windows are closed', 'late')
     if (timestamp < difference) {
       this.#processEarly(record, closeTime)
       return
     }
     this.emitClosed(record.headers, () => this.#processLate(record, closeTime))
-  }
-
-  protected get closeTime(): number {
-    return this.streamTime.value - this.#windows.graceMs
   }
 
   protected closedStarts(closeTime: number): Starts | undefined {

@@ -128,7 +128,7 @@ export class KafkaStreams implements AsyncDisposable {
   #closing: Promise<void> | undefined
   readonly #closeRequest = Promise.withResolvers<void>()
   #closed: Promise<void> | undefined
-  /** True if the program has learned of `#error` without `closed`. */
+  /** True if `start()` has rejected with `#error`. */
   #isErrorReported = false
 
   /** Throws INVALID_CONFIG. Nothing connects before `start()`. */
@@ -195,9 +195,17 @@ export class KafkaStreams implements AsyncDisposable {
     return this.#state
   }
 
-  /** Reports whether a call is stalled (for a liveness probe) and whether the cluster is reachable, as `kafka.health()`. */
+  /**
+   * Reports whether a call is stalled (for a liveness probe) and whether the cluster is reachable, as `kafka.health()`.
+   * A failed application is stalled.
+   */
   health(options?: HealthOptions): Health {
-    return this.#kafka.health(options)
+    const health = this.#kafka.health(options)
+    return this.#hasFailed ? { ...health, isStalled: true } : health
+  }
+
+  get #hasFailed(): boolean {
+    return this.#state === 'PENDING_ERROR' || this.#state === 'ERROR'
   }
 
   /** The error that caused the ERROR state. */
@@ -208,13 +216,13 @@ export class KafkaStreams implements AsyncDisposable {
   /**
    * A promise that resolves when the application has been closed. If the application fails, the promise rejects with
    * the cause, after the application has closed itself. Unless you catch it, that rejection ends the process, except
-   * if `start()`, `onThreadFailure` or a listener of `onStateChange` has reported the failure.
+   * if `start()` has rejected with the failure.
    */
   get closed(): Promise<void> {
     this.#closed ??= this.#closeRequest.promise
       .then(() => this.#closing)
       .finally(() => {
-        if (this.#state === 'PENDING_ERROR' || this.#state === 'ERROR') throw this.#error
+        if (this.#hasFailed) throw this.#error
       })
     return this.#closed
   }
@@ -624,7 +632,7 @@ export class KafkaStreams implements AsyncDisposable {
       return
     }
     if (decision === 'shutdownApplication') thread.requestsShutdown = true
-    this.#fail(error, { isReported: !isAsked && this.#options.onThreadFailure !== undefined })
+    this.#fail(error)
   }
 
   /** Repartition topics have no retention limit, so processed records are deleted, but not from a recreated topic. */
@@ -682,10 +690,9 @@ export class KafkaStreams implements AsyncDisposable {
     this.#setState(isRunning ? 'RUNNING' : 'REBALANCING')
   }
 
-  #fail(error: unknown, { isReported = false } = {}): void {
+  #fail(error: unknown): void {
     if (this.#error !== undefined || this.#closing !== undefined) return
     this.#error = error
-    this.#isErrorReported = isReported || this.#listeners.size > 0
     const message = `The application ${this.#options.settings['application.id']} stops`
     // `start()` rejects with a refusal, so a log entry would only repeat it.
     if (!isRefusal(error) || this.#threads.size > 0) this.#world.logger.log('ERROR', 'odradek.streams', message, error)

@@ -17,6 +17,7 @@ import type { FailedRecord } from '../processor/record.ts'
 import type { AppConfigs, ProcessorWrapper, TimestampExtractor } from '../processor/types.ts'
 import type { DslStores } from '../state/state-store.ts'
 import { BuiltInDslStoreSuppliers, chooseStore, type DslStoreSuppliers } from '../state/stores.ts'
+import { rejectOverridden } from './overridden-options.ts'
 import {
   defaultGuarantee,
   invalid,
@@ -212,6 +213,8 @@ export function readOptions(options: StreamsOptions, { hasStores = false } = {})
   const hasCommitInterval = (rest.commitIntervalMs ?? rest['commit.interval.ms']) !== undefined
   const settings = takeSettings(rest, hasStores)
   const unprefixed = extractClientOptions(rest)
+  const givenConsumer = (kind: 'main' | 'restore' | 'global'): Values =>
+    merge(unprefixed.consumer, prefixed.consumer, consumer, prefixed[`${kind}.consumer`])
   const consumerOptions = (kind: 'main' | 'restore' | 'global'): ConsumerOptions =>
     merge(
       {
@@ -222,10 +225,7 @@ export function readOptions(options: StreamsOptions, { hasStores = false } = {})
         allowAutoCreateTopics: false,
         prefetchBytes: PREFETCH_BYTES
       },
-      unprefixed.consumer,
-      prefixed.consumer,
-      consumer,
-      prefixed[`${kind}.consumer`],
+      givenConsumer(kind),
       {
         enableAutoCommit: false,
         isolationLevel: settings['processing.guarantee'] === 'exactly_once_v2' ? 'read_committed' : undefined
@@ -254,6 +254,9 @@ export function readOptions(options: StreamsOptions, { hasStores = false } = {})
     admin: prefixed.admin
   }
   requireConsistent(read)
+  const consumers = (['main', 'restore', 'global'] as const).map(givenConsumer)
+  const stateConsumers = [merge(prefixed['restore.consumer']), merge(prefixed['global.consumer'])]
+  rejectOverridden({ consumers, stateConsumers, producer: givenProducer, taskAssignor: options.taskAssignor }, settings)
   return read
 }
 

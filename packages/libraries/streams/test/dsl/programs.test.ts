@@ -261,7 +261,7 @@ test('a visit ends after half an hour of silence', () => {
   builder
     .stream(visits)
     .groupByKey()
-    .windowedBy(new SessionWindows(30 * 60_000))
+    .windowedBy(new SessionWindows(30 * 60_000, { graceMs: 0 }))
     .aggregate(
       () => 0,
       (_, __, pages) => pages + 1,

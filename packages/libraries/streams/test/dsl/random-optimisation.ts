@@ -95,7 +95,7 @@ export function buildRandomTopology(seed: number, topologyOptimization: string) 
           stream.join(
             other.peek(() => {}),
             convert,
-            new JoinWindows(0),
+            new JoinWindows(0, { graceMs: 0 }),
             { ...serdes, otherValue: type.serde }
           )
         ),

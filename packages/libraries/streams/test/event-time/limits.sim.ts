@@ -28,7 +28,10 @@ const concat = (a: string, b: string | null): string => `${a}+${b}`
 test('a record exactly one gap after a session continues it', () => {
   for (const isSuppressed of [false, true]) {
     const program = (builder: StreamsBuilder): void => {
-      const sessions = builder.stream('in', text).groupByKey().windowedBy(new SessionWindows(1000))
+      const sessions = builder
+        .stream('in', text)
+        .groupByKey()
+        .windowedBy(new SessionWindows(1000, { graceMs: 0 }))
       const final = isSuppressed
         ? sessions.reduce(concat).suppress({ untilWindowCloses: true })
         : sessions.emitStrategy('onWindowClose').reduce(concat)
@@ -49,7 +52,7 @@ test('suppress keeps a sliding window until no record can have its last timestam
     builder
       .stream('in', text)
       .groupByKey()
-      .windowedBy(new SlidingWindows(1000))
+      .windowedBy(new SlidingWindows(1000, { graceMs: 0 }))
       .reduce(concat)
       .suppress({ untilWindowCloses: true })
       .toStream(({ key }) => key)
@@ -68,7 +71,7 @@ test('a join with a one-sided window finds a match at its far end', () => {
   const program = (builder: StreamsBuilder): void =>
     builder
       .stream('orders', text)
-      .join(builder.stream('payments', text), concat, new JoinWindows(1000, { beforeMs: 0 }))
+      .join(builder.stream('payments', text), concat, new JoinWindows(1000, { beforeMs: 0, graceMs: 0 }))
       .to('out', text)
   assert.deepEqual(
     run(program, [
@@ -132,7 +135,7 @@ test('a left join reports the unmatched records at the end of a backlog', async 
     const program: Program = (builder) =>
       builder
         .stream('orders', text)
-        .leftJoin(builder.stream('payments', text), concat, new JoinWindows(1000))
+        .leftJoin(builder.stream('payments', text), concat, new JoinWindows(1000, { graceMs: 0 }))
         .to('out', text)
     const nowMs = sim.node('client').world.clock.now()
     const orders = [3, 2, 1].map((age) => ({ key: 'a', value: String(age), timestamp: nowMs - age * 5000 }))
@@ -203,7 +206,7 @@ test('a join refuses a topic of a pattern that has another number of partitions'
     const program: Program = (builder) =>
       builder
         .stream(/orders-.*/, text)
-        .join(builder.stream('payments', text), concat, new JoinWindows(1000))
+        .join(builder.stream('payments', text), concat, new JoinWindows(1000, { graceMs: 0 }))
         .to('out', text)
     await sim.complete(assert.rejects(cluster.instance('a', program).start(), { code: 'TOPOLOGY_INVALID' }))
   })

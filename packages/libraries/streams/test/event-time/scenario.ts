@@ -157,9 +157,10 @@ export function chooseScenario(random: Prng, nowMs: number): Scenario {
 }
 
 function chooseTuning(random: Prng, isLive: boolean): Tuning {
+  const groupProtocol = random.pick(['classic', 'classic', 'streams'] as const)
   return {
-    groupProtocol: random.pick(['classic', 'classic', 'streams'] as const),
-    numStandbyReplicas: random.below(2),
+    groupProtocol,
+    numStandbyReplicas: random.below(2) === 1 && groupProtocol === 'classic' ? 1 : 0,
     ...(random.chance(0.3) && { processingGuarantee: 'at_least_once' }),
     ...(random.chance(0.2) && { numStreamThreads: 2 }),
     ...(random.chance(0.4) && { statestoreCacheMaxBytes: random.pick([0, 1000]) }),

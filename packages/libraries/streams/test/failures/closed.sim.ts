@@ -38,3 +38,20 @@ for (const when of ['before', 'after'])
       assert.deepEqual(await sim.complete(early ?? readOutcome()), { error: streams.error, state: 'ERROR' })
     })
   })
+
+test('observing a failure does not handle it, and a failed application is stalled', async (t) => {
+  await simulate({ seed: 1 }, async (sim) => {
+    const cluster = await SimulatedCluster.start(sim, { in: 1 })
+    const streams = cluster.instance('a', failing, { onThreadFailure: () => 'shutdownClient' })
+    // The application reads `closed` to leave a rejection, which ends a process that has not caught it.
+    const closed = t.mock.getter(streams, 'closed')
+    const stalled: string[] = []
+    streams.onStateChange((state) => streams.health().isStalled && stalled.push(state))
+
+    await sim.complete(streams.start())
+    await sim.complete(cluster.send('in', [['k', 'v']]))
+    await sim.complete(cluster.until(() => streams.state === 'ERROR'))
+    assert.deepEqual(stalled, ['PENDING_ERROR', 'ERROR'])
+    assert.equal(closed.mock.callCount(), 1)
+  })
+})

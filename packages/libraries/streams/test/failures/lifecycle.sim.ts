@@ -314,7 +314,11 @@ for (const groupProtocol of PROTOCOLS) {
   scenario(
     `a key is found at the host that has its partition, and at its standby, in a ${groupProtocol} group`,
     async (app, cluster) => {
-      const options = (host: string) => ({ groupProtocol, applicationServer: `${host}:1`, numStandbyReplicas: 1 })
+      const options = (host: string) => ({
+        groupProtocol,
+        applicationServer: `${host}:1`,
+        numStandbyReplicas: groupProtocol === 'classic' ? 1 : 0
+      })
       const first = await app.start(options('a'))
       const second = await new App(cluster, 'b').start(options('b'))
       await cluster.until(() => second.threads()[0].activeTasks.length === 1)

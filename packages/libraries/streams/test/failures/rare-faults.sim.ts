@@ -34,7 +34,11 @@ scenario(
       const builder = new StreamsBuilder()
       builder
         .stream('in', text)
-        .outerJoin(builder.stream('right', text), (left, right) => `${left}+${right ?? ''}`, new JoinWindows(10))
+        .outerJoin(
+          builder.stream('right', text),
+          (left, right) => `${left}+${right ?? ''}`,
+          new JoinWindows(10, { graceMs: 0 })
+        )
         .to('out', text)
       return on.start({ dslStoreFormat: 'HEADERS' }, builder.build())
     }

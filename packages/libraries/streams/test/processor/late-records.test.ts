@@ -40,7 +40,7 @@ const SKIPPING: Partial<TaskOptions> = {
 
 const pair = (left: unknown, right: unknown): string => `${left ?? ''}+${right ?? ''}`
 
-function outerJoin(windows = new JoinWindows(10), joiner = pair): Topology {
+function outerJoin(windows = new JoinWindows(10, { graceMs: 0 }), joiner = pair): Topology {
   const builder = new StreamsBuilder()
   builder.stream('L', text).outerJoin(builder.stream('R', text), joiner, windows).to('out')
   return builder.build()
@@ -93,7 +93,7 @@ test('a joiner that fails on a record that the clock releases stops its task', a
 test('a join of a stream with itself from one store finds only partners in the window, and none for an expired record', async () => {
   const builder = new StreamsBuilder()
   const stream = builder.stream('L', text)
-  stream.join(stream, pair, new JoinWindows(10)).to('out')
+  stream.join(stream, pair, new JoinWindows(10, { graceMs: 0 })).to('out')
   const { pipe } = start(builder.build({ topologyOptimization: 'all' }))
   await pipe('La100')
   assert.equal(await pipe('La115', 'La112', 'La50'), 'La115+La115@115 La112+La115@115 La112+La112@112 La115+La112@115')
@@ -121,13 +121,13 @@ for (const [windows, records, updates, finals] of [
     'a100=2@102 dropped@103'
   ],
   [
-    new TimeWindows(10, { advanceMs: 5 }),
+    new TimeWindows(10, { advanceMs: 5, graceMs: 0 }),
     'La6 La10 La7 La15',
     'a0=1@6 a5=1@6 a5=2@10 a10=1@10 dropped@7 a5=3@10 a10=2@15 a15=1@15',
     'a0=1@6 dropped@7 a5=3@10'
   ],
   [
-    new SlidingWindows(10),
+    new SlidingWindows(10, { graceMs: 0 }),
     'La100 La100 Lb101 Lc100 La50',
     'a90=1@100 a90=2@100 b91=1@101 dropped@100 dropped@50',
     'a90=2@100 dropped@100 dropped@50'
@@ -151,7 +151,7 @@ test('a cached change reaches its window before the clock closes that', async ()
     .table('L', { ...text, store: 'cached' })
     .toStream()
     .groupByKey()
-    .windowedBy(new TimeWindows(10))
+    .windowedBy(new TimeWindows(10, { graceMs: 0 }))
     .emitStrategy('onWindowClose')
     .count()
     .toStream()
@@ -200,7 +200,7 @@ test('a skipped record whose reducer fails leaves the sessions that it would hav
   builder
     .stream('L', text)
     .groupByKey()
-    .windowedBy(new SessionWindows(10))
+    .windowedBy(new SessionWindows(10, { graceMs: 0 }))
     .emitStrategy('onWindowClose')
     .reduce((sum, value) => (value === 'La2' ? assert.fail() : pair(sum, value)))
     .toStream()
@@ -220,7 +220,7 @@ test('a merged session is subtracted as it was, even when its aggregator changes
     .stream('L', text)
     .mapValues((_, each) => [String(each)])
     .groupByKey()
-    .windowedBy(new SessionWindows(10))
+    .windowedBy(new SessionWindows(10, { graceMs: 0 }))
     .reduce((list, [next]) => Object.assign(list, { [list.length]: next }), { value })
     .groupBy(({ key }, list) => [key, String(seen.push(list.join()))], text)
     .count()

@@ -17,7 +17,7 @@ const pairs =
     const input = builder.stream('in', text)
     const [left, right] = ['left', 'right'].map((side) => input.filter((_, value) => value.startsWith(side)))
     const pair = (a: string | null, b: string | null): string => `${a}+${b}`
-    const args = [right, pair, new JoinWindows(HOUR), { store: 'pairs' }] as const
+    const args = [right, pair, new JoinWindows(HOUR, { graceMs: 0 }), { store: 'pairs' }] as const
     const joined = join === 'join' ? left.join(...args) : left.outerJoin(...args)
     joined.to('out', text)
   }
@@ -55,7 +55,10 @@ scenario('only a changelog with its original configuration is migrated', async (
   for (const [store, overrides] of Object.entries(stores)) await months.createOldChangelog(store, HOUR, overrides)
   await months.createOldChangelog('pairs-this-join-store', 2 * HOUR)
   await months.start((builder, sleep) => {
-    const windowed = builder.stream('in', text).groupByKey().windowedBy(new TimeWindows(HOUR))
+    const windowed = builder
+      .stream('in', text)
+      .groupByKey()
+      .windowedBy(new TimeWindows(HOUR, { graceMs: 0 }))
     for (const store of Object.keys(stores))
       windowed.count({ store, logging: store === 'explicit' ? { 'cleanup.policy': 'compact,delete' } : true })
     pairs('join')(builder, sleep)
@@ -281,7 +284,7 @@ scenario('a store on disk recomputes old windows after a tool has rewound the of
     builder
       .stream('in', text)
       .groupByKey()
-      .windowedBy(new TimeWindows(HOUR))
+      .windowedBy(new TimeWindows(HOUR, { graceMs: 0 }))
       .count({ store: 'hourly' })
       .toStream()
       .foreach((_, count) => void counts.push(count))

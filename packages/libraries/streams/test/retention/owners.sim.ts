@@ -50,7 +50,7 @@ const repartitioned: Program = (builder) =>
   builder
     .stream('in', text)
     .groupBy((_, value) => value, { ...text, name: 'by-value' })
-    .windowedBy(new TimeWindows(HOUR))
+    .windowedBy(new TimeWindows(HOUR, { graceMs: 0 }))
     .count({ store: 'hourly' })
     .toStream()
     .map(({ key }, count) => [key, String(count)])

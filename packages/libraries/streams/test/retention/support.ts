@@ -207,7 +207,7 @@ export const hourly =
     builder
       .stream('in', text)
       .groupByKey()
-      .windowedBy(new TimeWindows(HOUR))
+      .windowedBy(new TimeWindows(HOUR, { graceMs: 0 }))
       .emitStrategy('onWindowClose')
       .count({ store: 'hourly', logging, retentionMs })
       .toStream()

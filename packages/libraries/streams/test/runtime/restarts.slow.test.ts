@@ -298,7 +298,7 @@ describe('state that outlives an application', { timeout: 300_000 }, () => {
       builder
         .stream('final', text)
         .groupByKey()
-        .windowedBy(new TimeWindows(1000))
+        .windowedBy(new TimeWindows(1000, { graceMs: 0 }))
         .emitStrategy('onWindowClose')
         .count({ store: 's', storeSupplier: () => store })
         .toStream()

@@ -121,7 +121,11 @@ test('a value passes a repartition, a join, a suppression and a store', () => {
   input
     .mapValues((key) => ({ leaf: LEAVES[Number(key)] }))
     .repartition()
-    .join(builder.stream('other', { key: string(), value: string() }), (left) => left, new JoinWindows(10))
+    .join(
+      builder.stream('other', { key: string(), value: string() }),
+      (left) => left,
+      new JoinWindows(10, { graceMs: 0 })
+    )
     .groupByKey()
     .reduce((_, latest) => latest)
     .suppress({ untilTimeLimitMs: 0 })

@@ -49,14 +49,23 @@ const programs: Record<string, Program> = {
       .join(b.globalTable(input, store), (key) => key, joined)
       .to('out'),
   aggregation: (b, store) => b.stream([input, other]).groupByKey().reduce(joined, store).toStream().to('out'),
-  window: (b, store) => b.stream([input, other]).groupByKey().windowedBy(new TimeWindows(40_000)).reduce(joined, store),
+  window: (b, store) =>
+    b
+      .stream([input, other])
+      .groupByKey()
+      .windowedBy(new TimeWindows(40_000, { graceMs: 0 }))
+      .reduce(joined, store),
   session: (b, store) =>
-    b.stream([input, other]).groupByKey().windowedBy(new SessionWindows(20_000)).reduce(joined, store),
+    b
+      .stream([input, other])
+      .groupByKey()
+      .windowedBy(new SessionWindows(20_000, { graceMs: 0 }))
+      .reduce(joined, store),
   'final result of a window': (b, store) =>
     b
       .stream([input, other])
       .groupByKey()
-      .windowedBy(new TimeWindows(40_000))
+      .windowedBy(new TimeWindows(40_000, { graceMs: 0 }))
       .emitStrategy('onWindowClose')
       .reduce(joined, store)
       .toStream(String)
@@ -65,7 +74,7 @@ const programs: Record<string, Program> = {
     b
       .stream([input, other])
       .groupByKey()
-      .windowedBy(new SessionWindows(14_000))
+      .windowedBy(new SessionWindows(14_000, { graceMs: 0 }))
       .emitStrategy('onWindowClose')
       .reduce(joined, store)
       .toStream(String)
@@ -75,7 +84,9 @@ const programs: Record<string, Program> = {
   'join of streams': (b, { storeSupplier: get }) => {
     const sides = ['l', 'r'].map((name) => (get === undefined ? { name, storeType: 'memory' as const } : { name, get }))
     const options = StreamJoined.with<string, string, string>(sides[0], sides[1])
-    b.stream(input).join(b.stream(other), joined, new JoinWindows(50_000), options).to('out')
+    b.stream(input)
+      .join(b.stream(other), joined, new JoinWindows(50_000, { graceMs: 0 }), options)
+      .to('out')
   }
 }
 
@@ -241,7 +252,9 @@ test('suppliers open the stores of an operation, or of all operations that choos
       stream.groupByKey().count(Materialized.as(BuiltInDslStoreSuppliers.IN_MEMORY))
       stream.groupByKey().count(Materialized.as<string, number>('own').withStoreType(suppliers('count')))
       const options = StreamJoined.with<string, string, string>(suppliers('join')).withStoreName('j')
-      stream.leftJoin(builder.stream(other), (a, b) => `${a}+${b}`, new JoinWindows(10), options).to('out', text)
+      stream
+        .leftJoin(builder.stream(other), (a, b) => `${a}+${b}`, new JoinWindows(10, { graceMs: 0 }), options)
+        .to('out', text)
     },
     { dslStoreSuppliers: suppliers('application') }
   )

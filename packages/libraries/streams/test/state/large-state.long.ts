@@ -30,7 +30,7 @@ async function fillAndExpire(folder: string): Promise<void> {
   stream.toTable({ ...text, store: 'versions', historyMs: 1000 })
   stream
     .groupByKey()
-    .windowedBy(new TimeWindows(1000))
+    .windowedBy(new TimeWindows(1000, { graceMs: 0 }))
     .emitStrategy('onWindowClose')
     .reduce((first) => first)
     .toStream()
@@ -67,9 +67,9 @@ const releases = {
       .suppress({ untilTimeLimitMs: 1000 })
       .toStream(),
   unmatched: (builder: StreamsBuilder) =>
-    builder.stream('in', text).leftJoin(builder.stream('other', text), String, new JoinWindows(1000)),
+    builder.stream('in', text).leftJoin(builder.stream('other', text), String, new JoinWindows(1000, { graceMs: 0 })),
   partners: (builder: StreamsBuilder) =>
-    builder.stream('in', text).join(builder.stream('other', text), String, new JoinWindows(10_000_000))
+    builder.stream('in', text).join(builder.stream('other', text), String, new JoinWindows(10_000_000, { graceMs: 0 }))
 }
 
 /** The state is ten times a smaller heap, and its last record forwards all of it. */

@@ -15,8 +15,11 @@ export function releasedProgram(streams: typeof Streams, serde: ReturnType<typeo
   const windowed = {
     final: minutes().emitStrategy('onWindowClose').reduce(add),
     suppressed: minutes().reduce(add).suppress({ untilWindowCloses: true }),
-    sliding: grouped.windowedBy(new SlidingWindows(20_000)).reduce(add),
-    sessions: grouped.windowedBy(new SessionWindows(30_000)).emitStrategy('onWindowClose').reduce(add)
+    sliding: grouped.windowedBy(new SlidingWindows(20_000, { graceMs: 0 })).reduce(add),
+    sessions: grouped
+      .windowedBy(new SessionWindows(30_000, { graceMs: 0 }))
+      .emitStrategy('onWindowClose')
+      .reduce(add)
   }
   for (const [name, table] of Object.entries(windowed))
     table.toStream(({ key, window }) => `${name} ${key} ${window.start}`).to('out', text)
@@ -24,7 +27,7 @@ export function releasedProgram(streams: typeof Streams, serde: ReturnType<typeo
   const plain = {
     reduced: grouped.reduce(add).toStream(),
     delayed: left.leftJoin(versions, add, { ...text, graceMs: 30_000 }),
-    outer: left.outerJoin(right, add, new JoinWindows(12_000), { ...text, otherValue: serde })
+    outer: left.outerJoin(right, add, new JoinWindows(12_000, { graceMs: 0 }), { ...text, otherValue: serde })
   }
   for (const [name, stream] of Object.entries(plain)) stream.selectKey((key) => `${name} ${key}`).to('out', text)
   return builder.build()

@@ -128,7 +128,10 @@ for (const reverse of [false, true])
 
 test('a left join does not read all its unmatched records to find none that is due', async () => {
   const builder = new StreamsBuilder()
-  builder.stream('left', text).leftJoin(builder.stream('right', text), String, new JoinWindows(5000)).to('out')
+  builder
+    .stream('left', text)
+    .leftJoin(builder.stream('right', text), String, new JoinWindows(5000, { graceMs: 0 }))
+    .to('out')
   const maps: CountedBytes[] = []
   const storage = Object.assign(new MemoryStorage(), { open: () => maps[maps.push(new CountedBytes()) - 1] })
   const run = new TaskRun(builder.build(), {}, storage)
@@ -152,7 +155,7 @@ test('the results of closed windows wait in their store while earlier ones are p
   builder
     .stream('in', text)
     .groupByKey()
-    .windowedBy(new TimeWindows(10))
+    .windowedBy(new TimeWindows(10, { graceMs: 0 }))
     .emitStrategy('onWindowClose')
     .reduce((a) => a, { value: { ...text.value, deserialize: count } })
     .toStream()

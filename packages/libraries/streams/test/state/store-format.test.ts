@@ -40,14 +40,38 @@ function drive(program: string, options: TopologyTestDriverOptions = {}): Topolo
           .groupBy((_, value) => ['g', value])
           .reduce(add, (sum) => sum, kept)
       ),
-    window: () => out(grouped().windowedBy(new TimeWindows(10)).reduce(add, kept)),
-    final: () => out(grouped().windowedBy(new TimeWindows(10)).emitStrategy('onWindowClose').reduce(add, kept)),
-    sliding: () => out(grouped().windowedBy(new SlidingWindows(10)).reduce(add, kept)),
-    session: () => out(grouped().windowedBy(new SessionWindows(5)).reduce(add, kept)),
+    window: () =>
+      out(
+        grouped()
+          .windowedBy(new TimeWindows(10, { graceMs: 0 }))
+          .reduce(add, kept)
+      ),
+    final: () =>
+      out(
+        grouped()
+          .windowedBy(new TimeWindows(10, { graceMs: 0 }))
+          .emitStrategy('onWindowClose')
+          .reduce(add, kept)
+      ),
+    sliding: () =>
+      out(
+        grouped()
+          .windowedBy(new SlidingWindows(10, { graceMs: 0 }))
+          .reduce(add, kept)
+      ),
+    session: () =>
+      out(
+        grouped()
+          .windowedBy(new SessionWindows(5, { graceMs: 0 }))
+          .reduce(add, kept)
+      ),
     tables: () => out(table('a').join(table('b'), add, kept)),
     foreign: () => out(table('a').join(table('b'), () => 'k', add, kept)),
     lookup: () => stream('a').join(table('b'), add).to('out'),
-    streams: () => stream('a').outerJoin(stream('b'), add, new JoinWindows(1)).to('out'),
+    streams: () =>
+      stream('a')
+        .outerJoin(stream('b'), add, new JoinWindows(1, { graceMs: 0 }))
+        .to('out'),
     suppress: () => out(table('a').suppress({ untilTimeLimitMs: 5 }))
   }
   programs[program]()

@@ -117,14 +117,16 @@ export function testApplications(
       const joined = topic('joined', text)
       const orders = builder.stream(topic('orders', text))
       const payments = builder.stream(topic('payments', text))
-      orders.join(payments, (order, payment) => `${order} paid by ${payment}`, new JoinWindows(1000)).to(joined)
+      orders
+        .join(payments, (order, payment) => `${order} paid by ${payment}`, new JoinWindows(1000, { graceMs: 0 }))
+        .to(joined)
       const users = builder.table(topic('users', text))
       const clicks = builder.stream(topic('clicks', text))
       clicks.join(users, (click, user) => `${user}: ${click}`).to(joined)
       const views = topic('views', { key: string(), value: number('long') })
       clicks
         .groupByKey()
-        .windowedBy(new TimeWindows(1000))
+        .windowedBy(new TimeWindows(1000, { graceMs: 0 }))
         .count()
         .toStream(({ key, window }) => `${key}@${window.start}`)
         .to(views)
@@ -255,7 +257,7 @@ export function testApplications(
       const builder = new StreamsBuilder()
       builder
         .stream(early)
-        .join(builder.stream(late), () => 'met', new JoinWindows(1))
+        .join(builder.stream(late), () => 'met', new JoinWindows(1, { graceMs: 0 }))
         .to(topic('joined', text))
       await using streams = open(builder.build(), 'uneven', {
         bufferedRecordsPerPartition: 1,

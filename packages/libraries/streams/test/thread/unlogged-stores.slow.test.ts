@@ -40,7 +40,12 @@ test('disk stores without a changelog keep their entries when subtopologies are 
       const options = { store: topic, logging: false, caching: false }
       if (topic === 'idle') continue
       if (topic === 'plain') grouped.count(options).toStream().foreach(collect)
-      else grouped.windowedBy(new TimeWindows(3_600_000)).count(options).toStream().foreach(collect)
+      else
+        grouped
+          .windowedBy(new TimeWindows(3_600_000, { graceMs: 0 }))
+          .count(options)
+          .toStream()
+          .foreach(collect)
       await kafka.producer().sendBatch(
         topic,
         KEYS.map((key) => ({ key, value: 'v', timestamp }))

@@ -38,12 +38,19 @@ const regrouped = (options: object) =>
 const windowed = (sizeMs: number, graceMs = 0) =>
   build((b) => input(b).groupByKey().windowedBy(new TimeWindows(sizeMs, { graceMs })).count(named))
 const sessions = (gapMs: number) =>
-  build((b) => input(b).groupByKey().windowedBy(new SessionWindows(gapMs)).count(named))
+  build((b) =>
+    input(b)
+      .groupByKey()
+      .windowedBy(new SessionWindows(gapMs, { graceMs: 0 }))
+      .count(named)
+  )
 const counts = (...topics: string[]) => build((b) => topics.map((topic) => b.stream(topic, text).groupByKey().count()))
 const table = (options: object, optimization?: string) =>
   build((b) => b.table('a', { ...text, ...named, ...options }), optimization)
 const join = (ms: number, options: object, filters = 0) =>
-  build((b) => input(b, filters).leftJoin(b.stream('b', text), (value) => value, new JoinWindows(ms), options))
+  build((b) =>
+    input(b, filters).leftJoin(b.stream('b', text), (value) => value, new JoinWindows(ms, { graceMs: 0 }), options)
+  )
 const suppressed = (filters: number) =>
   build((b) => input(b, filters).groupByKey().count(named).suppress({ untilTimeLimitMs: 1 }))
 const custom = { serialize: () => assert.fail('a custom serde was called'), deserialize: () => 0 }

@@ -282,7 +282,12 @@ scenario('waiting records get their unmatched results after a join becomes a lef
     (type: 'join' | 'leftJoin'): Program =>
     (builder) => {
       const [left, right] = ['users', 'in'].map((name) => builder.stream(name, text))
-      const args = [right, (_: string, item: unknown) => String(item), new JoinWindows(15_000), { store: 'j' }] as const
+      const args = [
+        right,
+        (_: string, item: unknown) => String(item),
+        new JoinWindows(15_000, { graceMs: 0 }),
+        { store: 'j' }
+      ] as const
       const joined = type === 'join' ? left.join(...args) : left.leftJoin(...args)
       joined.to('out', text)
       if (type === 'leftJoin')
@@ -302,7 +307,7 @@ scenario('a suppress buffer is discarded with the store that feeds it', async (c
       const counts = builder
         .stream('users', text)
         .groupByKey()
-        .windowedBy(new TimeWindows(sizeMs))
+        .windowedBy(new TimeWindows(sizeMs, { graceMs: 0 }))
         .count({ store: 'n' })
       counts
         .suppress({ untilWindowCloses: true, name: 'final' })

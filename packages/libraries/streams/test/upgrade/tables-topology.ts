@@ -59,7 +59,7 @@ function report<K>(name: string, stream: KStream<K, string>): void {
 
 function addEvents(builder: StreamsBuilder, { join, windowHours }: NonNullable<Program['events']>): void {
   const [left, right] = [builder.stream('left', text), builder.stream('right', text)]
-  const windows = new JoinWindows(1.5 * HOUR_MS)
+  const windows = new JoinWindows(1.5 * HOUR_MS, { graceMs: 0 })
   const options = { ...text, otherValue: text.value, name: 'pairs', store: 'pairs' }
   if (join === 'join') report('events', left.join(right, pair, windows, options))
   if (join === 'leftJoin') report('events', left.leftJoin(right, pair, windows, options))
@@ -74,7 +74,7 @@ function addEvents(builder: StreamsBuilder, { join, windowHours }: NonNullable<P
   const counts = builder
     .stream('ticks', text)
     .groupByKey()
-    .windowedBy(new TimeWindows(windowHours * HOUR_MS))
+    .windowedBy(new TimeWindows(windowHours * HOUR_MS, { graceMs: 0 }))
     .count({ store: 'windows' })
     .suppress({ name: 'final', untilWindowCloses: true })
     .toStream()

@@ -29,7 +29,7 @@ function countWindows(
 ): void {
   stream
     .groupByKey()
-    .windowedBy(new TimeWindows(sizeMs))
+    .windowedBy(new TimeWindows(sizeMs, { graceMs: 0 }))
     .emitStrategy('onWindowClose')
     .count()
     .toStream()
@@ -196,7 +196,7 @@ scenario('active and standby stores expire by the watermark', async (cluster) =>
       .stream('in', text)
       .repartition({ partitions: 1 })
       .groupByKey()
-      .windowedBy(new TimeWindows(1000))
+      .windowedBy(new TimeWindows(1000, { graceMs: 0 }))
       .count({ store: 'counts' })
   const instances = ['a', 'b'].map((node) => cluster.instance(node, program, { ...exactlyOnce, numStandbyReplicas: 1 }))
   await Promise.all(instances.map((each) => each.start()))
