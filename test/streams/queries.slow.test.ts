@@ -214,7 +214,6 @@ describe('applications that are asked', { timeout: 300_000 }, () => {
         open(`ended-${groupProtocol}`, options, topology)
       ]
       for (const streams of instances) await streams.start()
-      // The instance that is asked to stop calls no handler.
       for (const streams of instances) streams.closed.catch(() => {})
       await kafka.producer().send('fragile', { value: groupProtocol })
       while (instances.some(({ state }) => state !== 'ERROR')) await pause()

@@ -324,6 +324,7 @@ describe('applications that recover', { timeout: 300_000, concurrency: 4, skip: 
     const { start, send } = await application('handlers', 1, (builder) => builder.stream('handlers').foreach(fail))
     await using streams = await start({ onThreadFailure: fail })
     streams.onStateChange(fail)
+    streams.closed.catch(() => {})
     await send('k')
     await until(() => streams.state === 'ERROR')
   })
