@@ -40,7 +40,7 @@ export const streamsEventTimeMutants: readonly Mutant[] = [
     name: 'event time: records run ahead of the punctuators',
     file: 'packages/libraries/streams/src/processor/task.ts',
     edits: [['this.#links.every((topic) => this.#canSort(topic))', 'false']],
-    ...byTest('watermarks.sim.ts', 'a stream-time punctuation waits for the slowest partition')
+    ...bySeeds
   },
   {
     name: 'event time: an operator ignores the watermark',

@@ -77,6 +77,8 @@ export class StreamTask implements NodeHost {
   #sequence = 0
   /** The watermark follows once the agenda reaches it. */
   #requestedWatermark = -1
+  /** The stream time of the offsets at which the task started. */
+  #startTime = -1
   #hasOwnWatermark = false
   #ownWatermarkAtMs = 0
   #isFlushPending = false
@@ -130,6 +132,7 @@ export class StreamTask implements NodeHost {
   /** Starts the processors. The stores must already be restored. */
   start(): void {
     const storedIdleTime = this.idleTime
+    this.#startTime = this.streamTime
     const futureTime = this.metadata.get(FUTURE_TIME)
     if (futureTime !== undefined) {
       // Records on time may have followed it.
@@ -536,6 +539,8 @@ export class StreamTask implements NodeHost {
   /** Makes stream-time punctuators wait for the upstream tasks, and the records wait for the punctuators. */
   #followLinks(): void {
     if (!this.hasWatermark) {
+      // The records since the start may be ahead of other upstream tasks.
+      this.metadata.getOrInsert(WATERMARK, this.#startTime)
       this.hasWatermark = true
       this.#startWatermark()
     }

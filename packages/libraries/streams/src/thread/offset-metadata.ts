@@ -34,7 +34,9 @@ export function encodeOffsetMetadata({
 }: OffsetMetadata): string {
   const processors = new Map(own)
   if (firstPartitions !== undefined) processors.set(FIRST_PARTITIONS, firstPartitions)
-  if (held !== undefined) for (const field of HELD_FIELDS) processors.set(`#held-${field}`, held[field])
+  if (held !== undefined) {
+    for (const field of HELD_FIELDS) processors.set(`#held-${field}`, held[field])
+  }
   const text = encode({ partitionTime, processors })
   if (text.length <= METADATA_LENGTH_MAX) return text
   return encode({ partitionTime, processors: new Map([...processors].filter(([name]) => !isOptional(name))) })

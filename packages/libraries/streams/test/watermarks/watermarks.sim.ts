@@ -5,6 +5,7 @@ import { simulate } from '@odradek/testkit'
 import { CALM } from '@odradek/testkit/cluster'
 import type { KStream } from '../../src/dsl/k-stream.ts'
 import { TimeWindows } from '../../src/dsl/windows.ts'
+import type { StreamRecord } from '../../src/processor/record.ts'
 import type { ProcessorContext } from '../../src/processor/types.ts'
 import { LEAD_MAX } from '../../src/watermarks/lead.ts'
 import { exactlyOnce, type Program, SimulatedCluster, text } from '../simulated.ts'
@@ -170,6 +171,75 @@ scenario('a stream-time punctuation waits for the slowest partition', async (clu
   await cluster.until(() => events.length >= 6)
   assert.deepEqual(events, ['500', '500=500', '1000', '1000=1000', '5000', '5000=5000'])
 })
+
+scenario('a timer that a record sets does not fire before a slower partition has reached its time', async (cluster) => {
+  await write(cluster, 'in', 0, [9000])
+  const blocking = await openTransaction(cluster, 1)
+  const events: string[] = []
+  const program: Program = (builder) =>
+    builder
+      .stream('in', text)
+      .repartition({ partitions: 1 })
+      .process(() => {
+        let context: ProcessorContext
+        return {
+          init(given: ProcessorContext) {
+            context = given
+          },
+          process({ timestamp }) {
+            events.push(String(timestamp))
+            const onTimeout = () => void events.push(`timeout of ${timestamp}`)
+            context.schedule(1e9, 'STREAM_TIME', onTimeout, { startMs: timestamp + 1000 })
+          }
+        }
+      })
+  await cluster.instance('a', program).start()
+  await cluster.sleep(3000)
+  await blocking.send('in', { partition: 1, key: 'k', value: 'v', timestamp: 1200 })
+  await blocking.commitTransaction()
+  await cluster.sleep(3000)
+  assert.deepEqual(events, ['9000', '500', '1200', 'timeout of 500', 'timeout of 1200'])
+})
+
+scenario(
+  'sorted tasks in a row, beside other input, finish a backlog that is longer than the lead',
+  async (cluster) => {
+    const length = 1.2 * LEAD_MAX
+    const times = (count: number, gapMs: number) => Array.from({ length: count }, (_, at) => 1000 + gapMs * at)
+    await cluster.admin.createTopics([{ name: 'rare', numPartitions: 1 }])
+    await write(cluster, 'in', 0, times(length, 10))
+    await write(cluster, 'in', 1, times(length / 100, 1000))
+    await write(cluster, 'rare', 0, times(2, 10 * length - 10))
+
+    const seen: number[][] = [[], []]
+    const record = (stage: number) => () => {
+      let context: ProcessorContext<string, string>
+      return {
+        init(given: ProcessorContext<string, string>) {
+          context = given
+          context.schedule(1000, 'STREAM_TIME', () => {})
+        },
+        process(each: StreamRecord<string, string>) {
+          seen[stage].push(context.currentStreamTimeMs() === each.timestamp ? each.timestamp : -1)
+          context.forward(each)
+        }
+      }
+    }
+    const program: Program = (builder) =>
+      builder
+        .stream('in', text)
+        .repartition({ partitions: 1 })
+        .merge(builder.stream('rare', text))
+        .process(record(0))
+        .repartition({ ...text, partitions: 1 })
+        .process(record(1))
+    await cluster.instance('a', program, { commitIntervalMs: 600_000 }).start()
+    const expected = [...times(length, 10), ...times(length / 100, 1000), ...times(2, 10 * length - 10)]
+    await cluster.until(() => seen[1].length === expected.length)
+    expected.sort((a, b) => a - b)
+    assert.ok(seen.every((own) => own.every((time, at) => time === expected[at])))
+  }
+)
 
 for (const added of ['partition', 'topic'])
   scenario(`windows wait for an added ${added} of a pattern`, async (cluster) => {
