@@ -13,7 +13,7 @@ import {
 } from '@odradek/protocol'
 
 export interface ClockReading {
-  /** The minimum by which the broker's clock is ahead, or behind if negative. 0 if it does not report its time. */
+  /** The most by which the broker's clock is ahead, so that no job runs early. 0 if it reports no time, or shows no skew. */
   clockLeadMs: number
   /** The round trip of the request, which limits the precision. */
   roundTripMs: number
@@ -67,6 +67,6 @@ async function askWithClock(
 
   // Without skew, the broker's time lies between the request and its response.
   const brokerMs = Number(data.readBigInt64BE())
-  const clockLeadMs = brokerMs < sentMs ? brokerMs - sentMs : Math.max(0, brokerMs - receivedMs)
+  const clockLeadMs = brokerMs >= sentMs && brokerMs <= receivedMs ? 0 : brokerMs - sentMs
   return { response, reading: { clockLeadMs, roundTripMs: receivedMs - sentMs, originMs: readClockOriginMs(cluster) } }
 }
