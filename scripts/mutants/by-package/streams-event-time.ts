@@ -14,7 +14,24 @@ const byTest = (file: string, title: string) => ({
   killedBy: { file: `packages/libraries/streams/test/watermarks/${file}`, title }
 })
 
+const byGrace = (title: string) => ({
+  breaks: 'healthy producers lose no record to the default grace, and a closed window stays closed',
+  killedBy: { file: 'packages/libraries/streams/test/dsl/grace.test.ts', title }
+})
+
 export const streamsEventTimeMutants: readonly Mutant[] = [
+  {
+    name: 'event time: the default grace is 0',
+    file: 'packages/libraries/streams/src/dsl/grace.ts',
+    edits: [['Math.min(DEFAULT_GRACE_MS, allowedMs)', '0']],
+    ...byGrace('tumbling windows with updates get two minutes')
+  },
+  {
+    name: 'event time: the default grace reopens the windows that 0.12 has closed',
+    file: 'packages/libraries/streams/src/processor/close-time.ts',
+    edits: [['hadNoGrace ? time : time - graceMs', 'time - graceMs']],
+    ...byGrace('a closed tumbling window stays closed')
+  },
   {
     name: 'event time: operators follow a record from the future',
     file: 'packages/libraries/streams/src/processor/task.ts',

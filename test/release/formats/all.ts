@@ -49,6 +49,7 @@ import { producerGaps } from './storage/producer-gaps.ts'
 import { recordedDeclarations } from './storage/recorded-declarations.ts'
 import { savedRetention } from './storage/saved-retention.ts'
 import { startupFiles } from './storage/startup-files.ts'
+import { closeTimes } from './streams/close-times.ts'
 import { coverage } from './streams/coverage.ts'
 import { heldRecords } from './streams/held-records.ts'
 import { joinLogs } from './streams/join-logs.ts'
@@ -106,6 +107,7 @@ export const dataFormats = [
   changelogs,
   coverage,
   watermarks,
+  closeTimes,
   heldRecords,
   joinLogs,
   tableTombstones,
