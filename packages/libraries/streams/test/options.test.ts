@@ -94,7 +94,7 @@ test('an option that cannot apply to its kind of join or table is refused', () =
   const calls: [names: string[], call: (options: never) => unknown][] = [
     [['graceMs', 'caching'], (options) => stream.join(stream, String, new JoinWindows(1), options)],
     [['store', 'logging', 'thisStore'], (options) => stream.leftJoin(table, String, options)],
-    [['graceMs', 'store'], (options) => stream.join(global, String, String, options)],
+    [['graceMs', 'store'], (options) => stream.join(global, (key) => key, String, options)],
     [['partitioner', 'otherPartitioner', 'retentionMs'], (options) => table.join(table, String, options)],
     [['retentionMs'], (options) => builder.table('other', options)],
     [['retentionMs'], () => grouped.count(Materialized.as<never, number>('counts').withRetention(1))],

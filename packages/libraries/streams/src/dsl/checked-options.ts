@@ -67,7 +67,7 @@ const ofWindows: Refusals = () => ({
   historyMs: 'windows have no versions. Set retentionMs instead',
   entriesMax: 'windows expire by time. Set retentionMs instead'
 })
-const ofSuppress: Refusals = ([options]) =>
+const ofSuppress: Refusals = ([options]): Record<string, string> =>
   (options as SuppressedOptions | undefined)?.untilWindowCloses
     ? { untilTimeLimitMs: 'untilWindowCloses waits for the grace of the windows. Remove one of the two options' }
     : {}
