@@ -10,11 +10,12 @@ import type { HeldGroup } from '../../../src/queue/delivery/held-group.ts'
 
 const GROUPS = ['large', 'large', 'large', 'a', 'b', 'c', 'paused', 'own']
 const LIMITS: Record<string, number> = { paused: 0, own: 40 }
+const UNSET = { concurrency: undefined, pause: undefined, workerPause: undefined }
 const SETTINGS: QueueSettings = {
   concurrencyPerGroup: 3,
   groups: new Map([
-    ['paused', { pause: { sinceMs: 0, untilMs: Infinity } }],
-    ['own', { concurrency: 40 }]
+    ['paused', { ...UNSET, pause: { sinceMs: 0, untilMs: Infinity } }],
+    ['own', { ...UNSET, concurrency: 40 }]
   ])
 }
 
