@@ -38,7 +38,7 @@ export const storageMutants: readonly Mutant[] = [
     file: 'packages/node/storage/src/cleaner/batch-filter.ts',
     edits: [["offset + 1, 'tombstone'", "offset + 1, 'marker'"]],
     killedBy: {
-      file: 'packages/libraries/streams/test/thread/missed-tombstones.sim.ts',
+      file: 'test/streams/table-repair/rules.sim.ts',
       title: 'a tombstone that was removed during a stop'
     }
   },

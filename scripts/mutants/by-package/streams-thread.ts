@@ -55,12 +55,40 @@ export const streamsThreadMutants: readonly Mutant[] = [
   {
     name: 'a table forgets how far its topic was compacted',
     breaks: 'A table has no deleted rows',
-    file: 'packages/libraries/streams/src/thread/missed-tombstones.ts',
-    edits: [['(isNew ? undefined : task.metadata.get(key)) ?? ', '']],
+    file: 'packages/libraries/streams/src/repair/table-watch.ts',
+    edits: [["if (notes.get('coveredOffset') === undefined)", 'if (true)']],
+    killedBy: { file: 'test/streams/table-repair/rules.sim.ts', title: 'a tombstone that was removed during a stop' }
+  },
+  {
+    name: 'a comparison ignores the compaction that has overtaken it',
+    breaks: 'A repair deletes no live key',
+    file: 'packages/libraries/streams/src/repair/table-comparison.ts',
+    edits: [['if (!hasGap) return', 'if (true) return']],
     killedBy: {
-      file: 'packages/libraries/streams/test/thread/missed-tombstones.sim.ts',
-      title: 'a tombstone that was removed during a stop'
+      file: 'packages/libraries/streams/test/repair/table-comparison.sim.ts',
+      title: 'a key whose record is replaced ahead of the reader'
     }
+  },
+  {
+    name: 'a comparison uses the key bytes of the topic',
+    breaks: 'A repair deletes no live key',
+    file: 'packages/libraries/streams/src/repair/table-comparison.ts',
+    edits: [['undefined : store.write(key)', 'undefined : String(rawKey)']],
+    killedBy: { file: 'test/streams/table-repair/rules.sim.ts', title: 'a table whose serde changes the key bytes' }
+  },
+  {
+    name: 'a repair takes deleted records for tombstones',
+    breaks: 'A repair deletes no live key',
+    file: 'packages/libraries/streams/src/repair/table-repair.ts',
+    edits: [['if (start.offset > 0)', 'if (false)']],
+    killedBy: { file: 'test/streams/table-repair/rules.sim.ts', title: 'with deleted records' }
+  },
+  {
+    name: 'a repair deletes the rows of a former input',
+    breaks: 'A repair deletes no live key',
+    file: 'packages/libraries/streams/src/repair/table-repair.ts',
+    edits: [["notes.get('hasForeignRows') === 1", 'false']],
+    killedBy: { file: 'test/streams/table-repair/rules.sim.ts', title: 'with rows of a former input' }
   },
   {
     name: 'an expired transactional id is reported as a fault',

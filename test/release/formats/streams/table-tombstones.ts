@@ -12,7 +12,7 @@ const NODE = { dataDir: 'data', config: { 'log.cleaner.backoff.ms': 50 } }
 
 export const tableTombstones = archived({
   name: 'table-tombstones',
-  title: 'a table that has missed a tombstone stops, and one that has missed only a marker continues',
+  title: 'a table that has missed a tombstone deletes its row, and one that has missed only a marker continues',
 
   async record() {
     await using node = await startNode(NODE)
@@ -32,7 +32,7 @@ export const tableTombstones = archived({
   async verify() {
     await using node = await startNode(NODE)
     await runUntil(node, 'current', ['ann', 'cy'])
-    await assert.rejects(runUntil(node, 'behind', ['ann', 'cy']), { reason: 'STATE_RECORDS_DELETED' })
+    await runUntil(node, 'behind', ['ann', 'cy'])
   }
 })
 

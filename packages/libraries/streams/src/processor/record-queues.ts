@@ -158,7 +158,7 @@ class PartitionQueue {
 
   /** The queued records of a deleted topic are still processed, but their offsets are no progress in its successor. */
   #pass(record: RawRecord): void {
-    if (!this.#isOfOtherTopic(record)) this.nextOffset = record.offset + 1
+    if (!this.#isOfOtherTopic(record) && record.deletedKey === undefined) this.nextOffset = record.offset + 1
   }
 
   #isOfOtherTopic({ topicId }: RawRecord): boolean {
@@ -186,6 +186,10 @@ class PartitionQueue {
 
   #read(raw: RawRecord): QueuedRecord | undefined {
     const { topic, partition, offset, headers } = raw
+    if (raw.deletedKey !== undefined) {
+      const context = { topic, partition, offset, timestamp: raw.timestamp, headers }
+      return { raw, bytes: 0, source: this.source, context, key: raw.deletedKey, value: null, isFuture: false }
+    }
 
     let key: unknown
     let value: unknown

@@ -88,6 +88,8 @@ export interface RawRecord {
   readonly key: Buffer | null
   readonly value: Buffer | null
   readonly headers: readonly RecordHeader[]
+  /** Set for the delete of a table's repair, which is in no topic. Its offset is that of the next record. */
+  readonly deletedKey?: unknown
 }
 
 export type RecordBytes = Pick<RawRecord, 'key' | 'value'>

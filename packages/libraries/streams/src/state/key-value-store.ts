@@ -7,7 +7,7 @@ import { fromLatin1, readLong, toLatin1, writeLong } from './bytes.ts'
 import { CachedStore } from './cached-store.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StoreContext } from './state-store.ts'
-import type { StoreSerdes } from './store-base.ts'
+import type { StoredKeys, StoreSerdes } from './store-base.ts'
 
 /** Queries of a key-value store. Ranges include both ends and are sorted by the bytes of the keys. */
 export interface ReadOnlyKeyValueStore<K, V> {
@@ -109,6 +109,17 @@ export abstract class KeyValueBase<K, Raw, V> extends CachedStore<K, Raw, K, V> 
     const evicted = this.write(text, after)
     if (evicted !== undefined) this.logChange(fromLatin1(evicted), null)
     this.logChange(fromLatin1(text), after)
+  }
+
+  /** Internal. */
+  storedKeys(): StoredKeys {
+    const map = this.#map
+    return this.withKeySerde({
+      sizeMax: map.size,
+      *entries() {
+        for (const [text] of map.entries()) yield [text, -1]
+      }
+    })
   }
 
   /** Returns the existing value, which is kept; undefined when `value` was stored. */

@@ -5,7 +5,7 @@ import type { RecordHeader } from '@odradek/protocol'
 import { requireSynchronous } from '../errors.ts'
 import { loadSchemas } from '../serdes/load-schemas.ts'
 import { resolveSerde, type SerdeSource, toBytes } from '../serdes/serde-source.ts'
-import { toLatin1 } from './bytes.ts'
+import { fromLatin1, toLatin1 } from './bytes.ts'
 import type { ChangelogRecord, StateStore, StoreContext } from './state-store.ts'
 
 export interface StoreSerdes<K, V> {
@@ -16,6 +16,16 @@ export interface StoreSerdes<K, V> {
 export interface KeyRange {
   readonly from: string
   has(key: string): boolean
+}
+
+/** The keys of a table's store, as Latin-1 strings of their bytes. */
+export interface StoredKeys {
+  /** At least the number of rows. */
+  readonly sizeMax: number
+  /** Reads no values. The timestamp is that of a versioned row, and otherwise -1. */
+  entries(): IterableIterator<[text: string, timestamp: number]>
+  read(text: string): unknown
+  write(key: unknown): string
 }
 
 export abstract class StoreBase<K, V> implements StateStore {
@@ -73,6 +83,10 @@ export abstract class StoreBase<K, V> implements StateStore {
 
   protected keyFrom(bytes: Buffer): K {
     return this.keySerde.deserialize(bytes, this.context.changelogTopic)
+  }
+
+  protected withKeySerde(keys: Pick<StoredKeys, 'sizeMax' | 'entries'>): StoredKeys {
+    return { ...keys, read: (text) => this.keyFrom(fromLatin1(text)), write: (key) => this.keyText(key as K) }
   }
 
   protected valueBytes(value: V): Buffer {

@@ -6,7 +6,7 @@ import { type DurationInput, readDuration, readTime, type TimeInput } from '@odr
 import { fromLatin1, longIn, longText, toLatin1 } from './bytes.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StoreContext } from './state-store.ts'
-import { StoreBase, type StoreSerdes } from './store-base.ts'
+import { StoreBase, type StoredKeys, type StoreSerdes } from './store-base.ts'
 import { StoreTime } from './store-time.ts'
 
 export interface VersionedRecord<V> {
@@ -128,6 +128,19 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
       const key = this.keyFrom(fromLatin1(entry.slice(0, -8)))
       const found = this.get(key)
       if (found?.timestamp === longIn(entry, entry.length - 8)) yield [key, found]
+    }
+  }
+
+  /** Internal: the keys whose latest version has a value. */
+  storedKeys(): StoredKeys {
+    return this.withKeySerde({ sizeMax: this.#map.size, entries: () => this.#liveKeys() })
+  }
+
+  *#liveKeys(): ReturnType<StoredKeys['entries']> {
+    for (const [entry] of this.#map.entries()) {
+      const text = entry.slice(0, -8)
+      const latest = this.#find(text, Number.MAX_SAFE_INTEGER)
+      if (latest?.value && latest.timestamp === longIn(entry, text.length)) yield [text, latest.timestamp]
     }
   }
 

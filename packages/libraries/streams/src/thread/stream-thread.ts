@@ -22,11 +22,11 @@ import { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import type { RawRecord } from '../processor/record.ts'
 import { type StreamTask, sourceFor } from '../processor/task.ts'
 import type { TaskId } from '../processor/task-id.ts'
+import { MissedTombstones } from '../repair/missed-tombstones.ts'
 import { listDeclaredOutputs } from '../runtime/output-topics.ts'
 import { RECENT_MS } from '../upgrade/missing-offsets.ts'
 import { Watermarks } from '../watermarks/watermarks.ts'
 import { DeletedTopicsWatch } from './deleted-topics.ts'
-import { MissedTombstones } from './missed-tombstones.ts'
 import { decodeCommit, decodeOffsetMetadata, encodeOffsetMetadata } from './offset-metadata.ts'
 import {
   type CommittedOffset,
@@ -203,19 +203,15 @@ export class StreamThread {
       },
       ...this.#member.options
     })
-    this.#tombstones = new MissedTombstones(host, this.#consumer, this.#tasks)
 
     // The main consumer would not do, because it closes before the last tasks.
     this.#work = workTracker(this.#offsets)
     this.#work.warnAfterMs = Number(main.maxPollIntervalMs ?? POLL_INTERVAL_MS)
     this.#calls = new ThreadCalls(this.#tasks)
     this.#work.watch(() => this.#calls.list())
-    this.watermarks = new Watermarks(host, {
-      tasks: this.#tasks,
-      consumer: this.#consumer,
-      slices: this.#slices,
-      work: this.#work
-    })
+    const parts = { tasks: this.#tasks, consumer: this.#consumer, slices: this.#slices, work: this.#work }
+    this.watermarks = new Watermarks(host, parts)
+    this.#tombstones = new MissedTombstones({ ...parts, host })
 
     const fetchWaitMs = Number(main.fetchMaxWaitMs ?? FETCH_WAIT_MS)
     this.#executor = new TaskExecutor({
@@ -441,8 +437,9 @@ export class StreamThread {
       if (this.#starting.has(key)) this.#restartOffsets.getOrInsert(key, { offset, inTopicId })
     }
     this.#tombstones.check()
+    const accepted = taken.filter(([topicPartition]) => !this.#tombstones.isHeld(topicPartition))
     await this.#losses.check()
-    for (const [topicPartition, own] of taken) await this.#take(topicPartition, own)
+    for (const [topicPartition, own] of accepted) await this.#take(topicPartition, own)
 
     this.metrics.pollRecords.record(records.count)
     this.metrics.poll.record(this.#now() - begin)
@@ -477,7 +474,8 @@ export class StreamThread {
     const most = this.#host.options.settings['buffered.records.per.partition']
     const partitions = this.#consumer.paused().filter(({ topic, partition }) => {
       const slot = this.#tasks.at(topic, partition)
-      return slot?.state === 'running' && slot.task.queues.queueSize(topic, partition) <= most
+      if (slot?.state !== 'running' || this.#tombstones.isHeld({ topic, partition })) return false
+      return slot.task.queues.queueSize(topic, partition) <= most
     })
     if (partitions.length > 0) this.#consumer.resume(partitions)
   }

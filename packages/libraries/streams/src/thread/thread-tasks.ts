@@ -49,7 +49,7 @@ export interface TaskSlot extends RestoredTask {
   readonly task: StreamTask
   readonly metrics: TaskMetrics
   readonly partitions: TopicPartition[]
-  /** Aborted when the task is closed before its stores are restored. */
+  /** Aborted when the task is closed, which ends its restoration and the repairs of its tables. */
   readonly restoring: AbortController
   state: 'standby' | 'restoring' | 'running'
   /** When the task began to wait for records of an empty partition, ms. */

@@ -1,6 +1,6 @@
 // A model-based test of upgrades with derived state. A random graph of tables is deployed again and again with one
-// edit, and every table must equal the new program's result for the current input. deployments.ts covers aggregations
-// of streams and generated names.
+// edit, and every table must equal the new program's result for the current input, also after it has missed tombstones.
+// deployments.ts covers aggregations of streams and generated names.
 import assert from 'node:assert/strict'
 import { createPrng } from '@odradek/base'
 import { sweepSeeds } from '@odradek/testkit'
@@ -24,6 +24,12 @@ import {
 import { buildTopology, versionedSerde } from './tables-topology.ts'
 
 const TABLE_EDITS = ['add', 'add', 'store', 'schema', 'rollback', 'rollback', 'remove', 'format'] as const
+const QUICK_COMPACTION = {
+  'cleanup.policy': 'compact',
+  'segment.ms': '100',
+  'delete.retention.ms': '100',
+  'min.cleanable.dirty.ratio': '0.01'
+}
 const EVENT_EDITS = ['widen', 'resize'] as const
 type Edit = (typeof TABLE_EDITS | typeof EVENT_EDITS)[number]
 
@@ -81,6 +87,7 @@ class Application {
         await this.#eventually(() => this.#checkTables())
         await this.#changeAndVerify()
       }
+      await this.#missTombstones()
       // The model cannot rebuild the windows of a stream join.
       if (this.#program.events === undefined) await this.#trimAndReset()
     } catch (cause) {
@@ -172,6 +179,39 @@ class Application {
       await this.#cluster.sleep(this.#random.below(1500))
       await this.#stop(1)
     }
+  }
+
+  /** Compaction removes tombstones during a stop. An instance leaves while the tables are being repaired. */
+  async #missTombstones(): Promise<void> {
+    const configure = (configs: Record<string, string>) => {
+      const ops = Object.entries(configs).map(([name, value]) => ({ name, value }))
+      return this.#cluster.admin.incrementalAlterConfigs(INPUTS.map((name) => ({ type: 'TOPIC', name, ops })))
+    }
+    this.#steps.push('missed tombstones')
+    await this.#stop()
+    await configure(QUICK_COMPACTION)
+    for (const name of INPUTS) {
+      const keys = KEYS.filter(() => this.#flip())
+      for (const key of keys) setRow(this.#inputs[name], key, null)
+      await Promise.all(keys.map((key) => this.#producer.send(name, { key, value: null })))
+    }
+    // Only closed segments are compacted.
+    for (let round = 0; round < 4; round++) {
+      await this.#cluster.sleep(600)
+      const rolling = INPUTS.flatMap((name) => [0, 1].map((partition) => ({ name, partition })))
+      await Promise.all(
+        rolling.map(({ name, partition }) => this.#producer.send(name, { key: 'none', value: null, partition }))
+      )
+    }
+
+    assert.deepEqual(await this.#start(this.#program), [])
+    await this.#changeInputs()
+    assert.deepEqual(await this.#start(this.#program), [])
+    await this.#cluster.sleep(this.#random.below(300))
+    await this.#stop(1)
+    await this.#eventually(() => this.#checkTables())
+    await this.#changeAndVerify()
+    await configure({ 'cleanup.policy': 'delete' })
   }
 
   /** Retention removes the input, every key is published again, and a reset rebuilds all tables from those records. */
@@ -367,7 +407,7 @@ sweepSeeds(
   { seeds: 4 },
   async (sim, seed) => {
     const topics = { a: 2, b: 2, c: 2, probes: 2, left: 1, right: 1, ticks: 1, global: 1, out: 1 }
-    const cluster = await SimulatedCluster.start(sim, topics)
+    const cluster = await SimulatedCluster.start(sim, topics, 1, { 'log.cleaner.backoff.ms': '300' })
     await sim.complete(new Application(cluster, seed).run(3), { maxVirtualMs: 900_000 })
   }
 )
