@@ -298,6 +298,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'test/http/confluent.slow.test.ts',
   'test/security/restricted/other-removals.sim.ts',
   'test/streams/queries.slow.test.ts',
+  'test/streams/table-repair/faults.sim.ts',
   'test/streams/upgrades.slow.test.ts'
 ]
 

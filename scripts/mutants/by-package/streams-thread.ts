@@ -56,7 +56,7 @@ export const streamsThreadMutants: readonly Mutant[] = [
     name: 'a table forgets how far its topic was compacted',
     breaks: 'A table has no deleted rows',
     file: 'packages/libraries/streams/src/repair/table-watch.ts',
-    edits: [["if (notes.get('coveredOffset') === undefined)", 'if (true)']],
+    edits: [["if (this.#notes.get('coveredOffset') === undefined)", 'if (true)']],
     killedBy: { file: 'test/streams/table-repair/rules.sim.ts', title: 'a tombstone that was removed during a stop' }
   },
   {

@@ -80,6 +80,18 @@ export class Directory {
     await this.cluster.sleep(600)
   }
 
+  /** Delays the application's requests until `action` has finished. */
+  async withoutRequests(action: () => Promise<void>): Promise<void> {
+    const requests = Promise.withResolvers<void>()
+    this.cluster.intercept = async (_, handle) => {
+      await requests.promise
+      return handle()
+    }
+    await this.cluster.sleep(1000)
+    await action()
+    requests.resolve()
+  }
+
   /** Deletes a key, and returns when its tombstone is gone. */
   async erase(key: string): Promise<void> {
     await this.send(key, null)

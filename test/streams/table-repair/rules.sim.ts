@@ -49,18 +49,11 @@ const tables: Record<string, Program> = {
 }
 
 for (const [name, program] of Object.entries(tables)) {
-  scenario(`${name} that lags behind a removed tombstone deletes the row`, async (directory) => {
+  scenario(`${name} deletes the row of a tombstone that it has lagged behind`, async (directory) => {
     directory.program = program
     await using streams = await directory.start()
     assert.deepEqual(listKeys(streams), ['ann', 'bob'])
-    const fetches = Promise.withResolvers<void>()
-    directory.cluster.intercept = async (_, handle) => {
-      await fetches.promise
-      return handle()
-    }
-    await directory.cluster.sleep(1000)
-    await directory.erase('ann')
-    fetches.resolve()
+    await directory.withoutRequests(() => directory.erase('ann'))
 
     await directory.cluster.sleep(3000)
     assert.deepEqual([listKeys(streams), directory.machine.warnings], [['bob', 'last'], []])
@@ -81,7 +74,6 @@ scenario('a row whose tombstone is still in the topic is joined until that tombs
   directory.program = joinVisits
   await directory.run()
   await directory.erase('ann')
-  await directory.configure('delete.retention.ms', '2000')
   await directory.send('bob', 'visit', 'visits')
   await directory.cluster.sleep(10)
   await directory.send('bob', null)
@@ -194,6 +186,22 @@ scenario('removed values and transaction markers cause no comparison', async (di
   directory.program = (builder) => builder.table('users', { ...text, key, store: 'users' })
   assert.deepEqual(await directory.run(), ['ann', 'bob', 'last'])
   assert.deepEqual([...read], ['bob', 'last'])
+})
+
+scenario('a queued record from the future does not hold up a repair', async (directory) => {
+  const { cluster } = directory
+  await directory.run()
+  await using streams = await directory.start()
+  streams.pause()
+  await using producer = cluster.kafka.producer()
+  await producer.send('users', { key: 'bob', value: 'early', timestamp: directory.machine.world.clock.now() + 600_000 })
+  await cluster.sleep(1000)
+  await directory.withoutRequests(() => directory.erase('ann'))
+  await cluster.sleep(1000)
+  streams.resume()
+
+  await cluster.sleep(3000)
+  assert.deepEqual(listKeys(streams), ['bob', 'last'])
 })
 
 scenario('other tasks continue while a comparison waits', async (directory) => {

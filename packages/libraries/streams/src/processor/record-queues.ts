@@ -70,6 +70,8 @@ class PartitionQueue {
   /** The head's place among the heads of all queues. */
   mergeTime = -1
   order: TimeOrder | undefined
+  /** The queue gets no further record before it is empty. */
+  isDraining = false
   /** The highest timestamp so far; -1 without one. */
   partitionTime: number
   /** The offset after the last record that was processed, skipped or held. */
@@ -134,7 +136,7 @@ class PartitionQueue {
       if (time >= 0 && !this.#shared.future.isFuture(time)) ahead.time = time
     }
     // A full queue gets no further record. The negative time puts it first, in timestamp order with other such queues.
-    if (this.size > this.#shared.queuedMax) ahead.time ??= -1
+    if (this.size > this.#shared.queuedMax || this.isDraining) ahead.time ??= -1
     this.mergeTime = ahead.time === -1 ? -1 / timestamp : Math.min(timestamp, ahead.time ?? timestamp)
     return ahead.time !== undefined
   }
@@ -152,7 +154,8 @@ class PartitionQueue {
 
   #offer(record: RawRecord): void {
     const { completeTime, future } = this.#shared
-    if (!this.order?.keep(record, completeTime, future.isFuture(record.timestamp))) this.head = this.#read(record)
+    const order = record.deletedKey === undefined ? this.order : undefined
+    if (!order?.keep(record, completeTime, future.isFuture(record.timestamp))) this.head = this.#read(record)
     if (this.head === undefined) this.#pass(record)
   }
 
@@ -288,11 +291,22 @@ export class RecordQueues {
     if (wasEmpty) {
       this.#emptyCount--
       this.#enqueue(queue, queue.head)
-    } else if (queue.head.isFuture && this.#unplaced.has(queue) && queue.placeFutureHead(queue.head)) {
-      this.#unplaced.delete(queue)
-      this.#byTime = new Heap(compareHeads)
-      for (const each of this.#all().filter(({ head }) => head !== undefined)) this.#byTime.add(each)
-    }
+    } else if (queue.head.isFuture) this.#placeAgain(queue, queue.head)
+  }
+
+  /** A draining queue gets no record of its partition, so a head from the future must not wait for one. */
+  setDraining({ topic, partition }: TopicPartition, isDraining: boolean): void {
+    const queue = this.#at(topic, partition)
+    if (queue === undefined) return
+    queue.isDraining = isDraining
+    if (queue.head?.isFuture) this.#placeAgain(queue, queue.head)
+  }
+
+  #placeAgain(queue: PartitionQueue, head: QueuedRecord): void {
+    if (!this.#unplaced.has(queue) || !queue.placeFutureHead(head)) return
+    this.#unplaced.delete(queue)
+    this.#byTime = new Heap(compareHeads)
+    for (const each of this.#all().filter(({ head }) => head !== undefined)) this.#byTime.add(each)
   }
 
   /** True if a record can be taken. */

@@ -42,8 +42,9 @@ export class TableWatch {
   readonly #failures: Waiter
   #held: Position | undefined
   #failure: { readonly error: unknown } | undefined
-  /** Undefined before the first fetch. */
-  #fetched: { readonly topicId: string | undefined } | undefined
+  /** The table starts without an offset of its own, and the origin of its rows is still to be determined. */
+  #isNew: boolean
+  #topicId: string | undefined
   /** The end of the log at the table's first fetch or last comparison. */
   #backlogEnd = 0
   /** The end of the log at the wall-clock time `atMs`, until the task has processed the records before it. */
@@ -52,7 +53,9 @@ export class TableWatch {
   constructor(options: WatchOptions) {
     this.#notes = new TableNotes(options.task.metadata, options.topic)
     this.#options = { ...options, notes: this.#notes }
-    const { topic, partition, work, signal } = options
+    const { task, topic, partition, work, signal } = options
+    // A partition has no time before its first record, or after a tool has set its offset.
+    this.#isNew = task.queues.front(options).time < 0
     const message = `The table of ${partitionKey(topic, partition)} waits until it can be compared with its topic`
     this.#failures = work.waiter({ kind: 'table repair', topic, message, loggerName })
     signal.addEventListener('abort', () => this.#failures.end(), { once: true })
@@ -79,7 +82,7 @@ export class TableWatch {
       topicId: state.topicId,
       logEnd: lag === undefined ? undefined : state.position.offset + lag
     }
-    if (spans.length > 0) this.#checkOrigin(position, spans[0])
+    this.#checkOrigin(position)
     if (spans.length > 0 && !this.isHeld) this.#checkRemovals(position, spans)
     if (this.isHeld) return
 
@@ -91,41 +94,36 @@ export class TableWatch {
   }
 
   /** Notes whether the table had rows before it read this topic. */
-  #checkOrigin(position: Position, { removals }: FetchedSpan): void {
+  #checkOrigin(position: Position): void {
     const { task, table, host } = this.#options
     const notes = this.#notes
-    const before = this.#fetched
-    const { topicId = before?.topicId } = position
-    this.#fetched = { topicId }
-    const isRecreated = topicId !== (before?.topicId ?? topicId)
-    // A partition has no time before its first record, or after a tool has set its offset.
-    const isNew = before === undefined && task.queues.front(this.#options).time < 0
+    const { topicId = this.#topicId } = position
+    const isRecreated = topicId !== (this.#topicId ?? topicId)
+    this.#topicId = topicId
+    if (!this.#isNew && !isRecreated) return
 
-    if (isNew || isRecreated) {
-      notes.clear()
-      notes.set('upToDateMs', host.world.clock.now())
-      this.#backlogEnd = position.logEnd ?? 0
-      this.#target = undefined
+    notes.clear()
+    notes.set('upToDateMs', host.world.clock.now())
+    this.#target = undefined
+    const settle = (hasForeignRows: boolean): void => {
+      notes.set(hasForeignRows ? 'hasForeignRows' : 'hasOwnRows', 1)
+      this.#isNew = false
     }
-    if (notes.get('coveredOffset') === undefined)
-      notes.set('coveredOffset', Math.max(removals?.endOffset ?? 0, removals?.cleanedOffset ?? 0))
-
-    if (isRecreated) notes.set('hasForeignRows', 1)
-    else if (isNew && listStoredKeys(task, table).every(isEmpty)) notes.set('hasOwnRows', 1)
-    else if (isNew) {
-      // The table counts as new until the comparison has succeeded.
-      this.#fetched = undefined
-      this.#hold(position, async () => {
-        const hasMissingRows = await new TableRepair(this.#options, position).hasMissingRows()
-        notes.set(hasMissingRows ? 'hasForeignRows' : 'hasOwnRows', 1)
-        this.#fetched = { topicId }
-      })
-    }
+    // The queue may still have records of the deleted topic.
+    if (isRecreated) settle(true)
+    else if (listStoredKeys(task, table).every(isEmpty)) settle(false)
+    else this.#hold(position, () => new TableRepair(this.#options, position).hasMissingRows().then(settle))
   }
 
   #checkRemovals(position: Position, spans: readonly FetchedSpan[]): void {
     const { host, topic, retentions, signal } = this.#options
     const { clock } = host.world
+    if (this.#notes.get('coveredOffset') === undefined) {
+      const { endOffset = 0, cleanedOffset = 0 } = spans[0].removals ?? {}
+      this.#notes.set('coveredOffset', Math.max(endOffset, cleanedOffset))
+      this.#backlogEnd = position.logEnd ?? 0
+    }
+
     const known = retentions.get(topic)
     const isKnown = known !== undefined && clock.monotonicMs() - known.atMs < RETENTION_CACHE_MS
     const { verdict } = decideRemovals({
@@ -195,11 +193,14 @@ export class TableWatch {
   }
 
   #hold(position: Position, action: () => Promise<void>): void {
+    const { queues } = this.#options.task
+    queues.setDraining(this.#options, true)
     this.#held = position
     this.#rewind(position)
     this.#attempt(action).then(
       () => {
         this.#held = undefined
+        queues.setDraining(this.#options, false)
       },
       (error) => {
         this.#failure = { error }
