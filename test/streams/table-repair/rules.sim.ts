@@ -190,7 +190,7 @@ scenario('removed values and transaction markers cause no comparison', async (di
 
 scenario('a queued record from the future does not hold up a repair', async (directory) => {
   const { cluster } = directory
-  await directory.run()
+  directory.program = joinVisits
   await using streams = await directory.start()
   streams.pause()
   await using producer = cluster.kafka.producer()

@@ -154,8 +154,7 @@ class PartitionQueue {
 
   #offer(record: RawRecord): void {
     const { completeTime, future } = this.#shared
-    const order = record.deletedKey === undefined ? this.order : undefined
-    if (!order?.keep(record, completeTime, future.isFuture(record.timestamp))) this.head = this.#read(record)
+    if (!this.order?.keep(record, completeTime, future.isFuture(record.timestamp))) this.head = this.#read(record)
     if (this.head === undefined) this.#pass(record)
   }
 
