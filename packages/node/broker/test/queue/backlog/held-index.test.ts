@@ -12,6 +12,8 @@ const GROUPS = ['large', 'large', 'large', 'a', 'b', 'c', 'paused', 'own']
 const LIMITS: Record<string, number> = { paused: 0, own: 40 }
 const UNSET = { concurrency: undefined, pause: undefined, workerPause: undefined }
 const SETTINGS: QueueSettings = {
+  ...UNSET,
+  rate: undefined,
   concurrencyPerGroup: 3,
   groups: new Map([
     ['paused', { ...UNSET, pause: { sinceMs: 0, untilMs: Infinity } }],
