@@ -35,7 +35,7 @@ export const streamsEventTimeMutants: readonly Mutant[] = [
   {
     name: 'event time: operators follow a record from the future',
     file: 'packages/libraries/streams/src/processor/task.ts',
-    edits: [['if (isFuture) this.#onFutureRecord()', '']],
+    edits: [['if (isFuture) this.#onFutureRecord(context.timestamp)', '']],
     ...byTest('future-times.sim.ts', 'it closes windows when the clock reaches it, and is counted in its own')
   },
   {

@@ -32,7 +32,7 @@ export const heldRecords = archived({
       assert.deepEqual(await readSeen(node), ['70', '1'])
       const [{ offsets }] = (await node.admin.listConsumerGroupOffsets(['site'])).values()
       const found = [...offsets.values()].map((offset) => decodeOffsetMetadata(offset?.metadata))
-      assert.ok(found.some(({ held, processors }) => held !== undefined && processors.has('#future')))
+      assert.ok(found.some(({ held, processors }) => held !== undefined && processors.has('#?future-6')))
     })
     await late.commitTransaction()
   },

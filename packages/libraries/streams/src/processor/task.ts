@@ -13,7 +13,6 @@ import { resolveSerde } from '../serdes/serde-source.ts'
 import { WrittenSerdes } from '../serdes/written-serdes.ts'
 import type { StateStore, StoreBuilder } from '../state/state-store.ts'
 import { matches, type SourceNode, type TopologyBuilder, type TopologyNode } from '../topology/topology-builder.ts'
-import { FUTURE_TIME } from '../watermarks/future-times.ts'
 import { Agenda } from './agenda.ts'
 import { TableAggregate } from './aggregate.ts'
 import { areKeysIndependent, Gates } from './gates.ts'
@@ -133,13 +132,9 @@ export class StreamTask implements NodeHost {
   start(): void {
     const storedIdleTime = this.idleTime
     this.#startTime = this.streamTime
-    const futureTime = this.metadata.get(FUTURE_TIME)
-    if (futureTime !== undefined) {
-      // Records on time may have followed it.
-      this.queues.future.add(futureTime)
-      this.queues.future.onTime()
-    }
-    if (this.hasWatermark || futureTime !== undefined || this.metadata.has(WATERMARK)) this.#startWatermark()
+    const { future } = this.queues
+    future.restore(this.metadata)
+    if (this.hasWatermark || future.highest >= 0 || this.metadata.has(WATERMARK)) this.#startWatermark()
     this.#idleTime?.onRecord(Math.max(storedIdleTime, this.streamTime), this.options.now())
 
     this.#run(() => {
@@ -195,7 +190,7 @@ export class StreamTask implements NodeHost {
       if (next === undefined) return false
 
       const { raw, source, context, key, value, isFuture } = next
-      if (isFuture) this.#onFutureRecord()
+      if (isFuture) this.#onFutureRecord(context.timestamp)
       this.#sequence++
       agenda.sequence = this.#sequence
       origin.record = context
@@ -252,7 +247,7 @@ export class StreamTask implements NodeHost {
       this.#idleTime?.onRecord(this.streamTime, nowMs)
       this.#run(() => this.#afterRecord())
     }
-    if (queues.future.highest < 0) this.metadata.delete(FUTURE_TIME)
+    queues.future.forget(this.streamTime, this.metadata)
 
     if (!this.#hasOwnWatermark || Math.abs(nowMs - this.#ownWatermarkAtMs) < OWN_WATERMARK_MS) return
     this.#ownWatermarkAtMs = nowMs
@@ -482,8 +477,8 @@ export class StreamTask implements NodeHost {
   }
 
   /** Operators and stores see the record's timestamp, so a watermark has to keep their time from following it. */
-  #onFutureRecord(): void {
-    this.metadata.set(FUTURE_TIME, this.queues.future.highest)
+  #onFutureRecord(timestamp: number): void {
+    this.queues.future.save(timestamp, this.metadata)
     if (this.hasWatermark || this.#hasOwnWatermark) return
     this.#startWatermark()
     // The record must not overtake cached changes, which are older than the watermark.

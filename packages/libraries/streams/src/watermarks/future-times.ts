@@ -1,8 +1,9 @@
 // The timestamps that were ahead of the reader's clock when a task read them. Each waits here, and then counts as if
 // its record had been appended at that time: after the records that came before, so never in the middle of a backlog.
+import { OPTIONAL_PREFIX } from '../processor/observed-time.ts'
 
-/** The `metadata` key for the highest timestamp that waits. */
-export const FUTURE_TIME = '#future'
+/** Starts the `metadata` keys of the timestamps that wait. */
+const KEY_PREFIX = `${OPTIONAL_PREFIX}future-`
 /** Timestamps that are closer to each other than this share of their lead wait as one, which bounds their number. */
 const RESOLUTION = 1 / 32
 
@@ -34,6 +35,31 @@ export class FutureTimes {
     entry.time = Math.max(entry.time, time)
     this.#lowest = Math.min(this.#lowest, time)
     this.highest = Math.max(this.highest, time)
+  }
+
+  /**
+   * Keeps the highest timestamp for each magnitude of lead, so that one far ahead does not hide those of producers with
+   * a small skew.
+   */
+  save(time: number, metadata: Map<string, number>): void {
+    const key = KEY_PREFIX + Math.ceil(Math.log2(Math.max(1, time - this.#clockMs)) / 4)
+    metadata.set(key, Math.max(time, metadata.get(key) ?? -1))
+  }
+
+  restore(metadata: ReadonlyMap<string, number>): void {
+    this.#clockMs = this.#now()
+    for (const [key, time] of metadata) {
+      if (key.startsWith(KEY_PREFIX)) this.add(time)
+    }
+    // Records on time may have followed them.
+    this.onTime()
+  }
+
+  /** Deletes the saved timestamps that stream time has reached. */
+  forget(streamTime: number, metadata: Map<string, number>): void {
+    for (const [key, time] of metadata) {
+      if (time <= streamTime && key.startsWith(KEY_PREFIX)) metadata.delete(key)
+    }
   }
 
   /** Called for each record that is not from the future. */

@@ -217,18 +217,14 @@ scenario('every expired window gets one tombstone, even if another version wrote
 scenario('a changelog keeps its windows for a retention that an administrator has raised', async (months) => {
   await months.createOldChangelog('hourly', 10 * DAY, { 'segment.ms': String(365 * DAY) })
   await months.start(hourly())
-  // Stream time is ahead of the wall clock, so that neither the brokers' retention nor a rewrite interferes.
-  await months.configure('hourly', { 'message.timestamp.after.max.ms': String(30 * DAY) })
-  const ops = [{ name: 'message.timestamp.after.max.ms', value: String(30 * DAY) }]
-  await months.cluster.admin.incrementalAlterConfigs(['in', 'out'].map((name) => ({ type: 'TOPIC', name, ops })))
-  const start = months.now
+  const start = months.now - 13 * DAY
   const counts = []
   for (const day of [0, 5, 13]) {
     await months.send('till', 'sale', start + day * DAY)
     await months.cluster.sleep(3000)
-    counts.push(await months.tombstoneCount())
+    counts.push((await months.liveKeys('hourly')).length)
   }
-  assert.deepEqual(counts, [0, 0, 1])
+  assert.deepEqual(counts, [1, 2, 2])
 })
 
 scenario('a changelog with an unlimited retention from an administrator gets no tombstones', async (months) => {

@@ -64,7 +64,7 @@ scenario('it closes windows when the clock reaches it, and is counted in its own
 
 scenario('it costs no state or backlog if its time passes while the application is stopped', async (setup) => {
   const { cluster, program, results, write } = setup
-  await write(['a', -200], ['fast', 15])
+  await write(['a', -200], ['fast', 15], ['faster', 3000])
   const first = cluster.instance('a', program)
   await first.start()
   await cluster.sleep(3000)
