@@ -24,13 +24,13 @@ export const streamsEventTimeMutants: readonly Mutant[] = [
     name: 'event time: the default grace is 0',
     file: 'packages/libraries/streams/src/dsl/grace.ts',
     edits: [['Math.min(DEFAULT_GRACE_MS, allowedMs)', '0']],
-    ...byGrace('tumbling windows with updates get two minutes')
+    ...byGrace('get two minutes, or what their retention allows')
   },
   {
     name: 'event time: the default grace reopens the windows that 0.12 has closed',
     file: 'packages/libraries/streams/src/processor/close-time.ts',
     edits: [['hadNoGrace ? time : time - graceMs', 'time - graceMs']],
-    ...byGrace('a closed tumbling window stays closed')
+    ...byGrace('window stays closed when the grace grows')
   },
   {
     name: 'event time: operators follow a record from the future',
