@@ -93,6 +93,11 @@ export class Agenda {
     return this.#size === 0
   }
 
+  /** True while an async call is in flight. */
+  get hasCalls(): boolean {
+    return this.#size > 0 && this.calls().next().done !== true
+  }
+
   /** True when `runDueSteps` has work. */
   get isReady(): boolean {
     return this.#isReady
@@ -167,7 +172,7 @@ export class Agenda {
   }
 
   /** The steps whose async calls are in flight. */
-  *calls(): Iterable<Step> {
+  *calls(): Generator<Step> {
     for (let step = this.#end.next; step !== this.#end; step = step.next) {
       if (step.state === 'calling') yield step
     }

@@ -31,6 +31,8 @@ export class Gates {
   readonly barrier: Gate = { node: undefined, role: 'operator', barrier: 'stops', reach: () => nothing }
   /** The gate for flushing all stores. */
   readonly flush: Gate
+  /** The stores whose caches forward their changes to other nodes. */
+  readonly forwardingStores: () => readonly string[]
   readonly #nodes: readonly TopologyNode[]
   readonly #afterCaches = new Set<string | undefined>()
   readonly #byName = new Map<string, Gate>()
@@ -62,6 +64,11 @@ export class Gates {
         ({ supplier }) =>
           supplierTraits(supplier).role === 'operator' && supplierStores(supplier).some(({ name }) => isCached(name))
       )
+    this.forwardingStores = once(() =>
+      processors
+        .filter((node) => forwarding().includes(node) && nodes.some(({ parents }) => parents.includes(node.name)))
+        .flatMap(({ supplier }) => supplierStores(supplier).map(({ name }) => name))
+    )
     this.flush = { node: undefined, role: 'operator', reach: once(() => this.#reach(forwarding(), [this.flush])) }
     this.#resources.set(
       this.flush,

@@ -104,6 +104,10 @@ export class TaskStores {
     return this.#caches.has(name)
   }
 
+  hasCachedChangesIn(name: string): boolean {
+    return this.#caches.get(name)?.isEmpty === false
+  }
+
   get hasCachedChanges(): boolean {
     for (const { isEmpty } of this.#caches.values()) {
       if (!isEmpty) return true

@@ -299,6 +299,11 @@ export class StreamTask implements NodeHost {
     if (!this.#stores.isEmpty && !this.#isCancelled) this.#run(() => this.#flush())
   }
 
+  /** True if a flush would emit updates that later ones could still replace. */
+  get hasCachedResults(): boolean {
+    return this.gates.forwardingStores().some((name) => this.#stores.hasCachedChangesIn(name))
+  }
+
   /** Removes a few expired entries of the stores. Returns true when more are left. */
   removeExpired(): boolean {
     return !this.#stores.isEmpty && !this.isBusy && !this.#isCancelled && this.#stores.removeExpired()

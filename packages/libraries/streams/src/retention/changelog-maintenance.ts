@@ -134,7 +134,8 @@ export class ChangelogMaintenance {
 
   /** Call it in a commit, after `tasks` have been flushed and before their offsets are read. */
   async write(collector: RecordCollector, tasks: ReadonlySet<StreamTask>): Promise<void> {
-    if (!collector.canSendOptional) return
+    // An abort would lose the application's records.
+    if (collector.hasStartedEarly) return
     const nowMs = this.#host.world.clock.now()
     const batches: MaintenanceBatch[] = []
     let rewriteCount = 0

@@ -1,7 +1,8 @@
 // Sends the output of a thread's tasks in order, and then commits the input offsets that the output is based on. With
 // exactly-once, both are in one transaction. A transaction's timeout starts with its first record, and any user
 // function may become slow, so records are buffered until the commit. Read-committed consumers could not see them
-// earlier anyway. A rejected record aborts its transaction, which is repeated without it if the application may skip it.
+// earlier anyway. Each task has its own buffer, so that a commit can leave a task out.
+// A rejected record aborts its transaction, which is repeated without it if the application may skip it.
 // A transaction is also repeated if its id has expired while the application was idle.
 
 import { assert, OdradekError, type Uuid } from '@odradek/base'
@@ -19,6 +20,7 @@ import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { processingFailed } from '../errors.ts'
 import type { OutgoingRecord } from '../processor/record.ts'
+import type { TaskId } from '../processor/task-id.ts'
 import type { ReadOptions } from '../runtime/options.ts'
 import { explainDenial } from '../runtime/required-transactions.ts'
 import { decideOnFailure, handlesFailures } from './failed-records.ts'
@@ -101,6 +103,8 @@ function estimateBytes({ key, value, headers }: OutgoingRecord): number {
   return bytes
 }
 
+const emptyBuffer = (): { records: OutgoingRecord[]; bytes: number } => ({ records: [], bytes: 0 })
+
 export class RecordCollector {
   readonly #host: CollectorHost
   readonly #makeProducer: () => Producer
@@ -108,7 +112,10 @@ export class RecordCollector {
   #producer: Producer
   #isOpen = false
   #hasRecords = false
+  /** The size of all buffered records. */
   #heldBytes = 0
+  /** The tasks that have sent records since their last commit, with the records that no transaction includes yet. */
+  readonly #held = new Map<TaskId, { records: OutgoingRecord[]; bytes: number }>()
   #pace: Pace
   /** The start of the open transaction, and the size of the records that the producer has received in it. */
   #opened = { atMs: 0, bytes: 0, isCommitRequested: false }
@@ -162,11 +169,46 @@ export class RecordCollector {
     if (this.#isTransactional) await this.#producer.initTransactions().catch(explainDenial)
   }
 
-  /** Accepts a record immediately; `drain` passes it to the producer. */
-  readonly send = (record: OutgoingRecord): void => {
-    this.#waiting.push(record)
+  /** Accepts a record immediately; `drain` passes it to the producer. Without a task, it belongs to the next commit. */
+  readonly send = (record: OutgoingRecord, task?: TaskId): void => {
+    const bytes = this.#isTransactional ? estimateBytes(record) : 0
+    this.#heldBytes += bytes
+    const held = task === undefined ? undefined : this.#held.getOrInsertComputed(task, emptyBuffer)
+    if (held === undefined) this.#hasRecords = true
+    if (held === undefined || !this.#isTransactional) this.#waiting.push(record)
+    else {
+      held.records.push(record)
+      held.bytes += bytes
+    }
+  }
+
+  holdsOutput(task: TaskId): boolean {
+    return this.#isTransactional && this.#held.has(task)
+  }
+
+  /** Makes the task's records part of the next commit, which must include the task's offsets. */
+  include(task: TaskId): void {
+    const held = this.#held.get(task)
+    if (held === undefined) return
+    this.#held.delete(task)
     this.#hasRecords = true
-    if (this.#isTransactional) this.#heldBytes += estimateBytes(record)
+    for (const record of held.records) this.#waiting.push(record)
+  }
+
+  /** Drops the uncommitted records of a task that has closed, because its next owner repeats them. */
+  forget(task: TaskId): void {
+    this.#heldBytes -= this.#held.get(task)?.bytes ?? 0
+    this.#held.delete(task)
+  }
+
+  /** True if the transaction has started early. It then has records of any task, so its commit can leave none out. */
+  get hasStartedEarly(): boolean {
+    return this.#isOpen
+  }
+
+  /** The size of the records that the next transaction does not include. */
+  get #excludedBytes(): number {
+    return this.#held.values().reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
   /** True when the buffered records use too much memory, or more of them might not be written in time. */
@@ -192,16 +234,20 @@ export class RecordCollector {
 
   /** The limit is low because V8 grows its young generation by the size of the objects that survive a collection. */
   get isFull(): boolean {
-    return this.#waiting.length >= 50 && !this.#isBuffering
+    return !this.#isBuffering && (this.#waiting.length >= 50 || this.#heldBytes >= 50 * RECORD_BYTES)
   }
 
-  /** True if records were sent since the last commit. */
+  /** True if the next commit includes records. */
   get hasRecords(): boolean {
     return this.#hasRecords
   }
 
   async drain(): Promise<void> {
-    if (!this.#isBuffering) await this.#drain()
+    if (this.#isBuffering) return
+    if (this.#isTransactional) {
+      for (const task of this.#held.keys()) this.include(task)
+    }
+    await this.#drain()
   }
 
   async #drain(): Promise<void> {
@@ -211,7 +257,7 @@ export class RecordCollector {
     assert(!this.#isDraining, 'records reach the producer once and in order')
     this.#begin()
     this.#optional = undefined
-    this.#opened.bytes += this.#heldBytes
+    this.#opened.bytes += this.#heldBytes - this.#excludedBytes
     this.#isDraining = true
     try {
       for (const record of this.#waiting) {
@@ -229,12 +275,7 @@ export class RecordCollector {
     }
 
     this.#waiting.length = 0
-    this.#heldBytes = 0
-  }
-
-  /** False if a transaction has started early, so that an abort would lose the application's records. */
-  get canSendOptional(): boolean {
-    return !this.#isOpen
+    this.#heldBytes = this.#excludedBytes
   }
 
   /**
@@ -243,7 +284,7 @@ export class RecordCollector {
    */
   async sendOptional(records: readonly OutgoingRecord[]): Promise<Rejection | undefined> {
     if (records.length === 0) return undefined
-    assert(this.canSendOptional, 'optional records start their transaction')
+    assert(!this.#isOpen, 'optional records start their transaction')
     if (!this.#isTransactional) {
       await this.#drain()
       await this.#producer.flush()
@@ -375,7 +416,7 @@ export class RecordCollector {
     this.#rejected.clear()
     this.#waiting.length = 0
     this.#hasRecords = false
-    this.#heldBytes = 0
+    this.#heldBytes = this.#excludedBytes
   }
 
   producerInstanceId(options: CallOptions): Promise<Uuid> {

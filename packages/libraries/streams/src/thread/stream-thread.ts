@@ -1,6 +1,6 @@
 // One processing loop of an application: it polls, passes records to the tasks, processes them and commits. The
-// assignment changes only inside poll, so no record is processed during a change. A commit waits for the records in
-// progress, and keeps polling as long as they make progress.
+// assignment changes only inside poll, so no record is processed during a change. A routine commit leaves out the tasks
+// that wait for async calls. Other commits wait for them, and keep polling as long as they make progress.
 
 import type { Uuid } from '@odradek/base'
 import { type CallOptions, type Consumer, KafkaError, type TopicPartition } from '@odradek/client'
@@ -8,6 +8,7 @@ import {
   findReadTopicIds,
   HAS_LOST_PARTITIONS,
   INSPECT,
+  LEAVE_UNTIL_POLL,
   partitionKey,
   RenewalTimer,
   START_OFFSETS,
@@ -26,6 +27,7 @@ import { MissedTombstones } from '../repair/missed-tombstones.ts'
 import { listDeclaredOutputs } from '../runtime/output-topics.ts'
 import { RECENT_MS } from '../upgrade/missing-offsets.ts'
 import { Watermarks } from '../watermarks/watermarks.ts'
+import { CommitSchedule, measureStallMs } from './commit-schedule.ts'
 import { DeletedTopicsWatch } from './deleted-topics.ts'
 import { decodeCommit, decodeOffsetMetadata, encodeOffsetMetadata } from './offset-metadata.ts'
 import {
@@ -57,6 +59,16 @@ export interface ThreadHost extends MemberHost {
   onCommitted(offsets: readonly CommittedOffset[]): void
   /** Called when the loop has exited with an error. */
   onFailure(thread: StreamThread, error: unknown): void
+}
+
+interface Commit {
+  /** The tasks that take part unless they wait for async calls. Default: all. */
+  readonly offered?: ReadonlySet<TaskSlot>
+  /** True for the tasks whose calls the commit waits for. Default: all. */
+  readonly isAwaited?: (slot: TaskSlot) => boolean
+  readonly isRoutine?: boolean
+  /** False inside a poll. */
+  readonly canPoll?: boolean
 }
 
 /** A commit that waits for its records polls this often. */
@@ -126,7 +138,7 @@ export class StreamThread {
   #hasUnusablePartitions = false
   readonly #abandoning = new AbortController()
   #committing: DeletedTopicsWatch | undefined
-  #nextCommitMs = 0
+  readonly #schedule: CommitSchedule
   #state: ThreadState = 'JOINING'
   /** True when all instances of the application have to stop with this thread. */
   requestsShutdown = false
@@ -167,8 +179,9 @@ export class StreamThread {
       abandoning: this.#abandoning.signal,
       waitFor: (kind, call) => this.#waitFor(kind, call),
       committed: (partitions, signal) => this.#offsets.committed(partitions, { signal }),
-      send: (record) => this.#collector.send(this.#sinks.withPartition(record)),
+      send: (record, task) => this.#collector.send(this.#sinks.withPartition(record), task),
       onRestored: () => host.onChange(),
+      onClosed: (task) => this.#collector.forget(task),
       onFailure: (error: unknown) => this.#fail(error)
     }
     this.#tasks = new ThreadTasks(host, events, this.metrics)
@@ -212,6 +225,13 @@ export class StreamThread {
     const parts = { tasks: this.#tasks, consumer: this.#consumer, slices: this.#slices, work: this.#work }
     this.watermarks = new Watermarks(host, parts)
     this.#tombstones = new MissedTombstones({ ...parts, host })
+
+    this.#schedule = new CommitSchedule({
+      options,
+      now: () => world.clock.monotonicMs(),
+      holdsOutput: ({ task }) => this.#collector.holdsOutput(task.id),
+      lag: (partition) => this.#consumer.currentLag(partition)
+    })
 
     const fetchWaitMs = Number(main.fetchMaxWaitMs ?? FETCH_WAIT_MS)
     this.#executor = new TaskExecutor({
@@ -332,7 +352,7 @@ export class StreamThread {
         onRevoked: (partitions) => this.#revoked(partitions),
         onLost: (partitions) => this.#lost(partitions)
       })
-      this.#nextCommitMs = this.#now() + this.#host.options.settings['commit.interval.ms']
+      this.#schedule.start()
       while (!isEnding(this.#state)) {
         try {
           await (this.#state === 'RESTARTING' ? this.#restartTasks() : this.#runOnce())
@@ -364,19 +384,13 @@ export class StreamThread {
     if (this.#mustLetOthersCommit()) await this.#letOthersCommit()
     const hasProgress = await this.#executor.process({ takesRecords: true })
     this.watermarks.step({ isPaused: this.#executor.isPaused || this.#host.global.isRebuilding })
-    this.#nextCommitMs = Math.min(this.#nextCommitMs, this.#now() + this.watermarks.commitWithinMs)
+    this.#schedule.commitWithin(this.watermarks.commitWithinMs)
     await this.#executor.punctuate()
     this.#executor.removeExpired()
     await this.#tasks.maintenance.step()
     await this.#collector.drain()
     this.#resume()
-
-    const running = this.#tasks.running()
-    const isAsked =
-      this.#collector.wantsCommit || this.#tasks.maintenance.wantsCommit || running.some(({ task }) => task.wantsCommit)
-    const isFull = running.reduce((bytes, { storage }) => bytes + storage.unwrittenBytes, 0) > UNWRITTEN_BYTES_MAX
-    if (isAsked || isFull || this.#now() >= this.#nextCommitMs)
-      await this.#commit({ isRoutine: !isFull, canPoll: true })
+    await this.#commitIfDue()
 
     if (world.clock.now() >= this.#assignment.nextRebalanceMs) {
       this.#assignment = { ...this.#assignment, nextRebalanceMs: Number.POSITIVE_INFINITY }
@@ -417,7 +431,7 @@ export class StreamThread {
     if (this.#executor.isPaused || this.#host.global.isRebuilding) return pollMs
     const next = Math.min(...this.#tasks.running().map(({ task }) => task.nextWallClockMs))
     const waitMs = Math.min(pollMs, Math.ceil(this.watermarks.waitMs))
-    return Math.max(0, Math.min(waitMs, next - this.#host.world.clock.now(), this.#nextCommitMs - this.#now()))
+    return Math.max(0, Math.min(waitMs, next - this.#host.world.clock.now(), this.#schedule.waitMs))
   }
 
   async #poll(timeoutMs: number): Promise<void> {
@@ -482,16 +496,31 @@ export class StreamThread {
 
   // ---- commits
 
-  /** `canPoll` is false inside a poll. */
-  async #commit({ isRoutine = false, canPoll = false } = {}): Promise<void> {
+  async #commitIfDue(): Promise<void> {
+    const running = this.#tasks.running()
+    // Leaving the group lets another instance try a call that never settles.
+    const isHung = running.some((slot) => measureStallMs(slot, this.#slices.monotonicMs()) > this.#work.warnAfterMs)
+    if (isHung) this.#consumer[LEAVE_UNTIL_POLL]()
+
+    const isFull = running.reduce((bytes, { storage }) => bytes + storage.unwrittenBytes, 0) > UNWRITTEN_BYTES_MAX
+    if (isHung || isFull || this.#collector.wantsCommit || this.#tasks.maintenance.wantsCommit)
+      return this.#commit({ isRoutine: !isFull, canPoll: true })
+
+    const offered = this.#schedule.select(running)
+    if (offered !== undefined) await this.#commit({ offered, isAwaited: () => false, isRoutine: true, canPoll: true })
+  }
+
+  async #commit(commit: Commit = {}): Promise<void> {
+    const { isRoutine = false, canPoll = false } = commit
     const begin = this.#now()
+    const beginMs = this.#slices.monotonicMs()
     if (!canPoll) await this.#tasks.renewCheckpoints(LAST_RENEWAL_MS)
-    const running = await this.#finishRecords(canPoll)
+    const running = await this.#finishRecords(commit)
+    for (const { task } of running) this.#collector.include(task.id)
     if (canPoll && canCommit(this.#state))
       await this.#tasks.maintenance.write(this.#collector, new Set(running.map(({ task }) => task)))
     if (!canCommit(this.#state)) return
 
-    const { options } = this.#host
     const offsets = await this.#offsetsToCommit(running)
     await this.#losses.check()
     if (!canCommit(this.#state)) return
@@ -502,25 +531,24 @@ export class StreamThread {
     if (isCommitted)
       await this.#tasks.committed(running, { collector: this.#collector, consumer: this.#consumer, isRoutine })
 
-    // The interval starts after the commit, or slow commits would leave no time for processing. A rejected commit is
-    // retried sooner, after processing has had as much time as the commit took.
-    const end = this.#now()
-    const retryMs = isCommitted ? Number.POSITIVE_INFINITY : Math.max(RETRY_MS, end - begin)
-    this.#nextCommitMs = end + Math.min(retryMs, options.settings['commit.interval.ms'])
+    this.#schedule.onFinished(running, { beginMs, isAccepted: isCommitted, isComplete: commit.offered === undefined })
     if (!isCommitted) return
 
     for (const { topic, partition, offset } of offsets) {
       const key = partitionKey(topic, partition)
       this.#committed.set(key, offset)
       const restart = this.#restartOffsets.get(key)
+      const slot = this.#tasks.at(topic, partition)
+      if (slot !== undefined && offset > (restart?.offset ?? offset)) slot.hasCommittedProgress = true
       if (restart !== undefined) restart.offset = offset
     }
     this.#host.onCommitted(identified)
 
     // Progress resets the `task.timeout.ms` timer. A commit without offsets counts as progress only if no work is
-    // waiting.
+    // waiting. The progress of other tasks must not hide a task whose calls are repeated after every restart.
     const isIdle = !this.#tasks.isRestoring && this.#consumer.lag().every(({ lag }) => lag === 0)
-    if (offsets.length > 0 || isIdle) {
+    const isStuck = this.#tasks.running().some((slot) => slot.task.isBusy && !slot.hasCommittedProgress)
+    if (!isStuck && (offsets.length > 0 || isIdle)) {
       this.#retryTimeout.reset()
       this.#calls.onProgress()
     }
@@ -529,20 +557,25 @@ export class StreamThread {
   }
 
   /**
-   * Flushes the running tasks, and returns them once none is busy. If an async call never settles, the thread stops
+   * Flushes the tasks of a commit, and returns them once none is busy. If an awaited call never settles, the thread stops
    * polling, so that the group reassigns the task after `max.poll.interval.ms`.
    */
-  async #finishRecords(canPoll: boolean): Promise<TaskSlot[]> {
+  async #finishRecords({ offered, isAwaited = () => true, canPoll }: Commit): Promise<TaskSlot[]> {
     const flushed = new Set<StreamTask>()
     let isEvicted = false
     for (let pollMs = this.#now() + COMMIT_POLL_MS; canCommit(this.#state);) {
       const running = this.#tasks.running()
-      for (const { task } of running) {
+      const takesPart = (slot: TaskSlot): boolean =>
+        this.#collector.hasStartedEarly ||
+        isAwaited(slot) ||
+        (offered?.has(slot) !== false && !slot.task.agenda.hasCalls)
+      for (const { task } of running.filter(takesPart)) {
         if (flushed.has(task) || (flushed.size > 0 && this.#slices.isSliceOver())) continue
         flushed.add(task)
         this.#slices.measure(() => task.flush())
       }
-      if (running.every(({ task }) => flushed.has(task) && !task.isBusy)) return running
+      const slots = running.filter(takesPart)
+      if (slots.every(({ task }) => flushed.has(task) && !task.isBusy)) return slots
 
       await this.#slices.yield()
       if (this.#mustLetOthersCommit()) await this.#letOthersCommit()
@@ -799,7 +832,9 @@ export class StreamThread {
   }
 
   async #revoked(partitions: readonly TopicPartition[]): Promise<void> {
-    if (partitions.length > 0) await this.#commit().catch((error) => this.#recover(error))
+    const revoked = new Set(partitions.map(({ topic, partition }) => this.#tasks.at(topic, partition)))
+    if (partitions.length > 0)
+      await this.#commit({ isAwaited: (slot) => revoked.has(slot) }).catch((error) => this.#recover(error))
     await this.#drop(partitions)
   }
 

@@ -62,6 +62,7 @@ export class TaskExecutor {
       const slot = running[this.#nextTaskIndex++ % running.length]
       const isAdvanced = slot.task.agenda.isReady && slices.measure(() => slot.task.runDueSteps())
       const count = takesRecords ? slices.measure(() => this.#runRecords(slot)) : 0
+      if (isAdvanced) slot.advancedAtMs = slices.monotonicMs()
       hasAdvanced ||= isAdvanced
       total += count
       unproductive = isAdvanced || count > 0 ? 0 : unproductive + 1
@@ -92,7 +93,8 @@ export class TaskExecutor {
   async punctuate(): Promise<void> {
     const { tasks, slices } = this.#parts
     if (this.isPaused) return
-    for (const { task, partitions } of tasks.running()) {
+    for (const { task, partitions, drainingSinceMs } of tasks.running()) {
+      if (drainingSinceMs !== undefined) continue
       if (slices.isSliceOver()) await slices.yield()
       if (this.#parts.global.isRebuilding) return
       slices.measure(() => {
@@ -150,6 +152,7 @@ export class TaskExecutor {
     const { settings, consumer, metrics, slices } = this.#parts
     const { task } = slot
     if (this.#parts.global.isRebuilding) return false
+    if (slot.drainingSinceMs !== undefined) return false
     // Like restoration, a fill needs no input and continues while the application is paused.
     if (task.isFilling) return task.canProcess
     if (this.isPaused || !task.canProcess) return false

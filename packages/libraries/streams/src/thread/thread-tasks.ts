@@ -58,6 +58,14 @@ export interface TaskSlot extends RestoredTask {
   readonly isLinked: boolean
   /** True while the task's external input waits for slower tasks. */
   isAhead: boolean
+  /** Set while the task starts no records, so that its calls finish and it can commit (commit-schedule.ts). */
+  drainingSinceMs: number | undefined
+  /** When the task's pending work last made progress. */
+  advancedAtMs: number
+  /** True once the task has committed an offset beyond the one that it started from. */
+  hasCommittedProgress: boolean
+  /** The earliest time at which a routine commit writes the task's stores to disk. */
+  nextWriteMs: number
 }
 
 export interface TasksHost extends ChangelogHost {
@@ -71,8 +79,9 @@ export interface TasksHost extends ChangelogHost {
 }
 
 export interface TasksEvents extends StandbyEvents {
-  readonly send: (record: OutgoingRecord) => void
+  readonly send: (record: OutgoingRecord, task: TaskId) => void
   readonly onRestored: (slot: TaskSlot) => void
+  readonly onClosed: (task: TaskId) => void
   readonly slices: TimeSlices
   /** Aborted when the thread no longer waits for anything. */
   readonly abandoning: AbortSignal
@@ -113,7 +122,6 @@ export class ThreadTasks {
   readonly #skipped: SkippedRecords
   readonly #toRestore: (() => Promise<void>)[] = []
   #restoringCount = 0
-  #nextWriteMs = 0
   #nextRenewalMs = 0
   readonly #retained = new Map<
     TaskId,
@@ -240,7 +248,7 @@ export class ThreadTasks {
       timestampExtractor,
       processorWrapper,
       dslStores: options.dslStores,
-      send,
+      send: (record) => send(record, id),
       applicationId: settings['application.id'],
       nodes,
       observer: metrics,
@@ -294,7 +302,11 @@ export class ThreadTasks {
       state: 'restoring',
       idleSinceMs: undefined,
       isLinked,
-      isAhead: false
+      isAhead: false,
+      drainingSinceMs: undefined,
+      advancedAtMs: 0,
+      hasCommittedProgress: false,
+      nextWriteMs: 0
     }
     this.#slots.set(id, slot)
     this.#metrics.created.record(1)
@@ -444,8 +456,8 @@ export class ThreadTasks {
   async committed(slots: readonly TaskSlot[], { collector, consumer, isRoutine }: Commit): Promise<void> {
     const { topology, options, world } = this.#host
     const { abandoning: signal, slices } = this.#events
-    const isDue = !isRoutine || world.clock.monotonicMs() >= this.#nextWriteMs
-    if (isDue) this.#nextWriteMs = world.clock.monotonicMs() + WRITE_MS
+    const written = slots.filter(({ nextWriteMs }) => !isRoutine || world.clock.monotonicMs() >= nextWriteMs)
+    for (const slot of written) slot.nextWriteMs = world.clock.monotonicMs() + WRITE_MS
     this.maintenance.onCommitted(new Set(slots.map(({ task }) => task)))
     const consumed = new Map(consumer.consumedOffsets().map((each) => [partitionKey(each.topic, each.partition), each]))
     for (const { task, storage, positions } of slots) {
@@ -471,7 +483,6 @@ export class ThreadTasks {
     for (const { storage, positions } of urgent) storage.commit(positions)
 
     // An in-memory store needs its epoch only when its task is closed, and may become a standby.
-    const written = isDue ? slots : []
     const needsEpochs = !isRoutine || options.settings['state.dir'] !== ''
     const unconfirmed = (needsEpochs ? written : [])
       .flatMap((slot) => this.#restorations(slot, new Map()))
@@ -525,6 +536,7 @@ export class ThreadTasks {
     slot.restoring.abort()
     slot.task.cancel()
     this.maintenance.remove(slot.task)
+    this.#events.onClosed(id)
     // A custom StateStore may keep data outside its maps, which only a complete restoration rebuilds.
     const reusable = [...slot.task.stores()]
       .filter(([name, store]) => store instanceof StoreBase && hasChangelog(this.#host.topology, name))

@@ -63,3 +63,5 @@ export interface Membership {
 
 /** Lets Streams see a lost membership while it cannot poll. */
 export const HAS_LOST_PARTITIONS = Symbol('hasLostPartitions')
+/** For a framework that keeps polling while its work hangs: acts as if `max.poll.interval.ms` had expired. */
+export const LEAVE_UNTIL_POLL = Symbol('leaveUntilPoll')
