@@ -212,6 +212,13 @@ export const ExtensionTag = {
    */
   UNREAD_RECORDS: 20_352,
   /**
+   * JoinGroup, Heartbeat and StreamsGroupHeartbeat requests: the member is to be removed if this connection closes, and
+   * it sends no further heartbeat within this time (int32, ms).
+   * Writer: an instance of Streams. Reader: the coordinator.
+   * Without it: a killed instance is removed when its session expires.
+   */
+  RECONNECT_TIMEOUT: 20_355,
+  /**
    * A value of `__transaction_state`: the producer's epoch before its last epoch bump (int16).
    * Writer: the transaction coordinator. Reader: the next transaction coordinator.
    * Without it: a producer that repeats InitProducerId after the coordinator has moved gets PRODUCER_FENCED.
@@ -624,6 +631,19 @@ export function readOffsetExpiry(partition: Extensible): OffsetExpiry | undefine
 
 export function hasExtension(message: Extensible, tag: ExtensionTag): boolean {
   return readExtension(message, tag) !== undefined
+}
+
+/** The tagged fields of a member's request. */
+export function reconnectTimeoutFields(timeoutMs: number | undefined): UnknownTaggedField[] {
+  if (timeoutMs === undefined) return []
+  const data = Buffer.alloc(4)
+  data.writeInt32BE(timeoutMs)
+  return [extensionField(ExtensionTag.RECONNECT_TIMEOUT, data)]
+}
+
+export function readReconnectTimeout(request: Extensible): number | undefined {
+  const data = readExtension(request, ExtensionTag.RECONNECT_TIMEOUT)
+  return data?.length === 4 && data.readInt32BE() > 0 ? data.readInt32BE() : undefined
 }
 
 /** By the coordinator's clock. */

@@ -13,6 +13,7 @@ import {
   JoinGroupResponse,
   LeaveGroupRequest,
   LeaveGroupResponse,
+  reconnectTimeoutFields,
   SyncGroupRequest,
   SyncGroupResponse
 } from '@odradek/protocol'
@@ -42,6 +43,8 @@ export interface ClassicSessionOptions {
   readonly maxPollIntervalMs?: number
   /** Requests a session timeout above `sessionTimeoutMs` for the next join. */
   wantedSessionMs?(): number
+  /** Asks the coordinator to remove the member this long after its connection has closed, unless it returns. */
+  readonly reconnectTimeoutMs?: number
   /** Returns the signal that aborts heartbeats in flight. */
   closing(): AbortSignal
   /** Called after a heartbeat while the member is not stable. */
@@ -207,7 +210,8 @@ export class ClassicSession {
       groupInstanceId,
       protocolType,
       protocols: steps.protocols(),
-      reason: member.reason.slice(0, REASON_LENGTH_MAX)
+      reason: member.reason.slice(0, REASON_LENGTH_MAX),
+      ...this.#extensions
     }
 
     const slow = cluster.world.timers.schedule(SLOW_JOIN_MS, () => void this.#warnOfSlowJoin().catch(() => {}))
@@ -258,7 +262,7 @@ export class ClassicSession {
     const signal = this.#options.closing()
     let delayMs = heartbeatIntervalMs
     try {
-      const body = { groupId, memberId, generationId, groupInstanceId }
+      const body = { groupId, memberId, generationId, groupInstanceId, ...this.#extensions }
       const bounds = { signal, requestTimeoutMs: sessionTimeoutMs }
       const { errorCode } = await cluster.attempt(target, HeartbeatRequest, HeartbeatResponse, body, bounds)
       this.#onResponse()
@@ -288,9 +292,14 @@ export class ClassicSession {
     else
       this.backgroundHeartbeat?.update(
         HeartbeatRequest,
-        { groupId, memberId, generationId, groupInstanceId },
+        { groupId, memberId, generationId, groupInstanceId, ...this.#extensions },
         intervalMs
       )
+  }
+
+  get #extensions(): { unknownTaggedFields?: ReturnType<typeof reconnectTimeoutFields> } {
+    const { reconnectTimeoutMs } = this.#options
+    return reconnectTimeoutMs === undefined ? {} : { unknownTaggedFields: reconnectTimeoutFields(reconnectTimeoutMs) }
   }
 
   #noticed(errorCode: number, verdict: Verdict, waiter: Waiter): Verdict {

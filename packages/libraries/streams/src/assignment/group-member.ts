@@ -180,6 +180,7 @@ class GroupApplication implements StreamsApplication {
   readonly topology: StreamsApplication['topology']
   readonly endpoint: StreamsEndpoint | undefined
   readonly clientTags: StreamsApplication['clientTags']
+  readonly reconnectTimeoutMs: number | undefined
   wantsShutdown = false
   readonly #host: MemberHost
   readonly #events: MemberEvents
@@ -190,6 +191,7 @@ class GroupApplication implements StreamsApplication {
     const { options, topology, processId } = host
     this.processId = processId
     this.clientTags = options.clientTags
+    this.reconnectTimeoutMs = options.reconnectTimeoutMs
     this.topology = groupTopology(topology, options)
     this.endpoint = parseEndpoint(options.settings['application.server'])
     this.#host = host

@@ -40,7 +40,7 @@ export interface AssignorHost {
   readonly processId: Uuid
   readonly sources: TaskSources
   readonly world: Pick<World, 'clock' | 'logger'>
-  readonly options: Pick<ReadOptions, 'settings' | 'clientTags' | 'taskAssignor'>
+  readonly options: Pick<ReadOptions, 'settings' | 'clientTags' | 'taskAssignor' | 'reconnectTimeoutMs'>
   /** Returns the end offsets of changelog partitions, by partition key. */
   listEndOffsets(topicPartitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, number>>
   /** The sum of the changelog offsets of each task that has local state. */
@@ -68,6 +68,10 @@ export class StreamsAssignor implements ConsumerAssignor {
 
   constructor(host: AssignorHost) {
     this.#host = host
+  }
+
+  get reconnectTimeoutMs(): number | undefined {
+    return this.#host.options.reconnectTimeoutMs
   }
 
   sessionTimeoutMs(): number {

@@ -160,6 +160,8 @@ export interface ReadOptions extends Pick<StreamsOptions, (typeof own)[number] |
   readonly settings: StreamsSettings
   /** False if `commit.interval.ms` is a default. */
   readonly hasCommitInterval: boolean
+  /** How long after its connection has closed the brokers remove a thread. Undefined if it waits for its session. */
+  readonly reconnectTimeoutMs?: number
   readonly dslStores: DslStores
   /** The user's entries and `settings`. */
   readonly appConfigs: AppConfigs
@@ -201,6 +203,10 @@ const TRANSACTION_TIMEOUT_MS = 10_000
 /** The default of other producers. A quota can stall a transaction for more than ten seconds, whatever its size. */
 const SLOW_TRANSACTION_TIMEOUT_MS = 60_000
 
+/** The other instances learn of a removal with their next heartbeat, so both times add up to a takeover. */
+const HEARTBEAT_MS = 1000
+const RECONNECT_TIMEOUT_MS = 5000
+
 type Values = Record<string, unknown>
 
 /** Throws INVALID_CONFIG. */
@@ -233,17 +239,19 @@ export function readOptions(options: StreamsOptions, { hasStores = false } = {})
     )
   const alone = { groupId: undefined, groupInstanceId: undefined }
   const givenProducer = merge(unprefixed.producer, prefixed.producer, producer)
+  const { main, reconnectTimeoutMs } = chooseLiveness(consumerOptions('main'))
   const read: ReadOptions = {
     ...Object.fromEntries(own.map((name) => [name, options[name]])),
     settings,
     hasCommitInterval,
+    reconnectTimeoutMs,
     dslStores: chooseDslStores(settings, dslStoreSuppliers ?? builtInStores),
     appConfigs: mergeAppConfigs(appConfigs, settings),
     topicConfigs: asText(prefixed.topic, topicConfigs),
     clientTags: asText(prefixed['client.tag'], clientTags),
     client: rest,
     consumers: {
-      main: consumerOptions('main'),
+      main,
       restore: { ...consumerOptions('restore'), ...alone },
       global: { ...consumerOptions('global'), ...alone }
     },
@@ -268,6 +276,14 @@ export function chooseDslStores(settings: StreamsSettings, suppliers: DslStoreSu
   if (storeSupplier === undefined && storeType !== 'memory' && storeType !== 'persistent')
     throw invalid('dslStoreSuppliers must be one of BuiltInDslStoreSuppliers, or an object whose get() opens a store')
   return { hasHeaders: settings['dsl.store.format'] === 'HEADERS', isInMemory: storeType === 'memory', storeSupplier }
+}
+
+/** A static member, or one with its own session timeout, has chosen how long the group waits for it. */
+function chooseLiveness(main: ConsumerOptions): { main: ConsumerOptions; reconnectTimeoutMs?: number } {
+  if (main.groupInstanceId || main.sessionTimeoutMs !== undefined) return { main }
+  const heartbeatIntervalMs = main.heartbeatIntervalMs ?? HEARTBEAT_MS
+  const heartbeatsMs = 3 * Number(readDurationSetting('heartbeat.interval.ms', heartbeatIntervalMs))
+  return { main: { ...main, heartbeatIntervalMs }, reconnectTimeoutMs: Math.max(RECONNECT_TIMEOUT_MS, heartbeatsMs) }
 }
 
 function takeBuiltInStores(rest: Values): DslStoreSuppliers | undefined {

@@ -694,6 +694,7 @@ export class StreamThread {
       const blockMs = Math.round(this.longestBlockMs)
       const hint = blockMs < 1000 ? '' : `. Synchronous calls have blocked the event loop for up to ${blockMs} ms`
       this.#log(`Uncommitted records are processed again${hint}`, error)
+      if (this.#calls.isWaiting) this.#calls.interrupt()
       this.#transition('workLost', error)
     }
   }

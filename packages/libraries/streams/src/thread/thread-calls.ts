@@ -26,10 +26,15 @@ export class ThreadCalls {
 
   /** Call this before the tasks are cancelled. Returns the number of losses since the last progress. */
   onMembershipLost(): number {
+    this.interrupt()
+    return ++this.#lossCount
+  }
+
+  /** Call this before the tasks are cancelled. */
+  interrupt(): void {
     const calls = this.#inFlight()
     this.#interrupted = calls.map(toWork)
     this.settled = Promise.all(calls.map(({ step }) => step.call?.settled))
-    return ++this.#lossCount
   }
 
   onProgress(): void {

@@ -4,6 +4,7 @@ import type { LogManager } from '@odradek/storage'
 import type { ClientSecurity, MemoryBudget } from '@odradek/transport'
 import type { TopicCreation } from '../cluster/topic-creation.ts'
 import type { FetchSessionCache } from '../fetch/fetch-session.ts'
+import type { LostMembers } from '../groups/lost-members.ts'
 import type { StreamsTopics } from '../groups/streams-topics.ts'
 import type { History } from '../history/history.ts'
 import type { Isolation } from '../lifecycle/isolation.ts'
@@ -38,6 +39,7 @@ export interface BrokerContext extends NodeContext {
   /** Receives the metrics of clients for /metrics; undefined when /metrics is off. */
   readonly telemetry: ClientTelemetry | undefined
   readonly streamsTopics: StreamsTopics
+  readonly lostMembers: LostMembers
   /**
    * The node that clients see as the controller. As in every KRaft cluster it is any broker, which forwards requests.
    */

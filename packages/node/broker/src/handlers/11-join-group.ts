@@ -1,6 +1,7 @@
 import { JoinGroupRequest, JoinGroupResponse } from '@odradek/protocol'
 import { GROUP, needs, READ } from '../access/access.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
+import { watchClassicMember } from '../groups/classic-watch.ts'
 import { groupContext } from '../groups/group-context.ts'
 import { park } from '../groups/parked-response.ts'
 import { defineHandler } from '../request/handler.ts'
@@ -10,7 +11,9 @@ export const joinGroupHandler = defineHandler<BrokerContext, JoinGroupRequest, J
   JoinGroupResponse,
   (broker, request, context) => {
     broker.topicCreation.onJoinGroup(context.connectionId)
-    return park(context, request, broker.groups.joinGroup(groupContext(context), request))
+    const response = broker.groups.joinGroup(groupContext(context), request)
+    watchClassicMember(broker, request, context, response)
+    return park(context, request, response)
   },
   { access: needs(READ, GROUP, ({ groupId }) => groupId) }
 )

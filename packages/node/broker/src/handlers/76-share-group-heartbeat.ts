@@ -16,6 +16,8 @@ import { defineHandler, type RequestContext } from '../request/handler.ts'
 import { hasShareGroups, NO_SHARE_GROUPS } from '../share/share-version.ts'
 
 const LEAVE_EPOCH = -1
+/** A worker may miss two heartbeats, whose interval is very short while it has no partitions. */
+const RECONNECT_MS_MIN = 10_000
 
 export const shareGroupHeartbeatHandler = defineHandler<
   BrokerContext,
@@ -58,7 +60,8 @@ async function heartbeat(
       client,
       ShareGroupHeartbeatRequest.create({ groupId, memberId, memberEpoch: LEAVE_EPOCH })
     )
-  const worker = { connectionId: context.connectionId, heartbeatIntervalMs, remove }
-  broker.queues.lostWorkers.onHeartbeat(request, isWorker ? worker : undefined)
+  // A worker's parked jobs stay locked while it is a member, so they would otherwise wait for its session to expire.
+  const worker = { reconnectTimeoutMs: Math.max(RECONNECT_MS_MIN, 2 * heartbeatIntervalMs), remove }
+  broker.lostMembers.onHeartbeat(request, context, isWorker ? worker : undefined)
   return response
 }

@@ -3,7 +3,13 @@
 import { resolveGroupConfig } from '@odradek/config'
 import type { StreamsHeartbeat } from '@odradek/coordinator'
 import { CONFIG_RESOURCE_GROUP, topicNameProblem } from '@odradek/metadata'
-import { ErrorCode, type Input, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse } from '@odradek/protocol'
+import {
+  ErrorCode,
+  type Input,
+  readReconnectTimeout,
+  StreamsGroupHeartbeatRequest,
+  StreamsGroupHeartbeatResponse
+} from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
 import { CLUSTER, CREATE, describesTopics, GROUP, inOrder, needs, READ, TOPIC } from '../access/access.ts'
 import { createGate } from '../access/gate.ts'
@@ -15,6 +21,7 @@ import { defineHandler, type RequestContext } from '../request/handler.ts'
 type Request = StreamsGroupHeartbeatRequest
 type Response = Input<StreamsGroupHeartbeatResponse>
 
+const LEAVE_EPOCH = -1
 const MISSING_INTERNAL_TOPICS = 3
 const TASK_OFFSETS_VERSION = 1
 const REPORTED_NAMES_MAX = 3
@@ -45,10 +52,25 @@ function handleStreamsGroupHeartbeat(
   if (errorMessage !== undefined) return { errorCode: ErrorCode.STREAMS_INVALID_TOPOLOGY, errorMessage }
   const response = broker.groups.streamsGroupHeartbeat(groupContext(context), request)
   const respond = (result: StreamsHeartbeat): Response => {
+    if (result.response.errorCode === ErrorCode.NONE) watchMember(broker, request, context)
     const hasSettings = context.apiVersion >= TASK_OFFSETS_VERSION && result.response.errorCode === ErrorCode.NONE
     return { ...withTopics(broker, result, context), ...(hasSettings && taskOffsetSettings(broker, request.groupId)) }
   }
   return response instanceof Promise ? response.then(respond) : respond(response)
+}
+
+/** A static member, or a group with its own session timeout, keeps its wait. */
+function watchMember(broker: BrokerContext, request: Request, context: RequestContext): void {
+  const { groupId, memberId, memberEpoch, instanceId } = request
+  const reconnectTimeoutMs = readReconnectTimeout(request)
+  if (reconnectTimeoutMs === undefined) return
+
+  const hasOwnTimeout = broker.image.configs(CONFIG_RESOURCE_GROUP, groupId).has('streams.session.timeout.ms')
+  const isWatched = memberEpoch >= 0 && instanceId === null && !hasOwnTimeout
+  const client = groupContext(context)
+  const leave = { groupId, memberId, memberEpoch: LEAVE_EPOCH }
+  const remove = () => broker.groups.streamsGroupHeartbeat(client, StreamsGroupHeartbeatRequest.create(leave))
+  broker.lostMembers.onHeartbeat(request, context, isWatched ? { reconnectTimeoutMs, remove } : undefined)
 }
 
 function taskOffsetSettings({ image, config }: BrokerContext, groupId: string): Response {

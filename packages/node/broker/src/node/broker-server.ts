@@ -37,6 +37,7 @@ import type { BrokerContext } from '../context/broker-context.ts'
 import type { NodeContext } from '../context/node-context.ts'
 import { FetchSessionCache } from '../fetch/fetch-session.ts'
 import { groupConfigFrom } from '../groups/group-config.ts'
+import { LostMembers } from '../groups/lost-members.ts'
 import { ReplicatedLog } from '../groups/replicated-log.ts'
 import { StreamsTopics } from '../groups/streams-topics.ts'
 import { History } from '../history/history.ts'
@@ -104,6 +105,7 @@ export class BrokerServer implements BrokerContext {
   readonly topicCreation: TopicCreation
   readonly streamsTopics: StreamsTopics
   readonly groups: GroupCoordinator
+  readonly lostMembers: LostMembers
   readonly transactions: Transactions
   readonly sharing: Sharing
   readonly queues: Queues
@@ -194,6 +196,7 @@ export class BrokerServer implements BrokerContext {
 
     const createTopics = this.#createTopics.bind(this)
     this.streamsTopics = new StreamsTopics({ world, createTopics })
+    this.lostMembers = new LostMembers(world)
     this.topicCreation = new TopicCreation({ world, config, createTopics, declared })
 
     // The coordinators of share groups, groups and transactions.
@@ -233,6 +236,7 @@ export class BrokerServer implements BrokerContext {
     startup.onStop(() => this.schemaValidation.close())
     startup.onStop(() => {
       this.queues.close()
+      this.lostMembers.close()
       this.sharing.close()
       this.transactions.close()
       this.groups.close()
@@ -388,7 +392,7 @@ export class BrokerServer implements BrokerContext {
         isolation: this.isolation,
         onDisconnected: (connectionId) => {
           this.sharing.partitions.onDisconnected(connectionId)
-          this.queues.lostWorkers.onDisconnected(connectionId)
+          this.lostMembers.onDisconnected(connectionId)
           this.refusedBatches.forget(connectionId)
         }
       })

@@ -12,7 +12,6 @@ import { ShareLags } from './backlog/share-lags.ts'
 import { UnreadRecords } from './backlog/unread-records.ts'
 import { Deliveries, findDelivery } from './delivery/deliveries.ts'
 import { QueueLimiters } from './limits/queue-limiters.ts'
-import { LostWorkers } from './workers/lost-workers.ts'
 
 interface QueuesOptions {
   readonly cluster: ClusterView
@@ -28,7 +27,6 @@ export class Queues {
   readonly lags: ShareLags
   readonly ages: LogAges
   readonly unread: UnreadRecords
-  readonly lostWorkers: LostWorkers
   readonly #cluster: ClusterView
   readonly #replicas: ReplicaManager
   readonly #partitions: SharePartitions
@@ -43,7 +41,6 @@ export class Queues {
     this.ages = new LogAges(cluster)
     this.unread = new UnreadRecords(cluster.world)
     this.lags = new ShareLags({ cluster, replicas, backlogs: this.backlogs })
-    this.lostWorkers = new LostWorkers(cluster.world)
 
     partitions.queues = {
       openLimiter: (partition) => this.limiters.open(partition),
@@ -77,7 +74,6 @@ export class Queues {
   }
 
   close(): void {
-    this.lostWorkers.close()
     this.limiters.close()
     this.lags.close()
   }

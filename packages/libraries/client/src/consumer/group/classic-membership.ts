@@ -73,6 +73,7 @@ export class ClassicMembership implements Membership {
       protocolType: 'consumer',
       rebalanceTimeoutMs: options.maxPollIntervalMs,
       wantedSessionMs: () => Math.max(0, ...options.assignors.map((assignor) => assignor.sessionTimeoutMs?.() ?? 0)),
+      reconnectTimeoutMs: options.assignors[0]?.reconnectTimeoutMs,
       closing: () => this.#closing.signal,
       wake: () => options.host.wake(),
       onRefused: (error) => options.host.fail(error),

@@ -43,6 +43,8 @@ export interface StreamsApplication {
   readonly clientTags: Readonly<Record<string, string>>
   /** If true, each heartbeat requests a shutdown of the entire application. */
   readonly wantsShutdown: boolean
+  /** @internal Odradek's brokers remove the member this long after its connection has closed, unless it returns. */
+  readonly reconnectTimeoutMs?: number
   /** Called inside poll, after partitions were revoked and before others are assigned. */
   onTasks(tasks: StreamsTasks): void
   onServed(served: readonly ServedPartitions[]): void

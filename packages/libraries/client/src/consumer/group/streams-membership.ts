@@ -1,7 +1,13 @@
 // The protocol of streams groups (KIP-1071): the coordinator assigns tasks, and the consumer reads their partitions.
 // Heartbeats run in the background; tasks change only inside poll.
 
-import { ErrorCode, type Input, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse } from '@odradek/protocol'
+import {
+  ErrorCode,
+  type Input,
+  reconnectTimeoutFields,
+  StreamsGroupHeartbeatRequest,
+  StreamsGroupHeartbeatResponse
+} from '@odradek/protocol'
 import { KafkaError } from '../../errors.ts'
 import type { BackgroundHeartbeat } from '../../group/background-heartbeat.ts'
 import type { Waiter } from '../../health/waits.ts'
@@ -21,6 +27,8 @@ const LEAVE_EPOCH = -1
  * expected.
  */
 const WAITING_INTERVAL_MS = 300
+/** The number of heartbeats that fit into a reconnect timeout. */
+const RECONNECT_HEARTBEATS = 5
 const METADATA_PAUSE_MS = 100
 /** The status of a heartbeat response. */
 const MISSING_INTERNAL_TOPICS = 3
@@ -117,7 +125,12 @@ export class StreamsMembership extends AssignedMembership<StreamsTasks, StreamsG
       this.#internalTopicsWaiter.report(
         new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, { message: missing.statusDetail })
       )
-    return this.member.isReady ? intervalMs : Math.min(WAITING_INTERVAL_MS, intervalMs)
+    return this.member.isReady ? this.#limit(intervalMs) : Math.min(WAITING_INTERVAL_MS, intervalMs)
+  }
+
+  #limit(intervalMs: number): number {
+    const { reconnectTimeoutMs = Number.POSITIVE_INFINITY } = this.#options.application
+    return Math.min(intervalMs, reconnectTimeoutMs / RECONNECT_HEARTBEATS)
   }
 
   #readServed({ endpointInformationEpoch, partitionsByUserEndpoint }: StreamsGroupHeartbeatResponse): void {
@@ -155,7 +168,8 @@ export class StreamsMembership extends AssignedMembership<StreamsTasks, StreamsG
       endpointInformationEpoch: this.#endpointEpoch,
       ...(isJoining ? introduction : {}),
       ...(owned === null ? {} : namedTasks(owned)),
-      shutdownApplication: wantsShutdown
+      shutdownApplication: wantsShutdown,
+      unknownTaggedFields: reconnectTimeoutFields(application.reconnectTimeoutMs)
     }
     const takeBody = () => {
       onSend()
@@ -175,9 +189,10 @@ export class StreamsMembership extends AssignedMembership<StreamsTasks, StreamsG
       memberId: this.memberId,
       memberEpoch: this.member.memberEpoch,
       endpointInformationEpoch: this.#endpointEpoch,
-      ...namedTasks(this.member.owned)
+      ...namedTasks(this.member.owned),
+      unknownTaggedFields: reconnectTimeoutFields(this.#options.application.reconnectTimeoutMs)
     }
-    backgroundHeartbeat.update(StreamsGroupHeartbeatRequest, body, intervalMs)
+    backgroundHeartbeat.update(StreamsGroupHeartbeatRequest, body, this.#limit(intervalMs))
   }
 
   protected async sendLeave(options: CallOptions): Promise<void> {

@@ -46,6 +46,8 @@ export interface ConsumerAssignor {
    * `max.poll.interval.ms`.
    */
   sessionTimeoutMs?(): number
+  /** @internal Odradek's brokers remove the member this long after its connection has closed, unless it returns. */
+  readonly reconnectTimeoutMs?: number
   assign(input: AssignorInput): ReadonlyMap<string, MemberAssignment> | Promise<ReadonlyMap<string, MemberAssignment>>
   onAssignment?(assignment: MemberAssignment, generationId: number): void
 }
