@@ -23,7 +23,10 @@ export interface StreamsSettings {
   'num.stream.threads': number
   /** Default `exactly_once_v2` if the topology has a store that is not global, and otherwise `at_least_once`. */
   'processing.guarantee': ProcessingGuarantee
-  /** Default 30 000 with `at_least_once`, 100 if you set `exactly_once_v2`, and 1000 if that is the default. */
+  /**
+   * Default 30 000 with `at_least_once`, and 100 if you set `exactly_once_v2`. If that guarantee is the default, a task
+   * commits its output within 100 ms, or within 1000 ms while it has a backlog or cached updates.
+   */
   'commit.interval.ms': number
   /** Replication factor of internal topics. Default: the broker's. */
   'replication.factor': number
