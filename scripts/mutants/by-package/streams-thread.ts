@@ -202,5 +202,25 @@ export const streamsThreadMutants: readonly Mutant[] = [
       file: 'packages/libraries/streams/test/failures/source-tables.sim.ts',
       title: 'a task that restarts without offsets keeps the rows of'
     }
+  },
+  {
+    name: 'a commit has the output of a task that it leaves out',
+    breaks: 'G2',
+    file: 'packages/libraries/streams/src/thread/record-collector.ts',
+    edits: [['held === undefined || !this.#isTransactional', 'true']],
+    killedBy: {
+      file: 'packages/libraries/streams/test/thread/slow-calls.sim.ts',
+      title: 'a task that waits for a call is left out of the commits of others, exactly once'
+    }
+  },
+  {
+    name: 'a commit has the offsets of a task that it leaves out',
+    breaks: 'G2',
+    file: 'packages/libraries/streams/src/thread/stream-thread.ts',
+    edits: [['this.#offsetsToCommit(running)', 'this.#offsetsToCommit(this.#tasks.running())']],
+    killedBy: {
+      file: 'packages/libraries/streams/test/thread/slow-calls.sim.ts',
+      title: 'a task that waits for a call is left out of the commits of others, exactly once'
+    }
   }
 ]

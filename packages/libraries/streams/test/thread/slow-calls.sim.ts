@@ -130,3 +130,48 @@ for (const [guarantee, options] of Object.entries({ 'exactly once': {}, 'at leas
       await cluster.sleep(5000)
       assert.equal(await read(), options === atLeastOnce ? '0012345' : '012345')
     }))
+
+test('each record counts once through slow calls, crashes and rebalances', () =>
+  withCluster({ topics: { in: 4, out: 1 } }, async (cluster) => {
+    const { random } = cluster.machine('dice').world
+    const roll = (sides: number): number => random.bytes(2).readUInt16BE() % sides
+    const program: Program = (builder, sleep) => {
+      const input = builder.stream('in', text).mapValues(async (_, value) => {
+        await sleep(roll(25) === 0 ? roll(3000) : roll(20))
+        return value
+      })
+      input.to('out', text)
+      input
+        .groupBy(() => 'all', { ...text, name: 'all' })
+        .count({ store: 'count' })
+        .toStream()
+        .filter((_, count) => sleep(roll(200)).then(() => count >= records.length))
+        .mapValues((_, count) => `total ${count}`)
+        .to('out', text)
+    }
+    const options = { consumer: { sessionTimeoutMs: 3000, heartbeatIntervalMs: 500 } }
+    const records = numbered(240, 4)
+    const instances: { name: string; streams: KafkaStreams }[] = []
+    const stops: Promise<unknown>[] = []
+    const producer = cluster.kafka.producer()
+
+    for (let step = 0; step < 6; step++) {
+      const streams = create(cluster, program, options, `i${step}`)
+      streams.start().catch(() => {})
+      instances.push({ name: `i${step}`, streams })
+      for (const record of records.slice(40 * step, 40 * step + 40)) {
+        await producer.send('in', record)
+        await cluster.sleep(roll(200))
+      }
+      if (instances.length === 1) continue
+      const [{ name, streams: leaving }] = instances.splice(roll(instances.length), 1)
+      if (roll(2) === 0) cluster.sim.node(name).kill()
+      else stops.push(leaving.close())
+    }
+
+    const read = () => cluster.values('out')
+    for (let tries = 0; tries < 60 && !(await read()).some((value) => value.startsWith('total')); tries++)
+      await cluster.sleep(2000)
+    await Promise.all([...stops, ...instances.map(({ streams }) => streams.close())])
+    assert.deepEqual((await read()).sort(), [...records.map(({ value }) => value), 'total 240'].sort())
+  }))
