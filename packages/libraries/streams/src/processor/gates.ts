@@ -64,9 +64,10 @@ export class Gates {
         ({ supplier }) =>
           supplierTraits(supplier).role === 'operator' && supplierStores(supplier).some(({ name }) => isCached(name))
       )
+    const parents = new Set(nodes.flatMap((node): readonly string[] => node.parents))
     this.forwardingStores = once(() =>
       processors
-        .filter((node) => forwarding().includes(node) && nodes.some(({ parents }) => parents.includes(node.name)))
+        .filter((node) => forwarding().includes(node) && parents.has(node.name))
         .flatMap(({ supplier }) => supplierStores(supplier).map(({ name }) => name))
     )
     this.flush = { node: undefined, role: 'operator', reach: once(() => this.#reach(forwarding(), [this.flush])) }
