@@ -210,7 +210,7 @@ export const streamsThreadMutants: readonly Mutant[] = [
     edits: [['held === undefined || !this.#isTransactional', 'true']],
     killedBy: {
       file: 'packages/libraries/streams/test/thread/slow-calls.sim.ts',
-      title: 'a task that waits for a call is left out of the commits of others, exactly once'
+      title: 'a task that waits for a call is left out of the commits of others'
     }
   },
   {
@@ -220,7 +220,7 @@ export const streamsThreadMutants: readonly Mutant[] = [
     edits: [['this.#offsetsToCommit(running)', 'this.#offsetsToCommit(this.#tasks.running())']],
     killedBy: {
       file: 'packages/libraries/streams/test/thread/slow-calls.sim.ts',
-      title: 'a task that waits for a call is left out of the commits of others, exactly once'
+      title: 'a task that waits for a call is left out of the commits of others'
     }
   }
 ]

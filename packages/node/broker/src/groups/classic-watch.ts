@@ -1,4 +1,5 @@
 // The members of classic groups that `LostMembers` watches.
+import type { GroupCoordinator } from '@odradek/coordinator'
 import {
   ErrorCode,
   type HeartbeatRequest,
@@ -6,9 +7,9 @@ import {
   LeaveGroupRequest,
   readReconnectTimeout
 } from '@odradek/protocol'
-import type { BrokerContext } from '../context/broker-context.ts'
 import type { RequestContext } from '../request/handler.ts'
 import { groupContext } from './group-context.ts'
+import type { LostMembers } from './lost-members.ts'
 
 const ACCEPTED: readonly number[] = [ErrorCode.NONE, ErrorCode.REBALANCE_IN_PROGRESS]
 /** Limits the memory of a watched member. */
@@ -16,7 +17,7 @@ const IDS_LENGTH_MAX = 2000
 
 /** Call it for each JoinGroup and Heartbeat. A request whose response has to wait counts as accepted. */
 export function watchClassicMember(
-  broker: BrokerContext,
+  broker: { readonly groups: GroupCoordinator; readonly lostMembers: LostMembers },
   request: JoinGroupRequest | HeartbeatRequest,
   context: RequestContext,
   response: { readonly errorCode: number } | Promise<unknown>
