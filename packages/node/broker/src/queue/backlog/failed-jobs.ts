@@ -6,12 +6,11 @@ import {
   FailedJobIndex,
   type FailedLetter,
   type FailedQuery,
-  iterateBatches,
-  matchesJobFilter
+  iterateBatches
 } from '@odradek/protocol'
 import { readAnyTier } from '@odradek/storage'
 import type { Partition } from '../../replica/partition.ts'
-import { compareLetters, FailedLists, takePage } from './failed-lists.ts'
+import { FailedLists, takePage, toList } from './failed-lists.ts'
 import { type ListLimits, type LogView, RecordList, viewLog } from './log-view.ts'
 import { decode, readBatches } from './unfinished-records.ts'
 
@@ -91,12 +90,12 @@ function createTable(leaderEpoch: number): Table {
   return { leaderEpoch, index: new FailedJobIndex(lists), lists, nextOffset: 0 }
 }
 
-function select({ index, lists }: Table, { group, batch, customId, ids }: FailedQuery): FailedLetter[][] {
+function select({ index, lists }: Table, { group, batch, customId, ids }: FailedQuery) {
   const filter = { group: group || undefined, batch: batch || undefined, id: customId || undefined }
   if (ids.length === 0) return lists.select(filter)
 
   const found = [...new Set(ids)].flatMap((id) => index.find(id) ?? [])
-  return [found.filter(({ name = {} }) => matchesJobFilter(name, filter)).sort(compareLetters)]
+  return toList(found, filter)
 }
 
 /** Returns the records of the first letters, in the same order. */

@@ -59,6 +59,19 @@ export class SortedList<T> {
     return count
   }
 
+  /** The elements from the index `start` to before `end`. Either may be outside the list. */
+  slice(start: number, end: number): T[] {
+    const elements: T[] = []
+    let position = 0
+    for (const chunk of this.#chunks) {
+      for (let at = Math.max(start - position, 0); at < Math.min(end - position, chunk.length); at++) {
+        elements.push(chunk[at])
+      }
+      position += chunk.length
+    }
+    return elements
+  }
+
   /** Yields the elements after the prefix. The list must not change meanwhile. */
   *dropWhile(isBefore: IsBefore<T>): Generator<T> {
     if (this.#size === 0) return
