@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.ts'
 
 export const queueMutants: readonly Mutant[] = [
   {
+    name: 'job ids: a successor replaces the postponed job that it has overtaken',
+    breaks: 'a chain loses no job',
+    file: 'packages/node/broker/src/queue/delivery/job-commands.ts',
+    edits: [['!this.#isOvertaken(retry, table)', 'true']],
+    killedBy: { file: 'packages/libraries/queue/test/retry-later.sim.ts', title: 'a chain loses no job' }
+  },
+  {
     name: 'job batches: a running job does not block the last one',
     breaks: 'a last job never starts early',
     file: 'packages/node/broker/src/queue/delivery/job-table.ts',

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { withCluster } from '@odradek/testkit/cluster'
-import { type Kafka, type Queue, RetryLater, type SimulatedKafka, simulateKafka } from 'odradek'
+import { type Kafka, PermanentError, type Queue, RetryLater, type SimulatedKafka, simulateKafka } from 'odradek'
 
 interface Scene extends Pick<SimulatedKafka, 'sleep'> {
   readonly queue: Queue<string>
@@ -67,7 +67,7 @@ scenario('RetryLater uses no attempt, is no failure, and survives a deployment',
   assert.deepEqual([warnings, failures, (await queue.counts()).failed], [[], [], 0])
 })
 
-scenario('a postponed job runs before a newer job of its id', async ({ queue, warnings, sleep }) => {
+scenario('a postponed job lets a newer job of its id run meanwhile', async ({ queue, warnings, sleep }) => {
   const runs: string[] = []
   await queue.add('old', { id: 'a' })
   void queue.work(
@@ -79,13 +79,13 @@ scenario('a postponed job runs before a newer job of its id', async ({ queue, wa
     { attempts: 1 }
   )
   await sleep(10_000)
-  assert.deepEqual([runs, warnings], [['old', 'old', 'new'], []])
+  assert.deepEqual([runs, warnings], [['old', 'new', 'old'], []])
 })
 
 for (const [ifPending, error, expected] of [
   ['replace', new RetryLater({ afterMs: 9000 }), ['old', 'new']],
-  ['update', new RetryLater({ afterMs: 9000 }), ['old', 'old', 'new']],
-  ['keep', new RetryLater({ afterMs: 9000 }), ['old', 'old', 'new']],
+  ['update', new RetryLater({ afterMs: 9000 }), ['old', 'new', 'old']],
+  ['keep', new RetryLater({ afterMs: 9000 }), ['old', 'new', 'old']],
   ['replace', new Error('failed'), ['old', 'old', 'new']]
 ] as const) {
   scenario(`only replace removes a postponed job: ${ifPending} after ${error.name}`, async ({ queue, sleep }) => {
@@ -105,18 +105,44 @@ for (const [ifPending, error, expected] of [
   })
 }
 
-scenario('a job that replaces its successor and is then postponed runs again', async ({ queue, sleep }) => {
-  const charged: string[] = []
-  let refusals = 3
-  await queue.add('May', { id: 'a' })
-  void queue.work(async ({ value }) => {
-    if (value === 'May') await queue.add('June', { id: 'a', ifPending: 'replace', delayMs: 500 })
-    if (refusals-- > 0) throw new RetryLater({ afterMs: 1000 })
-    charged.push(value)
-  })
-  await sleep(15_000)
-  assert.deepEqual(charged, ['May', 'June'])
+scenario('a job that polls keeps no other job of its id waiting, and overlaps with none', async ({ queue, sleep }) => {
+  const runs: Record<string, number> = { hourly: 0, polls: 0, failed: 0, delayed: 0 }
+  let [running, runningMax] = [0, 0]
+  void queue.work(
+    async ({ value }) => {
+      runs[value]++
+      runningMax = Math.max(runningMax, ++running)
+      await sleep(300)
+      running--
+      if (value === 'failed') throw new PermanentError('no')
+      if (value !== 'delayed') throw new RetryLater({ afterMs: value === 'hourly' ? 3_600_000 : 1 })
+    },
+    { concurrency: 5 }
+  )
+  for (const value of Object.keys(runs)) {
+    await queue.add(value, { id: 'a', ...(value === 'delayed' && { delayMs: 1000 }) })
+    await sleep(3000)
+  }
+  await queue.retryFailed('all')
+  await sleep(3000)
+  const { polls, ...others } = runs
+  assert.deepEqual([others, polls > 10, runningMax], [{ hourly: 1, failed: 2, delayed: 1 }, true, 1])
 })
+
+for (const ifPending of ['keep', 'replace'] as const) {
+  scenario(`a chain loses no job that is postponed beyond its successor: ${ifPending}`, async ({ queue, sleep }) => {
+    const charged = new Set<string>()
+    let refusals = 3
+    await queue.add('1', { id: 'a' })
+    void queue.work(async ({ value }) => {
+      if (value < '4') await queue.add(String(Number(value) + 1), { id: 'a', ifPending, delayMs: 700 })
+      if (value === '1' && refusals-- > 0) throw new RetryLater({ afterMs: 1000 })
+      charged.add(value)
+    })
+    await sleep(15_000)
+    assert.deepEqual([...charged].sort(), [...'1234'])
+  })
+}
 
 scenario('with pauseQueue, no job starts during the delay, not even a prefetched one', async ({ queue, sleep }) => {
   const done = new Set<string>()

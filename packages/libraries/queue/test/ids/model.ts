@@ -150,11 +150,11 @@ export class Model {
 
     const key = `attempt ${run.attempt}.${run.postponements} of ${name} (${run.jobId})`
     const last = [...state.attempts.values()].at(-1)
-    // After a fault, the run that follows a postponement cannot be distinguished from a repetition.
-    const isRetry = run.attempt > 1 || (run.postponements > 0 && !this.hasHadFault)
+    // A postponed job lets the other jobs of its id run meanwhile.
+    const isRetry = run.attempt > 1 && run.postponements === 0
     const isLate = isRetry && !state.attempts.has(key) && last?.jobId !== run.jobId
     assert.ok(!isLate, `${key} starts after a newer job`)
-    this.#checkOverlap(state, key)
+    this.#checkOverlap(state, key, run)
     const attempt = state.attempts.get(key) ?? { jobId: run.jobId, running: 0, hasEnded: false }
     state.attempts.set(key, attempt)
     attempt.running++
@@ -164,11 +164,12 @@ export class Model {
     }
   }
 
-  #checkOverlap({ attempts }: Id, key: string): void {
+  #checkOverlap({ attempts }: Id, key: string, { postponements }: Run): void {
     if (attempts.has(key)) {
       assert.ok(this.hasHadFault, `${key} runs twice`)
       const isLast = [...attempts.keys()].at(-1) === key
-      assert.ok(isLast || this.hasHadSplit, `${key} runs again after its successor`)
+      // After a fault, the run that follows a postponement cannot be distinguished from a repetition.
+      assert.ok(isLast || postponements > 0 || this.hasHadSplit, `${key} runs again after its successor`)
       return
     }
 

@@ -103,6 +103,26 @@ scenario(
   }
 )
 
+scenario('a cancellation drops the rest of a call whose first jobs have ids, or have ended', async (scene) => {
+  const { queue, sleep } = scene
+  const values = collect(queue)
+  const calls = [
+    { first: { id: 'one', delayMs: 1e7 }, scope: DOC },
+    { first: { id: 'two', delayMs: 1e7 }, scope: { group: 'acme' } },
+    { first: {}, scope: DOC },
+    { first: {}, scope: { ...DOC, batch: 'other' } }
+  ]
+  for (const [at, { first, scope }] of calls.entries()) {
+    const ofCall = { ...DOC, [CALL_ID]: `call${at}` }
+    await queue.addMany(createJobs([`first ${at}`], { ...ofCall, ...first }))
+    await sleep(2000)
+    await queue.cancel(scope)
+    await queue.addMany([{ ...ofCall, value: `last ${at}`, id: 'last', isLast: true }])
+    await sleep(2000)
+  }
+  assert.deepEqual(values, ['first 2', 'first 3', 'last 3'])
+})
+
 scenario('a cancellation takes only its own jobs, including those of the same request', async ({ queue, sleep }) => {
   const scopes = [DOC, { group: 'acme' }, { batch: 'doc' }, { group: 'other', batch: 'doc' }, { ...DOC, batch: 'doc2' }]
   const add = () => Promise.all(scopes.map((scope, at) => queue.add(String(at), { ...scope, id: 'same' })))

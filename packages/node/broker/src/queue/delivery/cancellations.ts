@@ -13,7 +13,15 @@ export const CANCELLED_CALLS_MAX = 1000
 export class Cancellations {
   /** For the offset of each cancelled running job, an offset in the log that is committed once its cancellation is. */
   readonly running = new Map<number, number>()
+  /** The latest calls that have added to a batch, each with the name of a job. Only this leader knows them. */
+  readonly recentCalls = new Map<string, string>()
   readonly #callIds = new Set<string>()
+
+  onAdded(callId: string, name: string): void {
+    this.recentCalls.delete(callId)
+    this.recentCalls.set(callId, name)
+    dropOldest(this.recentCalls)
+  }
 
   hasCall(callId: string): boolean {
     return this.#callIds.has(callId)
@@ -22,10 +30,7 @@ export class Cancellations {
   add({ running, callIds }: Cancelled, atOffset: number): void {
     for (const offset of running) this.running.getOrInsert(offset, atOffset)
     for (const callId of callIds) this.#callIds.add(callId)
-    for (const callId of this.#callIds) {
-      if (this.#callIds.size <= CANCELLED_CALLS_MAX) break
-      this.#callIds.delete(callId)
-    }
+    dropOldest(this.#callIds)
   }
 
   /** Forgets the other jobs, whose ids have been released again. */
@@ -39,5 +44,12 @@ export class Cancellations {
   summarize(): Cancelled | undefined {
     if (this.running.size + this.#callIds.size === 0) return undefined
     return { running: [...this.running.keys()], callIds: [...this.#callIds] }
+  }
+}
+
+function dropOldest(calls: Set<string> | Map<string, string>): void {
+  for (const callId of calls.keys()) {
+    if (calls.size <= CANCELLED_CALLS_MAX) return
+    calls.delete(callId)
   }
 }

@@ -47,6 +47,7 @@ export interface Held {
   /** By the offset that the producer gets for the command. */
   readonly effects?: ReadonlyMap<number, CommandEffect>
   readonly cancelled?: readonly Cancelled[]
+  readonly calls?: CommandPlan['calls'] | undefined
   /** The new priorities of earlier jobs. */
   readonly raised?: ReadonlyMap<JobEntry, number> | undefined
 }
@@ -160,6 +161,7 @@ function rewrite(checked: ValidatedRecords, source: Buffer, sorted: Sorted, opti
     ...(held.length > 0 && {
       discarded: earlier,
       raised: commands?.raised,
+      calls: commands?.calls,
       cancelled: held.flatMap(({ cancelled }) => cancelled ?? [])
     })
   }

@@ -5,6 +5,7 @@ import {
   ErrorCode,
   findCallId,
   findJobGroup,
+  findRunningId,
   formatJobRefusal,
   isInScope,
   type JobCommand,
@@ -68,6 +69,8 @@ export class CommandPlan {
   readonly discarded = new Set<JobEntry>()
   /** The new priorities of entries of the table, and of `held`. */
   readonly raised = new Map<JobEntry, number>()
+  /** For each call that adds to a batch, the name of one of its jobs. */
+  readonly calls = new Map<string, string>()
   readonly #options: PlanOptions
   readonly #addedByGroup = new GroupCounts()
   readonly #changed = new Map<string, IdEntries>()
@@ -105,7 +108,7 @@ export class CommandPlan {
     const retries = selectRemovedRetries(command, () => [
       ...table.listKeptRetries(id),
       ...(this.#retries.get(id) ?? [])
-    ])
+    ]).filter((retry) => command.action === 'cancel' || !this.#isOvertaken(retry, table))
     if (table.state(id) === 'undecided' || retries.some((each) => table.undecided.has(each))) {
       return { errorCode: RETRY, message: 'A failed job with this id is being retried in an open transaction' }
     }
@@ -140,6 +143,7 @@ export class CommandPlan {
     this.held.push({ entry, part: record.part, effect, raises })
     for (const each of fate === 'drop' ? [...discarded, entry] : discarded) this.discarded.add(each)
 
+    if ('callId' in command && command.callId !== undefined) this.calls.set(command.callId, id)
     if (command.action === 'retry') {
       const added = this.#retries.get(command.id) ?? []
       added.push(entry)
@@ -171,7 +175,14 @@ export class CommandPlan {
     const isUnfinished = (offset: number) => !this.#isCancelledRun(offset, table) && !this.#options.isFinished?.(offset)
     const running = [...table.running].filter(([name, offset]) => isCancelled(name) && isUnfinished(offset))
     const names = [...running.map(([name]) => name), ...entries.map((entry) => entry.id)]
-    const callIds = [...new Set(names.flatMap((name) => findCallId(name) ?? []))].slice(-CANCELLED_CALLS_MAX)
+    const recent = [...table.cancellations.recentCalls, ...this.calls].filter(([, name]) => isCancelled(name))
+    // A new leader knows the earlier calls only from the names of their jobs.
+    const calls = new Set(names.flatMap((name) => findCallId(name) ?? []))
+    for (const [callId] of recent) {
+      calls.delete(callId)
+      if (!table.cancellations.hasCall(callId)) calls.add(callId)
+    }
+    const callIds = [...calls].slice(-CANCELLED_CALLS_MAX)
     const cancelled = { running: running.map(([, offset]) => offset), callIds }
     for (const offset of cancelled.running) this.#cancelledOffsets.add(offset)
     for (const callId of callIds) this.#cancelledCalls.add(callId)
@@ -180,6 +191,14 @@ export class CommandPlan {
     this.held.push({ entry, part, effect: { hasRemoved: names.length > 0 }, raises: undefined, cancelled })
     this.discarded.add(entry)
     return undefined
+  }
+
+  /** True while another job of the retry's id runs. That job may be adding its successor, which must not remove it. */
+  #isOvertaken({ id: name }: JobEntry, table: JobTable): boolean {
+    const id = findRunningId(name)
+    const offset = table.running.get(id)
+    if (offset === undefined || this.#options.isFinished?.(offset)) return false
+    return name !== nameKeptRetry({ id, failedOffset: offset })
   }
 
   #isCancelledRun(offset: number, { cancellations }: JobTable): boolean {

@@ -2,7 +2,8 @@
 //
 // An id has at most one pending job, one running job and one schedule. A job is pending while its record is held, and
 // running from its release until the group's acknowledgement of that record is stored. A kept retry is a job under a
-// name of its own (`nameKeptRetry`). It runs as its id, and blocks the id's pending job while it waits.
+// name of its own (`nameKeptRetry`). It runs as its id, and blocks the id's other jobs while it waits, unless it was
+// postponed: postponed jobs and the pending one run in the order of their due times.
 import { assert, countWhile } from '@odradek/base'
 import {
   findActivePause,
@@ -95,7 +96,7 @@ export class JobTable {
   readonly #schedules = new DueEntries({ isBlocked: () => false, countPlaces: () => Infinity })
   readonly #heldByGroup = new GroupCounts()
   readonly #runningByGroup = new GroupCounts()
-  /** The kept retries of each id, sorted by name. They are in `#jobs` too. */
+  /** The kept retries of each id, in the order of their runs. They are in `#jobs` too. */
   readonly #keptRetries = new Map<string, JobEntry[]>()
   readonly #undecided = new Set<JobEntry>()
   /** The offset of each running job's record, in ascending order. */
@@ -146,7 +147,8 @@ export class JobTable {
 
   /** The entry that the id runs next. */
   #findNext(id: string): JobEntry | undefined {
-    return this.#keptRetries.get(id)?.[0] ?? this.#jobs.byId.get(id)
+    const [retry, job] = [this.#keptRetries.get(id)?.[0], this.#jobs.byId.get(id)]
+    return retry === undefined || (job !== undefined && job.dueMs < findTurnMs(retry)) ? job : retry
   }
 
   #isBlocked(entry: JobEntry): boolean {
@@ -206,10 +208,10 @@ export class JobTable {
     this.#leaveBatch(entry.id, entry)
 
     const id = findRunningId(entry.id)
-    if (id === entry.id) return
+    const retries = this.#keptRetries.get(id)
+    if (retries === undefined) return
 
-    const retries = this.#keptRetries.get(id) ?? []
-    retries.splice(countBefore(retries, entry), 1)
+    if (id !== entry.id) retries.splice(countBefore(retries, entry), 1)
     if (retries.length === 0) this.#keptRetries.delete(id)
     this.#enqueueNext(id)
   }
@@ -291,7 +293,15 @@ export class JobTable {
   }
 }
 
+/** A retry precedes the jobs of its id that have a later turn. */
+function findTurnMs({ earlierRun, dueMs }: JobEntry): number {
+  return earlierRun?.isPostponed ? dueMs : -1
+}
+
 /** A binary search, because `retryFailed` can add every occurrence of a schedule to one id. */
-function countBefore(sorted: readonly JobEntry[], { id }: JobEntry): number {
-  return countWhile(sorted.length, (at) => sorted[at].id < id)
+function countBefore(sorted: readonly JobEntry[], entry: JobEntry): number {
+  return countWhile(sorted.length, (at) => {
+    const leadMs = findTurnMs(entry) - findTurnMs(sorted[at])
+    return leadMs === 0 ? sorted[at].id < entry.id : leadMs > 0
+  })
 }

@@ -119,6 +119,7 @@ export class PartitionDelivery {
     const { groups, discarded = [], raised = [] } = outcome
     for (const [offset, effect] of outcome.effects ?? []) this.effects.add(offset, effect)
     for (const each of outcome.cancelled ?? []) held.jobs.cancellations.add(each, log.logEndOffset - 1)
+    for (const [callId, name] of outcome.calls ?? []) held.jobs.cancellations.onAdded(callId, name)
     held.remove(discarded)
     for (const [entry, priority] of raised) held.raise(entry, priority)
     for (const group of groups) held.add(group)
