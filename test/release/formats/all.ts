@@ -54,6 +54,7 @@ import { coverage } from './streams/coverage.ts'
 import { heldRecords } from './streams/held-records.ts'
 import { joinLogs } from './streams/join-logs.ts'
 import { storedValues } from './streams/stored-values.ts'
+import { tableNotes } from './streams/table-notes.ts'
 import { tableTombstones } from './streams/table-tombstones.ts'
 import { watermarks } from './streams/watermarks.ts'
 import { successors } from './successors.ts'
@@ -111,6 +112,7 @@ export const dataFormats = [
   heldRecords,
   joinLogs,
   tableTombstones,
+  tableNotes,
   storedValues,
   successors,
   producerEpochs,

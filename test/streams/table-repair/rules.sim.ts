@@ -2,12 +2,16 @@
 // reason. Each rule is tested with brokers that report removals, and with brokers that do not.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { crc32c } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import type { UpgradeProblem } from '@odradek/streams'
 import { withCluster } from '@odradek/testkit/cluster'
+import { encodeOffsetMetadata } from '../../../packages/libraries/streams/src/thread/offset-metadata.ts'
 import { Directory, listKeys, type Program, QUICK_CLEANER, QUICK_COMPACTION, text } from './directory.ts'
 
 const ACCEPTED = { acceptStateLoss: ['users:deleted-records'] }
+/** The only note of release 0.12. */
+const COVERED_OFFSET = `#?removed${crc32c(Buffer.from('users')).toString(16)}`
 const STOPPED = 'STATE_RECORDS_DELETED'
 
 /** The topic starts with the keys `ann` and `bob`. */
@@ -99,6 +103,13 @@ const doubts: Record<string, (directory: Directory) => Promise<unknown>> = {
     await admin.createTopics([{ name: 'users', numPartitions: 1, configs: QUICK_COMPACTION }])
     await directory.send('ann', 'user')
     await directory.run()
+  },
+  async 'an offset of a former input, and no notes'({ cluster }) {
+    const metadata = encodeOffsetMetadata({ partitionTime: 1, processors: new Map([[COVERED_OFFSET, 0]]) })
+    await cluster.admin.alterConsumerGroupOffsets('app', [
+      { topic: 'users', partition: 0, offset: 2, metadata },
+      { topic: 'former', partition: 0, offset: 0 }
+    ])
   },
   async 'a processor that can write to the store'(directory) {
     directory.program = (builder) => {

@@ -8,7 +8,7 @@ import { archived } from '../archive.ts'
 import { CONFIGS, compactUntil, readNotes, readUsers } from '../removals.ts'
 import { startNode, type TestNode } from '../test-node.ts'
 
-const NODE = { dataDir: 'data', config: { 'log.cleaner.backoff.ms': 50 } }
+export const NODE = { dataDir: 'data', config: { 'log.cleaner.backoff.ms': 50 } }
 
 export const tableTombstones = archived({
   name: 'table-tombstones',
@@ -37,12 +37,18 @@ export const tableTombstones = archived({
 })
 
 /** Runs the application until its table has these keys, or until it fails. */
-async function runUntil({ broker }: TestNode, applicationId: string, keys: readonly string[]): Promise<void> {
+export async function runUntil(
+  { broker }: TestNode,
+  applicationId: string,
+  keys: readonly string[],
+  { input = 'users', acceptStateLoss = [] as string[] } = {}
+): Promise<void> {
   const builder = new StreamsBuilder()
-  builder.table(topic('users', { key: string(), value: string() }), { store: 'users' })
+  builder.table(topic(input, { key: string(), value: string() }), { store: 'users' })
   await using streams = new KafkaStreams(builder.build(), {
     applicationId,
     brokers: broker.bootstrapServers,
+    acceptStateLoss,
     logger: {}
   })
   streams.closed.catch(() => {})
