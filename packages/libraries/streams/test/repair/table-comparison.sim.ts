@@ -58,7 +58,7 @@ scenario('a table with more keys than one pass holds is compared in several', as
 
 scenario('a key whose record is replaced ahead of the reader is not missing', async (cluster) => {
   await send(cluster, [...'abcdefgh'])
-  const load = (bytes: Buffer) => (String(bytes) === 'a' ? send(cluster, [...'hwxyz']) : undefined)
+  const load = (bytes: Buffer) => (String(bytes) === 'a' ? send(cluster, [...'uvwhxyz']) : undefined)
   const keySerde = { ...string(), load } as Serde<unknown>
   assert.deepEqual(await findMissing(cluster, storeOf([...'ahq']), { keySerde }), [['q']])
 })
