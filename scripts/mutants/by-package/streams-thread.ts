@@ -81,7 +81,7 @@ export const streamsThreadMutants: readonly Mutant[] = [
     breaks: 'A repair deletes no live key',
     file: 'packages/libraries/streams/src/repair/table-repair.ts',
     edits: [['if (start.offset > 0)', 'if (false)']],
-    killedBy: { file: 'test/streams/table-repair/rules.sim.ts', title: 'with deleted records' }
+    killedBy: { file: 'test/streams/table-repair/rules.sim.ts', title: 'deleted records' }
   },
   {
     name: 'a repair deletes the rows of a former input',

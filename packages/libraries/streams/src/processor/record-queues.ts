@@ -160,7 +160,8 @@ class PartitionQueue {
 
   /** The queued records of a deleted topic are still processed, but their offsets are no progress in its successor. */
   #pass(record: RawRecord): void {
-    if (!this.#isOfOtherTopic(record) && record.deletedKey === undefined) this.nextOffset = record.offset + 1
+    if (record.deletedKey !== undefined) return
+    if (!this.#isOfOtherTopic(record)) this.nextOffset = record.offset + 1
   }
 
   #isOfOtherTopic({ topicId }: RawRecord): boolean {

@@ -71,7 +71,7 @@ export class TableRepair {
     return false
   }
 
-  /** Resolves when the task has started all deletes. Without `needsProof`, a doubt ends the repair before it reads. */
+  /** Resolves when the task has processed all deletes. Without `needsProof`, a doubt ends the repair before it reads. */
   async run({ needsProof }: { readonly needsProof: boolean }): Promise<RepairResult> {
     const comparison = this.#comparison
     let deletedCount = 0
@@ -86,7 +86,7 @@ export class TableRepair {
         deletedCount++
       }
     }
-    await this.#until(() => this.#queueSize === 0)
+    await this.#untilDrained()
     return { deletedCount, doubt, endOffset: comparison.endOffset, awaitedOffset: comparison.awaitedOffset }
   }
 
@@ -95,7 +95,7 @@ export class TableRepair {
     signal.throwIfAborted()
     for (const store of listStoredKeys(task, table)) {
       // The store must have the earlier records, and the deletes that another store of the table has caused.
-      await this.#until(() => this.#queueSize === 0 && !task.isBusy)
+      await this.#untilDrained()
       yield* this.#comparison.passes(store)
     }
   }
@@ -151,6 +151,10 @@ export class TableRepair {
   get #queueSize(): number {
     const { task, topic, partition } = this.#options
     return task.queues.queueSize(topic, partition)
+  }
+
+  #untilDrained(): Promise<void> {
+    return this.#until(() => this.#queueSize === 0 && !this.#options.task.isBusy)
   }
 
   async #until(isDone: () => boolean): Promise<void> {
