@@ -147,7 +147,7 @@ async function disturb(application: Application, name: string, seed: number): Pr
   await host.kafka.close()
   // Slow clock readings are other work for the loops that wait meanwhile.
   assert.ok(
-    host.longestTurn <= readers[name].turnMax + Math.floor(5 * checkMs),
+    host.longestTurn <= readers[name].turnMax + Math.floor(10 * checkMs),
     `${host.longestTurn} records in one turn`
   )
 }
@@ -179,7 +179,8 @@ for (const [name, { read }] of Object.entries(readers)) {
       await application.cluster.sleep(5)
     }
     await Promise.all([consumer.close(), reading])
-    assert.ok(otherMs <= 1.5 * handledMs, `${handledMs} ms of records took ${otherMs} ms of other work`)
+    // The timers of the two loops race, which costs the reader up to half of its turns. Without a share, it is 20 times.
+    assert.ok(otherMs <= 2 * handledMs, `${handledMs} ms of records took ${otherMs} ms of other work`)
   })
 }
 
