@@ -39,7 +39,7 @@ import { Commits, RENEW_OFFSETS } from './group/commits.ts'
 import { createMembership } from './group/create-membership.ts'
 import { GroupWork } from './group/group-work.ts'
 import { Handover } from './group/handover.ts'
-import { HAS_LOST_PARTITIONS, LEAVE_UNTIL_POLL, type Membership, type MembershipHost } from './group/membership.ts'
+import { MEMBERSHIP, type Membership, type MembershipHost } from './group/membership.ts'
 import { OffsetStore } from './group/offsets.ts'
 import { PollTimer } from './group/poll-timer.ts'
 import { createRenewal } from './group/renewal.ts'
@@ -555,13 +555,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   /** @internal */
-  get [HAS_LOST_PARTITIONS](): boolean {
-    return this.#membership?.hasLostPartitions === true
-  }
-
-  /** @internal */
-  [LEAVE_UNTIL_POLL](): void {
-    this.#membership?.onPollTimeout()
+  get [MEMBERSHIP](): Pick<Membership, 'hasLostPartitions' | 'onPollTimeout'> | undefined {
+    return this.#membership
   }
 
   /** @internal */

@@ -6,9 +6,8 @@ import type { Uuid } from '@odradek/base'
 import { type CallOptions, type Consumer, KafkaError, type TopicPartition } from '@odradek/client'
 import {
   findReadTopicIds,
-  HAS_LOST_PARTITIONS,
   INSPECT,
-  LEAVE_UNTIL_POLL,
+  MEMBERSHIP,
   partitionKey,
   RenewalTimer,
   START_OFFSETS,
@@ -226,12 +225,7 @@ export class StreamThread {
     this.watermarks = new Watermarks(host, parts)
     this.#tombstones = new MissedTombstones({ ...parts, host })
 
-    this.#schedule = new CommitSchedule({
-      options,
-      now: () => world.clock.monotonicMs(),
-      holdsOutput: ({ task }) => this.#collector.holdsOutput(task.id),
-      lag: (partition) => this.#consumer.currentLag(partition)
-    })
+    this.#schedule = this.#createSchedule()
 
     const fetchWaitMs = Number(main.fetchMaxWaitMs ?? FETCH_WAIT_MS)
     this.#executor = new TaskExecutor({
@@ -496,11 +490,20 @@ export class StreamThread {
 
   // ---- commits
 
+  #createSchedule(): CommitSchedule {
+    return new CommitSchedule({
+      options: this.#host.options,
+      now: () => this.#slices.monotonicMs(),
+      holdsOutput: ({ task }) => this.#collector.holdsOutput(task.id),
+      lag: (partition) => this.#consumer.currentLag(partition)
+    })
+  }
+
   async #commitIfDue(): Promise<void> {
     const running = this.#tasks.running()
     // Leaving the group lets another instance try a call that never settles.
     const isHung = running.some((slot) => measureStallMs(slot, this.#slices.monotonicMs()) > this.#work.warnAfterMs)
-    if (isHung) this.#consumer[LEAVE_UNTIL_POLL]()
+    if (isHung) this.#consumer[MEMBERSHIP]?.onPollTimeout()
 
     const isFull = running.reduce((bytes, { storage }) => bytes + storage.unwrittenBytes, 0) > UNWRITTEN_BYTES_MAX
     if (isHung || isFull || this.#collector.wantsCommit || this.#tasks.maintenance.wantsCommit)
@@ -595,7 +598,7 @@ export class StreamThread {
   /** The consumer also gives up partitions when their revocation has taken `max.poll.interval.ms`. */
   #hasLostTasks(running: readonly TaskSlot[]): boolean {
     const partitionCount = running.reduce((count, { partitions }) => count + partitions.length, 0)
-    return this.#consumer[HAS_LOST_PARTITIONS] || this.#consumer.assignment().length < partitionCount
+    return this.#consumer[MEMBERSHIP]?.hasLostPartitions || this.#consumer.assignment().length < partitionCount
   }
 
   /** The consumer would only report the lost tasks in the next poll, which waits for their calls. */

@@ -61,7 +61,5 @@ export interface Membership {
   leave(options: LeaveOptions): Promise<void>
 }
 
-/** Lets Streams see a lost membership while it cannot poll. */
-export const HAS_LOST_PARTITIONS = Symbol('hasLostPartitions')
-/** For a framework that keeps polling while its work hangs: acts as if `max.poll.interval.ms` had expired. */
-export const LEAVE_UNTIL_POLL = Symbol('leaveUntilPoll')
+/** For a framework that must learn of lost partitions between polls, or leave the group while its work hangs. */
+export const MEMBERSHIP = Symbol('membership')
