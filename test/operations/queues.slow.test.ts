@@ -239,7 +239,7 @@ test('a list of jobs that is too large for a response is refused with the limit 
   assert.equal((await queue.listWaiting({ limit: 19 })).length, 19)
   assert.deepEqual(await queue.listDelayed(), [])
   await isRefused('odradek queue jobs large', /set limit to 19 or less/)
-  assert.match(await succeeds('GET /queues/large'), /These are the first 11 jobs/)
+  assert.match(await succeeds('GET /queues/large'), /11 of 20 jobs.*Next/)
 })
 
 test('a dead letter of a share group does not send back the record that has its offset in a new topic', async () => {

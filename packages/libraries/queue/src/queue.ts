@@ -66,7 +66,7 @@ import {
   toResumeSettings
 } from './limits/options.ts'
 import { countJobs } from './listing/counts.ts'
-import { checkFilter } from './listing/filter.ts'
+import { checkFilter, type JobFilter } from './listing/filter.ts'
 import { readPage, requireCompleteList } from './listing/lists.ts'
 import { listSchedules, readJobStatus, readSchedule } from './lookups.ts'
 import {
@@ -374,9 +374,11 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     })
   }
 
-  /** Passes every failed job to `visit`, in the order of the log. */
-  [SCAN_FAILED](visit: (job: FailedJobSummary) => void, options: CallOptions): Promise<void> {
-    return this.#within('listFailed()', options, (signal) => scanFailedJobs(this.#context, visit, signal))
+  /** Passes every failed job that matches the filter to `visit`, in the order of the log. */
+  [SCAN_FAILED](visit: (job: FailedJobSummary) => void, options: CallOptions, filter: JobFilter = {}): Promise<void> {
+    return this.#within('listFailed()', options, (signal) =>
+      scanFailedJobs(this.#context, visit, { filter: checkFilter(filter), signal })
+    )
   }
 
   /**

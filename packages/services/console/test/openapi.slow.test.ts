@@ -146,6 +146,7 @@ test('every operation responds as its description says', { timeout: 120_000 }, a
   await call('post', '/queues/mail/limits', { concurrency: null, rate: null })
   await call('get', '/queues/mail/limits')
   await call('get', '/queues/mail/jobs')
+  await call('get', '/queues/mail/counts')
   await call('get', '/queues/mail/errors')
   await call('get', '/queues/mail/breakdown')
   await client.queue('mail').schedule('digest', 'hello', { cron: '0 9 29 2 *' })

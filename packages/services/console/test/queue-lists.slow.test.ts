@@ -32,17 +32,17 @@ for (const state of ['waiting', 'delayed', 'failed', 'schedules']) {
       await queue.addMany(jobs.map((job) => (state === 'delayed' ? { ...job, delayMs: HOUR } : { value: job.value })))
     if (state === 'failed') void queue.work(() => Promise.reject(new Error('no')), { attempts: 1, concurrency: 50 })
     const path = `/queues/${state}`
+    const readPages = async () => {
+      const first = await shown.page(`${path}?state=${state}`)
+      const next = /href="[^"?]*([^"]*)">Next/.exec(first)?.[1] ?? assert.fail('There is no second page')
+      return [first, await shown.page(`${path}${next.replaceAll('&amp;', '&')}`)]
+    }
 
-    await eventually(async () => {
-      const pages = await Promise.all([1, 2].map((page) => shown.page(`${path}?state=${state}&page=${page}`)))
-      assert.match(pages[0], /150 [a-z ]+, page 1 of 2/)
-      assert.deepEqual(pages.flatMap(listValues).sort(), users(150).sort())
-    })
+    await eventually(async () => assert.deepEqual((await readPages()).flatMap(listValues).sort(), users(150).sort()))
     assert.deepEqual(listValues(await shown.page(`${path}?state=${state}&search=USER-140+`)), ['user-140'])
     assert.match(await shown.page(`${path}?state=${state}&search=nobody`), /No \w+ matches/)
 
-    for (const queries of [['page=1', 'page=2'], ['search=%3Cend']]) {
-      const pages = await Promise.all(queries.map((query) => shown.page(`${path}?state=${state}&${query}`)))
+    for (const pages of [await readPages(), [await shown.page(`${path}?state=${state}&search=%3Cend`)]]) {
       const link = /href="([^"]*)">Show all/.exec(pages.join())?.[1].replaceAll('&amp;', '&')
       const page = await shown.page(`${path}${link}`)
       assert.match(page, /x{5000} &lt;end&gt;/)
@@ -51,15 +51,18 @@ for (const state of ['waiting', 'delayed', 'failed', 'schedules']) {
   })
 }
 
-test('a delayed job beyond the longest list is found by its id, and cancelled', async () => {
+test('a delayed job beyond the longest list is found by its id or its group, and cancelled', async () => {
   await using queue = kafka.queue<string>('many')
   await queue.addMany(users(10_000).map((value) => ({ value, delayMs: HOUR })))
-  await queue.add('user-10000', { id: 'last', delayMs: 2 * HOUR })
+  await queue.add('user-10000', { id: 'last', group: 'small', delayMs: 2 * HOUR })
 
-  const found = await shown.page('/queues/many?state=delayed&search=last')
-  assert.deepEqual(listValues(found), ['user-10000'])
-  assert.match(found, /name="id" value="last".*Only the first 10,000 jobs were searched/s)
-  assert.match(await shown.submit('/queues/many/cancel', { id: 'last' }), /hadJob=true/)
+  for (const query of ['search=last', 'search=small', 'id=last', 'group=small']) {
+    const found = await shown.page(`/queues/many?state=delayed&${query}`)
+    assert.deepEqual(listValues(found), ['user-10000'], query)
+    assert.match(found, /name="id" value="last"><input type="hidden" name="group" value="small"/)
+    assert.equal(found.includes('Only the first 10,000 jobs were searched'), query.startsWith('search'))
+  }
+  assert.match(await shown.submit('/queues/many/cancel', { id: 'last', group: 'small' }), /jobCount=1/)
 })
 
 test('a search finds the jobs of a group', async () => {

@@ -114,10 +114,10 @@ export async function* readDeadLetters(context: QueueContext, signal: AbortSigna
 export async function scanFailedJobs(
   context: QueueContext,
   visit: (job: FailedJobSummary) => void,
-  signal: AbortSignal
+  { filter, signal }: { readonly filter: JobFilter | undefined; readonly signal: AbortSignal }
 ): Promise<void> {
   const ranges = await readFailedRanges(context, signal)
-  const index = await indexFailedJobs(context, ranges, { signal })
+  const index = await indexFailedJobs(context, ranges, { filter, signal })
   for await (const records of readRecords(context, ranges, signal)) {
     for (const record of records) {
       const { id, error, failedAt } = parseFailedRecord(record)

@@ -1,34 +1,38 @@
-// odradek queue: ls, jobs, priorities, groups, errors, schedules, cancel, retry, discard, pause, resume, limit, empty, delete.
+// odradek queue: ls, counts, jobs, priorities, groups, errors, schedules, cancel, retry, discard, pause, resume, limit, empty, delete.
 
 import {
-  cancelJobs,
-  controlQueue,
+  countJobs,
   countQueues,
+  countWorkers,
   deleteQueue,
-  describeCancelled,
-  describeRate,
   describeRule,
   emptyQueue,
-  type FailedJobsAction,
   JOB_ORDERS,
   JOB_STATES,
   type JobRow,
   listErrorGroups,
   listQueueNames,
   listSchedules,
-  parseLimits,
-  parsePauseMs,
-  type QueueClients,
   readJobBreakdown,
   readJobs,
-  resolveFailedJobs,
   type ScheduleRow,
   tryBacklog
 } from '@odradek/operations/queues'
-import type { QueueLimits } from '@odradek/queue'
 import { queueLayout } from '@odradek/queue/internal'
-import { type Arguments, outputOption, parsePattern, runVerb, usageError, type Verb } from './support/arguments.ts'
-import { adminSettings, withKafka } from './support/connect.ts'
+import { cancel, forFailedJobs } from './queues/actions.ts'
+import { limit, pause, resume } from './queues/limits.ts'
+import {
+  countFailed,
+  filterOptions,
+  findPresent,
+  listLimitColumns,
+  readFilter,
+  toCell,
+  toIdText,
+  toLimitCells,
+  withQueues
+} from './queues/shared.ts'
+import { outputOption, parsePattern, runVerb, type Verb } from './support/arguments.ts'
 import type { CommandIo } from './support/io.ts'
 import { reportListGap } from './support/list-gap.ts'
 import { outputForm, show } from './support/output.ts'
@@ -36,25 +40,7 @@ import { wholeNumber } from './support/positions.ts'
 
 export const queue = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('queue', verbs, args, io)
 
-const CELL_LENGTH_MAX = 60
 const SCHEDULE_FIELDS = ['id', 'cron', 'timeZone', 'everyMs', 'nextRunAt', 'value']
-
-/** Those of the fields that any row has. */
-function findPresent<Row>(rows: readonly Row[], ...fields: (keyof Row & string)[]): string[] {
-  return fields.filter((field) => rows.some((row) => row[field] != null))
-}
-
-function listLimitColumns(rows: readonly Partial<QueueLimits>[]): string[] {
-  return ['pause', 'concurrency', ...findPresent(rows, 'concurrencyPerGroup'), 'rate', 'heldBy']
-}
-
-function withQueues(run: (clients: QueueClients, args: Arguments, io: CommandIo) => Promise<number>): Verb['run'] {
-  return (args, io) =>
-    withKafka(args, io, async (kafka, settings) => {
-      const admin = kafka.admin(await adminSettings(settings))
-      return await run({ admin, openQueue: (name) => kafka.queue(name) }, args, io)
-    })
-}
 
 const ls: Verb = {
   spec: {
@@ -92,6 +78,25 @@ const ls: Verb = {
   })
 }
 
+const counts: Verb = {
+  spec: {
+    usage: 'queue counts NAME',
+    about: 'Counts the jobs of a queue, a group, a batch or an id, and the running workers of the queue.',
+    options: { ...filterOptions, ...outputOption },
+    least: 1,
+    most: 1
+  },
+  run: withQueues((clients, args, io) =>
+    show(args, io, async () => {
+      const [queue] = args.rest
+      const filter = readFilter(args)
+      const found = await countJobs(clients, { queue, filter, signal: io.signal })
+      const [workers] = await countWorkers(clients.admin, [queue])
+      return { rows: [{ ...found, workers }], columns: ['waiting', 'active', 'delayed', 'failed', 'workers'] }
+    })
+  )
+}
+
 const jobs: Verb = {
   spec: {
     usage: 'queue jobs NAME',
@@ -102,9 +107,7 @@ const jobs: Verb = {
         choices: JOB_STATES,
         help: 'only this state: waiting (including active jobs), delayed or failed'
       },
-      group: { value: 'GROUP', help: 'only the jobs of this group' },
-      batch: { value: 'BATCH', help: 'only the jobs of this batch; needs --group if the batch has one' },
-      id: { value: 'ID', help: 'only the jobs with this id from add() or schedule(); without --group, in any group' },
+      ...filterOptions,
       limit: { short: 'n', value: 'N', help: 'the maximum number of jobs per state (default: 100)' },
       after: { value: 'TOKEN', help: 'the next page of waiting or delayed jobs; the previous page prints the token' },
       offset: { value: 'N', help: 'skips this many jobs; implies --state failed' },
@@ -120,7 +123,7 @@ const jobs: Verb = {
     const continued = after === undefined ? undefined : after.startsWith('delayed') ? 'delayed' : 'waiting'
     const only =
       args.choice('state', JOB_STATES) ?? continued ?? (args.has('offset') || args.has('order') ? 'failed' : undefined)
-    const filter = { group: args.text('group'), batch: args.text('batch'), id: args.text('id') }
+    const filter = readFilter(args)
     const offset = wholeNumber(args.text('offset') ?? '0')
     const order = args.choice('order', JOB_ORDERS)
     const limit = wholeNumber(args.text('limit') ?? '100')
@@ -140,7 +143,7 @@ const jobs: Verb = {
         rows: isTable ? found.map(toTableRow) : found.map(toJsonRow),
         columns: [
           'id',
-          ...findPresent(found, 'customId', 'group', 'priority'),
+          ...findPresent(found, 'customId', 'group', 'batch', 'isLast', 'priority'),
           'state',
           'time',
           'key',
@@ -171,7 +174,8 @@ const priorities: Verb = {
 const groups: Verb = {
   spec: {
     usage: 'queue groups NAME',
-    about: 'Counts the jobs of a queue by their group, for the 100 largest groups.',
+    about:
+      'Counts the jobs of a queue by their group, for the 100 largest groups and those with a pause or a concurrency of their own.',
     options: outputOption,
     least: 1,
     most: 1
@@ -180,12 +184,18 @@ const groups: Verb = {
     const isTable = ['table', 'wide'].includes(outputForm(args, io))
 
     return show(args, io, async () => {
-      const found = await readJobBreakdown(clients, { queue: args.rest[0], signal: io.signal })
-      if (found.groupCount > found.groups.length) {
-        io.err(`these are the ${found.groups.length} largest of ${found.groupCount} groups\n`)
+      const { groups, groupCount } = await readJobBreakdown(clients, { queue: args.rest[0], signal: io.signal })
+      const listedCount = groups.filter(({ waiting, active, delayed }) => waiting + active + delayed > 0).length
+      if (groupCount > listedCount) io.err(`these are ${listedCount} of ${groupCount} groups with jobs\n`)
+
+      const rows = groups.map((row) => ({
+        ...row,
+        ...(isTable && { group: toIdText(row.group), ...toLimitCells(row) })
+      }))
+      return {
+        rows,
+        columns: ['group', 'waiting', 'active', 'delayed', ...findPresent(groups, 'pause', 'concurrency')]
       }
-      const rows = found.groups.map((row) => ({ ...row, ...(isTable && { group: toIdText(row.group) }) }))
-      return { rows, columns: ['group', 'waiting', 'active', 'delayed'] }
     })
   })
 }
@@ -195,6 +205,7 @@ const errors: Verb = {
     usage: 'queue errors NAME',
     about: 'Groups all failed jobs of a queue by their error, largest group first. # stands for an id or a number.',
     options: {
+      ...filterOptions,
       limit: { short: 'n', value: 'N', help: 'the maximum number of groups (default: 100)' },
       ...outputOption
     },
@@ -206,7 +217,12 @@ const errors: Verb = {
     const isTable = ['table', 'wide'].includes(outputForm(args, io))
 
     return show(args, io, async () => {
-      const { groups, otherCount } = await listErrorGroups(clients, { queue: args.rest[0], limit, signal: io.signal })
+      const { groups, otherCount } = await listErrorGroups(clients, {
+        queue: args.rest[0],
+        filter: readFilter(args),
+        limit,
+        signal: io.signal
+      })
       if (otherCount > 0) io.err(`not listed: ${countFailed(otherCount)} with other errors\n`)
 
       const columns = ['id', 'count', 'lastFailedAt', 'error']
@@ -259,120 +275,6 @@ const schedules: Verb = {
   })
 }
 
-const cancel: Verb = {
-  spec: {
-    usage: 'queue cancel NAME ID...',
-    about:
-      'Cancels the pending job, the waiting retries and the schedule of each id that add() or schedule() gave. A running job continues.',
-    options: {
-      group: { value: 'GROUP', help: 'the group with which the jobs were added' },
-      'dry-run': { help: 'shows what would be cancelled, and changes nothing' }
-    },
-    exitCodes: { 1: 'the command failed, or an id has neither a pending job nor a schedule' },
-    least: 2,
-    most: Number.POSITIVE_INFINITY
-  },
-  run: withQueues(async (clients, args, io) => {
-    const [name, ...given] = args.rest
-    const isDryRun = args.has('dry-run')
-    const results = await cancelJobs(clients, {
-      queue: name,
-      ids: [...new Set(given)],
-      group: args.text('group'),
-      isDryRun
-    })
-
-    for (const result of results) {
-      const id = toIdText(result.id)
-      const what = describeCancelled(result)
-      if (what !== '') io.out(`${isDryRun ? 'would cancel' : 'cancelled'} ${what} of ${id}\n`)
-      else
-        io.err(`${id} has neither a pending job nor a schedule: see customId and group in odradek queue jobs ${name}\n`)
-      if (result.isRunning) io.err(`a job of ${id} is running: it continues, and is retried if it fails\n`)
-    }
-    return results.every((result) => describeCancelled(result) !== '') ? 0 : 1
-  })
-}
-
-const pause: Verb = {
-  spec: {
-    usage: 'queue pause NAME',
-    about: 'Stops handing out the jobs of a queue. Running jobs finish, and jobs can still be added.',
-    options: { for: { value: 'DURATION', help: 'ends the pause after this time, such as 30min or 2h' } },
-    least: 1,
-    most: 1
-  },
-  run: withQueues(async (clients, args, io) => {
-    const [name] = args.rest
-    const duration = args.text('for')
-    const forMs = duration === undefined ? undefined : parsePauseMs(duration)
-
-    const { pause } = await controlQueue(clients, name, (queue) => queue.pause({ forMs }))
-    io.out(`paused ${name}${pause ? ` ${describePause(pause)}` : ', and the pause has already ended'}\n`)
-    return 0
-  })
-}
-
-const resume: Verb = {
-  spec: {
-    usage: 'queue resume NAME',
-    about: 'Ends the pause of a queue, including one that a worker has requested.',
-    options: {},
-    least: 1,
-    most: 1
-  },
-  run: withQueues(async (clients, args, io) => {
-    await controlQueue(clients, args.rest[0], (queue) => queue.resume())
-    io.out(`resumed ${args.rest[0]}\n`)
-    return 0
-  })
-}
-
-const limit: Verb = {
-  spec: {
-    usage: 'queue limit NAME',
-    about: 'Sets or removes the given limits for all workers of a queue, and shows its pause and limits.',
-    options: {
-      concurrency: { value: 'N', help: 'the most jobs that run at once, or none' },
-      'concurrency-per-group': { value: 'N', help: 'the most jobs of one group that run at once, or none' },
-      rate: {
-        value: 'JOBS/DURATION',
-        help: 'the most jobs that start in that time, such as 100/min or 5/10s, or none'
-      },
-      ...outputOption
-    },
-    least: 1,
-    most: 1
-  },
-  run: withQueues(async (clients, args, io) => {
-    const [name] = args.rest
-    const isTable = ['table', 'wide'].includes(outputForm(args, io))
-    const changes = parseLimits({
-      concurrency: args.text('concurrency'),
-      concurrencyPerGroup: args.text('concurrency-per-group'),
-      rate: args.text('rate')
-    })
-    if (Object.values(changes).some((change) => change !== undefined))
-      await controlQueue(clients, name, (queue) => queue.setLimits(changes))
-
-    return show(args, io, async () => {
-      const limits = await controlQueue(clients, name)
-      return {
-        rows: [{ queue: name, ...limits, ...(isTable && toLimitCells(limits)) }],
-        columns: ['queue', ...listLimitColumns([limits])]
-      }
-    })
-  })
-}
-
-function describePause({ by, until }: NonNullable<QueueLimits['pause']>): string {
-  return `until ${until === null ? 'resumed' : new Date(until).toJSON()}${by === 'worker' ? ', by a worker' : ''}`
-}
-
-function toLimitCells({ pause, rate }: Partial<QueueLimits>) {
-  return { ...(pause && { pause: describePause(pause) }), ...(rate && { rate: describeRate(rate) }) }
-}
-
 function toJsonRow({ value, ...job }: JobRow | ScheduleRow) {
   return { ...job, ...(value?.base64 === undefined ? { value: value?.text ?? null } : { valueBase64: value.base64 }) }
 }
@@ -386,64 +288,6 @@ function toTableRow({ customId, group, time, key, value, error, cause, stack, ..
     key: toCell(key),
     value: toCell(value?.text ?? value?.base64),
     error: [toCell(error), toCell(cause)].filter(Boolean).join(', caused by ') || undefined
-  }
-}
-
-/** An id is never truncated, because `cancel` needs all of it. Its control characters are escaped. */
-function toIdText(id: string): string {
-  return id.replace(/\p{Cc}/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`)
-}
-
-/** One short line without control characters, which the terminal would interpret. */
-function toCell(text: string | null | undefined): string | undefined {
-  const line = text?.replace(/\p{Cc}+/gu, ' ')
-  return line !== undefined && line.length > CELL_LENGTH_MAX ? `${line.slice(0, CELL_LENGTH_MAX)}…` : line
-}
-
-function countFailed(count: number): string {
-  return `${count} failed ${count === 1 ? 'job' : 'jobs'}`
-}
-
-function forFailedJobs(
-  action: FailedJobsAction['action'],
-  { verb, about, done }: Record<'verb' | 'about' | 'done', string>
-): Verb {
-  return {
-    spec: {
-      usage: `queue ${verb} NAME [ID...]`,
-      about,
-      options: {
-        all: { help: 'all failed jobs' },
-        'error-group': { value: 'ID', help: 'the jobs of a group from queue errors, but none that failed later' },
-        'dry-run': { help: 'counts the jobs, and changes nothing' }
-      },
-      exitCodes: { 1: 'the command failed, or an id does not match a failed job' },
-      least: 1,
-      most: Number.POSITIVE_INFINITY
-    },
-    run: withQueues(async (clients, args, io) => {
-      const [name, ...given] = args.rest
-      const ids = [...new Set(given)]
-      const errorGroup = args.text('error-group')
-      const isDryRun = args.has('dry-run')
-      if ([ids.length > 0, args.has('all'), errorGroup !== undefined].filter(Boolean).length !== 1) {
-        throw usageError('give either the ids of failed jobs or --all, or an --error-group')
-      }
-
-      const selection = errorGroup !== undefined ? { errorGroup } : args.has('all') ? 'all' : ids
-      const count = await resolveFailedJobs(clients, { queue: name, action, selection, isDryRun })
-      io.out(`${isDryRun ? `would ${verb}` : done} ${countFailed(count)}\n`)
-      if (errorGroup !== undefined && count === 0) {
-        io.err(`no failed job is in this group: see odradek queue errors ${name}\n`)
-        return 1
-      }
-      if (count >= ids.length) return 0
-
-      io.err(
-        `${ids.length - count} of the ids did not match a failed job: see odradek queue jobs ${name} --state failed\n`
-      )
-      return 1
-    })
   }
 }
 
@@ -473,6 +317,7 @@ function forWholeQueue(
 
 export const verbs: Readonly<Record<string, Verb>> = {
   ls,
+  counts,
   jobs,
   priorities,
   groups,

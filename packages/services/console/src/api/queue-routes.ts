@@ -2,28 +2,45 @@
 
 import { wholeNumber } from '@odradek/operations'
 import {
+  cancelAllJobs,
   cancelJobs,
   controlQueue,
+  countJobs,
   countQueues,
   type FailedJobsAction,
+  forGroup,
   JOB_ORDERS,
   JOB_STATES,
+  type JobRow,
   listErrorGroups,
-  listJobs,
   listQueueNames,
   listSchedules,
   readJobBreakdown,
+  readJobFilter,
+  readJobs,
   resolveFailedJobs
 } from '@odradek/operations/queues'
-import type { LimitChanges } from '@odradek/queue'
+import type { JobFilter, LimitChanges } from '@odradek/queue'
 import { HttpError } from '../http.ts'
 import type { Call } from '../router.ts'
-import type { Operation } from './openapi.ts'
+import type { Fields, Operation } from './openapi.ts'
+import { readBoolean } from './requests.ts'
 import { listOf, named } from './schemas.ts'
 
 interface QueueRoute extends Operation {
   run(call: Call & { readonly fields: Readonly<Record<string, unknown>> }): Promise<{ body: unknown }>
 }
+
+const SCOPE = {
+  group: { type: 'string', description: 'only the jobs of this group' },
+  batch: { type: 'string', description: 'only the jobs of this batch; needs group if the batch has one' }
+} as const
+const FILTER = {
+  ...SCOPE,
+  customId: { type: 'string', description: 'only the jobs with this id from add() or schedule()' }
+} as const
+const GROUP = { group: { type: 'string', description: 'applies to this group, and not to the whole queue' } } as const
+const DRY_RUN = { isDryRun: { type: 'boolean', description: 'true: only counts the jobs' } } as const
 
 export const queueApiRoutes: readonly QueueRoute[] = [
   {
@@ -38,12 +55,28 @@ export const queueApiRoutes: readonly QueueRoute[] = [
   },
   {
     method: 'GET',
+    path: '/api/queues/{queue}/counts',
+    permission: 'broker: Read topic',
+    about: 'The number of jobs in each state, for a queue, a group, a batch or an id',
+    query: FILTER,
+    response: named('JobCounts'),
+    run: async ({ clients, params: { queue }, query, request: { signal } }) => ({
+      body: await countJobs(clients, { queue, filter: readFilter(Object.fromEntries(query)), signal })
+    })
+  },
+  {
+    method: 'GET',
     path: '/api/queues/{queue}/jobs',
     permission: 'broker: Read topic',
     about: 'One page of the jobs of a queue in one state',
     query: {
       state: { type: 'string', enum: JOB_STATES, description: 'default: waiting, which includes the active jobs' },
       limit: { type: 'integer', description: 'default: 100' },
+      ...FILTER,
+      after: {
+        type: 'string',
+        description: 'for waiting and delayed jobs: the `next` of the last job of the previous page'
+      },
       offset: { type: 'integer', description: 'the number of failed jobs to skip; default: 0' },
       order: { type: 'string', enum: JOB_ORDERS, description: 'which failed jobs come first; default: oldest' }
     },
@@ -52,7 +85,14 @@ export const queueApiRoutes: readonly QueueRoute[] = [
       const state = query.get('state') ?? 'waiting'
       const [limit, offset] = ['limit', 'offset'].map((name) => wholeNumber(query.get(name), name))
       const order = query.get('order') ?? undefined
-      return { body: await listJobs(clients, { queue, state, limit, offset, order, signal }) }
+      const page = { limit, offset, order, after: query.get('after') ?? undefined, signal }
+      const { rows, next } = await readJobs(clients, {
+        queue,
+        state,
+        ...readFilter(Object.fromEntries(query)),
+        ...page
+      })
+      return { body: next === undefined ? rows : rows.with(-1, { ...rows[rows.length - 1], next } as JobRow) }
     }
   },
   {
@@ -70,10 +110,15 @@ export const queueApiRoutes: readonly QueueRoute[] = [
     path: '/api/queues/{queue}/errors',
     permission: 'broker: Read topic',
     about: 'The failed jobs of a queue, grouped by their error, largest group first',
-    query: { limit: { type: 'integer', description: 'the number of groups; default: 100' } },
+    query: { ...FILTER, limit: { type: 'integer', description: 'the number of groups; default: 100' } },
     response: named('ErrorGroups'),
     run: async ({ clients, params: { queue }, query, request: { signal } }) => ({
-      body: await listErrorGroups(clients, { queue, limit: wholeNumber(query.get('limit'), 'limit'), signal })
+      body: await listErrorGroups(clients, {
+        queue,
+        filter: readFilter(Object.fromEntries(query)),
+        limit: wholeNumber(query.get('limit'), 'limit'),
+        signal
+      })
     })
   },
   {
@@ -91,18 +136,31 @@ export const queueApiRoutes: readonly QueueRoute[] = [
     method: 'POST',
     path: '/api/queues/{queue}/cancel',
     permission: 'broker: Write topic',
-    about: 'Cancels the pending job and the schedule of an id',
+    about: 'Cancels the pending jobs and the schedule of an id, or all jobs of a group or a batch',
     fields: {
       id: { type: 'string', description: 'the id that add() or schedule() gave' },
-      group: { type: 'string', description: 'the group with which the job was added' }
+      all: { type: 'boolean', description: 'true: all waiting, delayed and running jobs of the group or the batch' },
+      group: { type: 'string', description: 'the group with which the jobs were added' },
+      batch: { type: 'string', description: 'the batch with which the jobs were added' },
+      isLast: { type: 'boolean', description: 'true: the id is that of a last job of the batch' },
+      ...DRY_RUN
     },
-    required: ['id'],
-    response: named('Cancellation'),
-    run: async ({ clients, params: { queue }, fields: { id, group } }) => ({
-      body: (
-        await cancelJobs(clients, { queue, ids: [String(id)], group: group == null ? undefined : String(group) })
-      )[0]
-    })
+    alternatives: ['id', 'all'],
+    response: { oneOf: [named('Cancellation'), named('CancelledCounts')] },
+    async run({ clients, params: { queue }, fields }) {
+      const [isAll, isLast, isDryRun] = ['all', 'isLast', 'isDryRun'].map((name) => readBoolean(fields, name, false))
+      if (isAll === (fields.id !== undefined) || (isAll && isLast))
+        throw new HttpError(400, 'Give either id or all: true')
+      if (isAll) return { body: await cancelAllJobs(clients, { queue, filter: readFilter(fields), isDryRun }) }
+
+      // A null is harmless here, because it selects only the id outside any group.
+      const scope = readFilter({ group: fields.group ?? undefined, batch: fields.batch ?? undefined })
+      return {
+        body: (
+          await cancelJobs(clients, { queue, ids: [String(fields.id)], ...scope, ...(isLast && { isLast }), isDryRun })
+        )[0]
+      }
+    }
   },
   forFailedJobs('retry', 'Runs failed jobs again'),
   forFailedJobs('remove', 'Deletes failed jobs'),
@@ -122,11 +180,14 @@ export const queueApiRoutes: readonly QueueRoute[] = [
     fields: {
       concurrency: { type: ['integer', 'null'], description: 'the most jobs that run at once' },
       concurrencyPerGroup: { type: ['integer', 'null'], description: 'the most jobs of one group that run at once' },
-      rate: { type: ['object', 'null'], description: '{ jobs, perMs }: the most jobs that start in any window' }
+      rate: { type: ['object', 'null'], description: '{ jobs, perMs }: the most jobs that start in any window' },
+      group: { type: 'string', description: 'sets only the concurrency of this group' }
     },
     response: named('QueueLimits'),
     run: async ({ clients, params, fields }) => ({
-      body: await controlQueue(clients, params.queue, (queue) => queue.setLimits(readLimits(fields)))
+      body: await controlQueue(clients, params.queue, (queue) =>
+        queue.setLimits(forGroup(readLimits(fields), readFilter(fields).group))
+      )
     })
   },
   {
@@ -134,23 +195,40 @@ export const queueApiRoutes: readonly QueueRoute[] = [
     path: '/api/queues/{queue}/pause',
     permission: 'broker: AlterConfigs topic',
     about: 'Stops handing out jobs. Running jobs finish',
-    fields: { forMs: { type: 'integer', description: 'ends the pause after this time; default: until it is resumed' } },
+    fields: {
+      forMs: { type: 'integer', description: 'ends the pause after this time; default: until it is resumed' },
+      ...GROUP
+    },
     response: named('QueueLimits'),
     async run({ clients, params, fields }) {
       const forMs = fields.forMs === undefined ? undefined : readNumber(fields.forMs, 'forMs')
-      return { body: await controlQueue(clients, params.queue, (queue) => queue.pause({ forMs })) }
+      return {
+        body: await controlQueue(clients, params.queue, (queue) => queue.pause({ ...readFilter(fields), forMs }))
+      }
     }
   },
   {
     method: 'POST',
     path: '/api/queues/{queue}/resume',
     permission: 'broker: AlterConfigs topic',
-    about: 'Ends the pause of a queue',
-    fields: {},
+    about: 'Ends the pause of a queue or a group',
+    fields: GROUP,
     response: named('QueueLimits'),
-    run: async ({ clients, params }) => ({ body: await controlQueue(clients, params.queue, (queue) => queue.resume()) })
+    run: async ({ clients, params, fields }) => ({
+      body: await controlQueue(clients, params.queue, (queue) => queue.resume(readFilter(fields)))
+    })
   }
 ]
+
+/** Rejects null, which would otherwise select the jobs of all groups. */
+function readFilter(fields: Fields): JobFilter {
+  return readJobFilter((property) => {
+    const name = property === 'id' ? 'customId' : property
+    const value = fields[name]
+    if (value === undefined || typeof value === 'string' || typeof value === 'number') return value?.toString()
+    throw new HttpError(400, `${name} must be a string`)
+  })
+}
 
 /** The queue client checks the range. */
 function readNumber(value: unknown, name: string): number {
@@ -187,12 +265,15 @@ function forFailedJobs(action: FailedJobsAction['action'], about: string): Queue
     about,
     fields: {
       id: { type: 'string', description: 'the id of a failed job' },
-      all: { type: 'boolean', description: 'true: all failed jobs' },
+      all: { type: 'boolean', description: 'true: all failed jobs, or those that match the filter' },
+      ...FILTER,
+      ...DRY_RUN,
       errorGroup: { type: 'string', description: 'the id of an error group: its jobs, but none that failed later' }
     },
     alternatives: ['id', 'all', 'errorGroup'],
     response: named('JobCount'),
-    async run({ clients, params: { queue }, fields: { id, all, errorGroup } }) {
+    async run({ clients, params: { queue }, fields }) {
+      const { id, all, errorGroup } = fields
       const selections: FailedJobsAction['selection'][] = []
       if (id !== undefined) selections.push([String(id)])
       if (all === true) selections.push('all')
@@ -201,7 +282,14 @@ function forFailedJobs(action: FailedJobsAction['action'], about: string): Queue
 
       return {
         body: {
-          count: await resolveFailedJobs(clients, { queue, action, selection: selections[0], defersErasure: true })
+          count: await resolveFailedJobs(clients, {
+            queue,
+            action,
+            selection: selections[0],
+            filter: readFilter(fields),
+            isDryRun: readBoolean(fields, 'isDryRun', false),
+            defersErasure: true
+          })
         }
       }
     }

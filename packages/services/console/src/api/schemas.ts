@@ -45,6 +45,7 @@ import type {
 } from '@odradek/operations'
 import type {
   Cancellation,
+  CancelledCounts,
   ErrorGroup,
   ErrorGroups,
   JobBreakdown,
@@ -55,7 +56,7 @@ import type {
   ScheduleRow
 } from '@odradek/operations/queues'
 import type { Undecoded } from '@odradek/operations/undecoded'
-import type { QueueLimits, QueuePause } from '@odradek/queue'
+import type { JobCounts, QueueLimits, QueuePause } from '@odradek/queue'
 
 export interface Schema {
   readonly [keyword: string]: unknown
@@ -297,6 +298,7 @@ const topicSchemas = {
     concurrencyPerGroup: optional(integer),
     rate: optional(named('QueueRate')),
     heldBy: optional(holdReason),
+    groups: optional(listOf(named('GroupLimits'))),
     limitsProblem: optional(text)
   }),
   QueuePause: objectOf<QueuePause>({ by: oneOf('operator', 'worker'), since: time, until: orNull(time) }),
@@ -314,11 +316,20 @@ const topicSchemas = {
     pause: orNull(named('QueuePause')),
     concurrency: orNull(integer)
   }),
-  Job: objectOf<JobRow>({
+  JobCounts: objectOf<JobCounts>({
+    waiting: integer,
+    active: integer,
+    delayed: integer,
+    failed: integer,
+    isExact: flag
+  }),
+  Job: objectOf<JobRow & { next?: string }>({
     id: optional(text),
     customId: optional(text),
     priority: optional(integer),
     group: optional(text),
+    batch: optional(text),
+    isLast: optional(flag),
     ticket: optional(text),
     state: oneOf('waiting', 'active', 'delayed', 'failed'),
     time,
@@ -327,11 +338,21 @@ const topicSchemas = {
     attempts: optional(integer),
     error: optional(text),
     cause: optional(text),
-    stack: optional(text)
+    stack: optional(text),
+    next: optional(text)
   }),
   JobBreakdown: objectOf<JobBreakdown>({
     priorities: listOf(objectOf<PriorityRow>({ priority: integer, waiting: integer })),
-    groups: listOf(objectOf<JobGroupRow>({ group: text, waiting: integer, active: integer, delayed: integer })),
+    groups: listOf(
+      objectOf<JobGroupRow>({
+        group: text,
+        waiting: integer,
+        active: integer,
+        delayed: integer,
+        pause: optional(named('QueuePause')),
+        concurrency: optional(integer)
+      })
+    ),
     groupCount: integer
   }),
   ErrorGroups: objectOf<ErrorGroups>({
@@ -356,7 +377,14 @@ const topicSchemas = {
     nextRunAt: time,
     value: orNull(named('Content'))
   }),
-  Cancellation: objectOf<Cancellation>({ id: text, hadJob: flag, hadSchedule: flag, isRunning: flag }),
+  Cancellation: objectOf<Cancellation>({
+    id: text,
+    hadJob: flag,
+    jobCount: integer,
+    hadSchedule: flag,
+    isRunning: flag
+  }),
+  CancelledCounts: objectOf<CancelledCounts>({ waiting: integer, active: integer, delayed: integer }),
   JobCount: objectOf<{ count: number }>({ count: integer }),
   Reassignment: objectOf<Reassignment>({
     ...partition,

@@ -31,7 +31,7 @@ import {
   tiles,
   timeAt
 } from './page-parts.ts'
-import { failedJobNotes } from './queue-pages.ts'
+import { failedJobNotes } from './queues/pages.ts'
 import { settingsTable } from './settings-table.ts'
 
 /** The catalog refreshes its listing one second after a page requests it. */

@@ -19,7 +19,7 @@ import {
   skipDeleted,
   sumKnown
 } from '@odradek/operations'
-import { findQueueOfGroup, requireNoQueueGroups } from '@odradek/operations/queues'
+import { countQueues, findQueueOfGroup, type QueueRow, requireNoQueueGroups } from '@odradek/operations/queues'
 import { topicGapHint } from '../list-gaps.ts'
 import type { Route } from '../router.ts'
 import { listPositions, requireSameOffsets } from '../shown-states.ts'
@@ -40,7 +40,7 @@ import {
   tiles,
   timeAt
 } from './page-parts.ts'
-import { queueHint } from './queue-limits.ts'
+import { backlogNotes, queueHint } from './queues/limits.ts'
 import { storeTable } from './state/keys-page.ts'
 import { drawTopology } from './topology-drawing.ts'
 
@@ -82,6 +82,7 @@ export const groupRoutes: readonly Route<Page | Redirect>[] = [
           (found) => found.length === 0,
           () => false
         ))
+      const queue = shareGroupId && (await findQueueOfGroup(clients.admin, shareGroupId))
       return groupPage(params.group, group, {
         partitions,
         uncommitted,
@@ -89,7 +90,7 @@ export const groupRoutes: readonly Route<Page | Redirect>[] = [
         late,
         hasOnlyMarkers,
         waitingCount: waiting.reduce((sum, { offset, lag, end = Infinity }) => sum + Math.min(lag, end - offset), 0),
-        queue: shareGroupId && (await findQueueOfGroup(clients.admin, shareGroupId)),
+        queue: queue ? (await countQueues(clients, [queue], request.signal))[0] : undefined,
         gap: await topicGapHint(clients),
         stores: await storeTable(clients, { id: params.group, group }, request.signal),
         query,
@@ -140,7 +141,7 @@ interface GroupDetails {
   /** The lag without the records that have been deleted. */
   readonly waitingCount: number
   /** The queue that owns the group. Its jobs would be lost or repeated if the offsets changed. */
-  readonly queue: string | undefined
+  readonly queue: QueueRow | undefined
   readonly gap: Part
   readonly stores: Part
   readonly query: URLSearchParams
@@ -193,15 +194,15 @@ function groupPage(
     Members: number(members.length),
     Lag: hasOffsets
       ? number(lag)
-      : html`<em>no offsets</em>${queue !== undefined && html` <small><a href="${rooted(address('queues', queue))}">see the waiting jobs</a></small>`}`
+      : html`<em>no offsets</em>${queue !== undefined && html` <small><a href="${rooted(address('queues', queue.name))}">see the waiting jobs</a></small>`}`
   }
   return {
     title: name,
     isLive: true,
     main: html`${heading('groups', name, 'Overview', asOf(nowMs))}
 ${tiles(figures)}
-${(reason !== '' || deleted) && html`<p class="note ${tone}">${lag !== undefined && lag > 0 && !hasOnlyMarkers && `${counted(waitingCount, 'record')} behind. `}${deleted}${reason}${why}</p>`}
-${queue !== undefined && queueHint(queue)}${gap}
+${queue === undefined && (reason !== '' || deleted) && html`<p class="note ${tone}">${lag !== undefined && lag > 0 && !hasOnlyMarkers && `${counted(waitingCount, 'record')} behind. `}${deleted}${reason}${why}</p>`}
+${queue !== undefined && [backlogNotes(queue, members.length), queueHint(queue.name)]}${gap}
 ${members.length === 0 && queue === undefined && html`<div class="buttons">${action('Reset offsets', move)}${remove}</div>`}
 ${hasOffsets && [lags && rangeLinks(query), chart('Records behind', lags, { query })]}
 ${stores}${subtopologies && html`<h2>Topology <small>dashed topics keep state</small></h2>${drawTopology(subtopologies)}`}

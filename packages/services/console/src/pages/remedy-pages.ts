@@ -42,7 +42,7 @@ import {
   table,
   timeAt
 } from './page-parts.ts'
-import { limitNote, pauseNote, queueHint } from './queue-limits.ts'
+import { limitNote, pauseNote, queueHint } from './queues/limits.ts'
 import { shown } from './record-row.ts'
 import { abortButton } from './transaction-pages.ts'
 
@@ -155,13 +155,13 @@ ${unchecked.map((part) => html`<p class="note">Not checked: ${part}</p>`)}${gap}
 ${obstacles.length > 0 && html`<h2>Current position</h2>`}
 ${obstacles.length > 0 && hasMembers && queue === undefined && html`<p class="hint changing">To skip a record, stop the members first: Kafka moves only the offsets of a group without members.</p>`}
 ${queue === undefined && obstacles.some(wouldRepeat) && html`<p class="hint changing">Where later records are finished, skipping one would run them again. Let a worker reject it.</p>`}
-${obstacles.map((obstacle) => obstacleCard(name, obstacle, queue === undefined && !hasMembers && !wouldRepeat(obstacle)))}`
+${obstacles.map((obstacle) => obstacleCard(name, queue === undefined ? obstacle : { ...obstacle, end: undefined }, queue === undefined && !hasMembers && !wouldRepeat(obstacle)))}`
   }
 }
 
 function obstacleCard(group: string, obstacle: Obstacle, canSkip: boolean): Html {
   const { topic, partition, lag = 0, end = Infinity, record, transaction } = obstacle
-  // The lag also counts deleted records.
+  // The lag also counts deleted records. A queue's lag is exact and includes held jobs, so it comes without an end.
   const waitingCount = Math.min(lag, end - (record?.offset ?? 0))
   const head = html`<strong>${topicPartitionKey(obstacle)}</strong>, ${counted(waitingCount, 'record')} behind`
   if (record === undefined) {

@@ -1,7 +1,7 @@
 // An operator's changes of a queue's pause and limits, and their typed forms. A mistyped name never creates a queue.
 
 import { QUEUE_LIMITS_MAX, type QueueRate } from '@odradek/protocol'
-import type { LimitChanges, Queue, QueueLimits } from '@odradek/queue'
+import type { GroupLimitChanges, GroupLimits, LimitChanges, Queue, QueueLimits } from '@odradek/queue'
 import { Refusal } from '../refusal.ts'
 import { parseDuration, wholeNumber } from '../typed-values.ts'
 import { openExisting, type QueueClients } from './queues.ts'
@@ -37,6 +37,21 @@ export function parseLimits(texts: Record<keyof LimitChanges, string | undefined
     ),
     rate: parse(rate, parseTypedRate)
   }
+}
+
+/** The changes for `setLimits`: those of the queue, or the concurrency of one group. */
+export function forGroup(changes: LimitChanges, group: string | undefined): LimitChanges | GroupLimitChanges {
+  if (group === undefined) return changes
+
+  const { concurrency, concurrencyPerGroup, rate } = changes
+  if (concurrency !== undefined && concurrencyPerGroup === undefined && rate === undefined)
+    return { group, concurrency }
+  throw new Refusal('USAGE', 'A group has only a concurrency of its own. The other limits apply to the whole queue')
+}
+
+/** The group's own pause and concurrency. */
+export function findGroupLimits({ groups = [] }: Pick<QueueLimits, 'groups'>, group: string): GroupLimits {
+  return groups.find((own) => own.group === group) ?? { group, pause: null, concurrency: null }
 }
 
 /** `100/30s`, or `100/min` for one minute. */

@@ -2,8 +2,9 @@
 
 import { errorText, OdradekError } from '@odradek/base'
 import type { Admin } from '@odradek/client'
-import type { DelayedJob, JobFilter, ListedJob, Queue, QueueLimits } from '@odradek/queue'
+import type { DelayedJob, FailedJob, JobCounts, JobFilter, Queue, QueueLimits, WaitingJob } from '@odradek/queue'
 import { queueLayout } from '@odradek/queue/internal'
+import { BRIEFLY } from '../briefly.ts'
 import { type Content, toContent } from '../records/contents.ts'
 import { Refusal } from '../refusal.ts'
 import { listQueueNames } from './queue-names.ts'
@@ -27,12 +28,13 @@ export interface QueueRow {
   readonly isExact?: boolean
   /** Why the counts are missing. */
   readonly problem?: string
-  /** Each of these five is absent if it does not apply. */
+  /** Each of these six is absent if it does not apply. */
   readonly pause?: NonNullable<QueueLimits['pause']>
   readonly concurrency?: number
   readonly concurrencyPerGroup?: number
   readonly rate?: NonNullable<QueueLimits['rate']>
   readonly heldBy?: NonNullable<QueueLimits['heldBy']>
+  readonly groups?: NonNullable<QueueLimits['groups']>
   /** Why the pause and the limits are unknown. */
   readonly limitsProblem?: string
 }
@@ -45,6 +47,8 @@ export interface JobRow {
   /** Absent for 0. */
   readonly priority?: number
   readonly group?: string
+  readonly batch?: string
+  readonly isLast?: true
   /** The ticket that `submit` has returned for the job. */
   readonly ticket?: string
   readonly state: JobState | 'active'
@@ -96,16 +100,17 @@ async function mayBeHiddenQueue(admin: Admin, queue: string): Promise<boolean> {
   return isHidden && (await admin.describeShareGroups([groupId]).outcomes()).values.size > 0
 }
 
-/** A queue that cannot be counted is listed with its problem. */
+/** Counts the jobs that match the filter. A queue that cannot be counted is listed with its problem. */
 export async function countQueues(
   clients: QueueClients,
   names: readonly string[],
-  signal: AbortSignal
+  signal: AbortSignal,
+  filter: JobFilter = {}
 ): Promise<QueueRow[]> {
   const count = async (name: string): Promise<QueueRow> => {
     try {
       await using queue = clients.openQueue(name)
-      const counts = await queue.counts({ timeoutMs: COUNT_TIMEOUT_MS, signal })
+      const counts = await queue.counts({ ...filter, timeoutMs: COUNT_TIMEOUT_MS, signal })
       return { name, ...counts, ...(await readLimitFields(queue, signal)) }
     } catch (error) {
       signal.throwIfAborted()
@@ -120,10 +125,28 @@ export async function countQueues(
   return rows
 }
 
+/** Unlike `countQueues`, it rejects if the queue is missing or the filter is invalid. */
+export async function countJobs(
+  clients: QueueClients,
+  { queue: name, filter, signal }: { queue: string; filter: JobFilter; signal: AbortSignal }
+): Promise<JobCounts> {
+  await using queue = await openExisting(clients, name)
+  return await queue.counts({ ...filter, signal })
+}
+
+/** The number of running workers of each queue. It is undefined if the queue's group cannot be described. */
+export async function countWorkers(admin: Admin, names: readonly string[]): Promise<(number | undefined)[]> {
+  const groupIds = names.map((name) => queueLayout(name).groupId)
+  if (groupIds.length === 0) return []
+
+  const { values, errors } = await admin.describeShareGroups(groupIds, BRIEFLY).outcomes()
+  return groupIds.map((id) => (errors.get(id)?.code === 'GROUP_ID_NOT_FOUND' ? 0 : values.get(id)?.members.length))
+}
+
 /** Brokers that do not support pauses and limits enforce none. */
-async function readLimitFields(queue: Queue, signal: AbortSignal): Promise<Partial<QueueRow>> {
+export async function readLimitFields(queue: Queue, signal: AbortSignal): Promise<Partial<QueueRow>> {
   try {
-    const { pause, concurrency, concurrencyPerGroup, rate, heldBy } = await queue.limits({
+    const { pause, concurrency, concurrencyPerGroup, rate, heldBy, groups } = await queue.limits({
       timeoutMs: COUNT_TIMEOUT_MS,
       signal
     })
@@ -132,17 +155,14 @@ async function readLimitFields(queue: Queue, signal: AbortSignal): Promise<Parti
       ...(concurrency !== null && { concurrency }),
       ...(concurrencyPerGroup !== null && { concurrencyPerGroup }),
       ...(rate && { rate }),
-      ...(heldBy && { heldBy })
+      ...(heldBy && { heldBy }),
+      ...(groups && { groups })
     }
   } catch (error) {
     signal.throwIfAborted()
     const isUnsupported = error instanceof OdradekError && error.code === 'UNSUPPORTED_VERSION'
     return isUnsupported ? {} : { limitsProblem: errorText(error) }
   }
-}
-
-export async function listJobs(clients: QueueClients, query: JobQuery): Promise<JobRow[]> {
-  return (await readJobs(clients, query)).rows
 }
 
 /** One page of the jobs in a state. The waiting jobs include the active ones. */
@@ -166,59 +186,47 @@ export async function readJobs(
 
   await using queue = await openExisting(clients, query.queue)
   const page = { group, batch, id, limit, signal }
-  const lastRun = ({ attempts, error }: Pick<DelayedJob<unknown>, 'attempts' | 'error'>) => ({
-    ...(attempts !== undefined && { attempts }),
-    ...(error && { error: `${error.name}: ${error.message}` })
-  })
-  const contents = ({ customId, priority, group, ticket, key, rawValue }: ListedJob<unknown>) => ({
+  if (state === 'failed') return { rows: (await queue.listFailed({ ...page, offset, order })).map(toJobRow) }
+
+  const jobs = await (state === 'waiting'
+    ? queue.listWaiting({ ...page, after })
+    : queue.listDelayed({ ...page, after }))
+  return { rows: jobs.map(toJobRow), next: jobs.next }
+}
+
+export function toJobRow(job: WaitingJob<unknown> | DelayedJob<unknown> | FailedJob<unknown>): JobRow {
+  const { id, customId, priority, group, batch, isLast, ticket, key, rawValue, attempts, error } = job
+  const position: Pick<JobRow, 'state' | 'time'> =
+    'failedAt' in job
+      ? { state: 'failed', time: job.failedAt }
+      : 'isActive' in job
+        ? { state: job.isActive ? 'active' : 'waiting', time: job.timestamp }
+        : { state: 'delayed', time: job.deliverAt }
+  return {
+    ...(id && { id }),
+    ...position,
     ...(customId !== undefined && { customId }),
     ...(priority !== undefined && { priority }),
     ...(group !== undefined && { group }),
+    ...(batch !== undefined && { batch }),
+    ...(isLast && { isLast }),
     ...(ticket !== undefined && { ticket }),
     key,
-    value: toContent(rawValue)
-  })
-
-  if (state === 'waiting') {
-    const jobs = await queue.listWaiting({ ...page, after })
-    const rows = jobs.map(
-      (job): JobRow => ({
-        id: job.id,
-        state: job.isActive ? 'active' : state,
-        time: job.timestamp,
-        ...contents(job),
-        ...lastRun(job)
-      })
-    )
-    return { rows, next: jobs.next }
+    value: toContent(rawValue),
+    ...(attempts !== undefined && { attempts }),
+    ...(error && { error: `${error.name}: ${error.message}` }),
+    ...('failedAt' in job && { cause: job.error.cause, stack: job.error.stack })
   }
-  if (state === 'delayed') {
-    const jobs = await queue.listDelayed({ ...page, after })
-    const rows = jobs.map(
-      (job): JobRow => ({
-        ...(job.id && { id: job.id }),
-        state,
-        time: job.deliverAt,
-        ...contents(job),
-        ...lastRun(job)
-      })
-    )
-    return { rows, next: jobs.next }
-  }
+}
 
-  const jobs = await queue.listFailed({ ...page, offset, order })
-  const rows = jobs.map(
-    (job): JobRow => ({
-      id: job.id,
-      state: 'failed',
-      time: job.failedAt,
-      ...contents(job),
-      ...lastRun(job),
-      cause: job.error.cause,
-      stack: job.error.stack
-    })
-  )
-  return { rows }
+/** Calls `list` with a smaller limit if the jobs are too large for a response. */
+export async function listWhatFits<T>(limit: number, list: (limit: number) => Promise<T>): Promise<T> {
+  try {
+    return await list(limit)
+  } catch (error) {
+    if (!(error instanceof OdradekError && error.code === 'MESSAGE_TOO_LARGE' && limit > 1)) throw error
+    return listWhatFits(Math.max(1, Math.floor(limit / 3)), list)
+  }
 }
 
 export async function openExisting({ admin, openQueue }: QueueClients, name: string): Promise<Queue> {

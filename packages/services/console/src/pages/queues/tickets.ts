@@ -1,9 +1,9 @@
 // The state, progress and outcome of one job of a queue with results.
 import { stringifyWithBigints } from '@odradek/base'
 import { findResultsTopic, readTicketStatus } from '@odradek/operations/queues'
-import type { Call } from '../router.ts'
-import { type Html, html, rooted } from './html.ts'
-import { address, asOf, type Page, wholeContent } from './page-parts.ts'
+import type { Call } from '../../router.ts'
+import { type Html, html, rooted } from '../html.ts'
+import { address, asOf, type Page, wholeContent } from '../page-parts.ts'
 
 const STATES = {
   waiting: 'The job is delayed, or waits for a worker or a retry.',
