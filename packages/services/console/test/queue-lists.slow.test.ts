@@ -34,7 +34,7 @@ for (const state of ['waiting', 'delayed', 'failed', 'schedules']) {
     const path = `/queues/${state}`
     const readPages = async () => {
       const first = await shown.page(`${path}?state=${state}`)
-      const next = /href="[^"?]*([^"]*)">Next/.exec(first)?.[1] ?? assert.fail('There is no second page')
+      const next = /href="[^"?]*([^"]*)">Next</.exec(first)?.[1] ?? assert.fail('There is no second page')
       return [first, await shown.page(`${path}${next.replaceAll('&amp;', '&')}`)]
     }
 
