@@ -18,7 +18,7 @@ import { checkGroup } from '../order/options.ts'
 
 export interface GroupOptions extends CallOptions {
   /** Applies the call to this group, and not to the whole queue. */
-  readonly group?: string | undefined
+  readonly group?: string
 }
 
 export interface GroupLimitChanges {
@@ -68,6 +68,7 @@ export function toGroupSettings(group: string, fields: { [Field in GroupField]?:
 
 export function toResumeSettings(options: GroupOptions): { changes: SettingChanges; call: CallOptions } {
   requireNames('resume()', options, { group: true, signal: true, timeoutMs: true })
+  refuseUndefinedGroup('resume', options)
   const { group, ...call } = options
   if (group !== undefined) return { changes: toGroupSettings(group, { pause: null, workerPause: null }), call }
   return { changes: { [QueueSetting.PAUSE]: null, [QueueSetting.WORKER_PAUSE]: null }, call }
@@ -117,11 +118,18 @@ export function toLimitSettings(limits: LimitChanges, what = 'setLimits()'): Set
 
 export function toPauseSettings(options: PauseOptions): { changes: SettingChanges; call: CallOptions } {
   requireNames('pause()', options, { group: true, forMs: true, signal: true, timeoutMs: true })
+  refuseUndefinedGroup('pause', options)
   const { group, forMs, ...call } = withDurations('pause()', options)
   if (options.forMs === null) throw invalidConfig('pause(): forMs is null. Omit it to pause until resume()')
   if (forMs !== undefined) requireWithin('forMs', forMs, QUEUE_LIMITS_MAX.pauseMs)
   const pause = formatPauseRequest(forMs ?? Infinity)
   return { changes: group === undefined ? { [QueueSetting.PAUSE]: pause } : toGroupSettings(group, { pause }), call }
+}
+
+/** A missing variable must not pause or resume all tenants. */
+function refuseUndefinedGroup(action: 'pause' | 'resume', options: GroupOptions): void {
+  if (options.group !== undefined || !Object.hasOwn(options, 'group')) return
+  throw invalidConfig(`${action}(): group is undefined. Omit it to ${action} the whole queue`)
 }
 
 function requireWithin(name: string, value: number, max: number): void {

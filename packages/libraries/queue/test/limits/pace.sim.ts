@@ -62,3 +62,12 @@ scenario('pacing does not lower a high rate', async ({ queue, sleep, now }) => {
   while (starts.length < 1500) await sleep(1000)
   assert.ok(starts[1499].atMs - starts[0].atMs < 5300, `${starts[1499].atMs - starts[0].atMs} ms`)
 })
+
+scenario("a paused group's backlog does not pace the other jobs", async ({ queue, sleep, now }) => {
+  await queue.setLimits({ rate: RATE })
+  await queue.pause({ group: 'paused' })
+  await queue.addMany([...createJobs(3 * RATE.jobs, { group: 'paused' }), ...createJobs(10, { group: 'other' })])
+  const starts = work(queue, now)
+  while (starts.length < 10) await sleep(500)
+  assert.ok(starts[9].atMs - starts[0].atMs < 1000)
+})

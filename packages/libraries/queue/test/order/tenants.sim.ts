@@ -278,6 +278,8 @@ scenario('invalid batches, scopes and settings are refused', async ({ kafka, que
       (scope) => () => queue.cancel(scope as never)
     ),
     () => queue.pause({ group: '' }),
+    () => queue.pause({ group: undefined } as never),
+    () => queue.resume({ group: undefined } as never),
     () => queue.pause({ batch: 'b' } as never),
     () => queue.setLimits({ group: undefined, concurrency: 1 } as never),
     () => queue.setLimits({ group: 'a', rate: null } as never),

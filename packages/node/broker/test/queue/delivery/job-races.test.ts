@@ -7,6 +7,7 @@ import {
   decodeRecords,
   ErrorCode,
   encodeBatch,
+  formatJobName,
   iterateBatches,
   JOB_ID_HEADER,
   JOB_PRIORITY_HEADER,
@@ -479,4 +480,16 @@ test('kept retries are stored with their fields, and keep their order under ever
     assert.deepEqual(await bench.fetch(UNFINISHED), runs.slice(0, count))
   }
   assert.deepEqual((await readLabels()).slice(7, 10), ['id=', 'retryOf=a', 'failedOffset=7'])
+})
+
+test('a last job waits for a part that arrives while it is being read', async (t) => {
+  const bench = await openQueue()
+  const add = (token: string) =>
+    bench.send('keep batch call', token, { id: formatJobName({ batch: 'doc', isLast: token === 'last', token }) })
+  add('last')
+  await bench.world.advance(100)
+
+  duringRead(t, bench, () => add('part'))
+  assert.deepEqual(await bench.fetch(UNFINISHED), ['part'])
+  assert.deepEqual(await bench.fetch(FINISHED), ['part', 'last'])
 })

@@ -27,7 +27,9 @@ export const pause: Verb = {
     const forMs = duration === undefined ? undefined : parsePauseMs(duration)
     const group = args.text('group')
 
-    const limits = await controlQueue(clients, name, (queue) => queue.pause({ group, forMs }))
+    const limits = await controlQueue(clients, name, (queue) =>
+      queue.pause({ ...(group !== undefined && { group }), forMs })
+    )
     const { pause } = group === undefined ? limits : findGroupLimits(limits, group)
     const end = pause ? ` ${describePause(pause)}` : ', and the pause has already ended'
     io.out(`paused ${describeTarget(name, group)}${end}\n`)
@@ -47,7 +49,9 @@ export const resume: Verb = {
     const [name] = args.rest
     const group = args.text('group')
 
-    const { pause, groups = [] } = await controlQueue(clients, name, (queue) => queue.resume({ group }))
+    const { pause, groups = [] } = await controlQueue(clients, name, (queue) =>
+      queue.resume(group === undefined ? {} : { group })
+    )
     io.out(`resumed ${describeTarget(name, group)}\n`)
     if (group !== undefined && pause) io.err(`the whole queue is still paused: run ${formatCommand('resume', name)}\n`)
     if (group === undefined && groups.some((own) => own.pause)) {

@@ -23,9 +23,9 @@ const readGroup = (form: URLSearchParams) => form.get('group') ?? undefined
 export const queueLimitRoutes: readonly Route<Redirect>[] = [
   createRoute('pause', (queue, form) => {
     const duration = form.get('for')?.trim()
-    return queue.pause({ group: readGroup(form), forMs: duration ? parsePauseMs(duration) : undefined })
+    return queue.pause({ ...readScope(form), forMs: duration ? parsePauseMs(duration) : undefined })
   }),
-  createRoute('resume', (queue, form) => queue.resume({ group: readGroup(form) })),
+  createRoute('resume', (queue, form) => queue.resume(readScope(form))),
   createRoute('limits', (queue, form) => {
     if (!['concurrency', 'concurrencyPerGroup', 'rate'].some((name) => form.has(name))) {
       throw new HttpError(400, 'Specify a concurrency or a rate')
@@ -150,4 +150,10 @@ export function limitNote({ concurrency, concurrencyPerGroup, rate, heldBy }: Qu
   if ((concurrency ?? concurrencyPerGroup ?? rate) === undefined) return false
   const isHeld = heldBy !== undefined && heldBy !== 'pause'
   return html`<p class="note">${concurrency !== undefined && `Concurrency limit: ${number(concurrency)}. `}${concurrencyPerGroup !== undefined && `Limit per group: ${number(concurrencyPerGroup)}. `}${rate && `Rate limit: ${describeRate(rate)}. `}${isHeld && html`<strong>The ${heldBy} limit is holding jobs back.</strong>`}</p>`
+}
+
+/** Empty for the whole queue. */
+function readScope(form: Parameters<typeof readGroup>[0]): { group?: string } {
+  const group = readGroup(form)
+  return group === undefined ? {} : { group }
 }
