@@ -387,6 +387,20 @@ export const operationsMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/services/operations/test/error-groups.test.ts', title: 'the id of a group selects' }
   },
   {
+    name: "error groups: an id from one tenant's list applies to all tenants",
+    breaks: 'a group affects only the jobs that were shown',
+    file: 'packages/services/operations/src/queues/failed-jobs.ts',
+    edits: [['return isFiltered(filter) ? JSON', 'return false ? JSON']],
+    killedBy: { file: 'test/operations/shop/queue-tenants.sim.ts', title: 'a missing or empty name never selects' }
+  },
+  {
+    name: "failed jobs: a tenant's button discards the jobs of all tenants",
+    breaks: 'a button for a group or a batch changes no job outside it',
+    file: 'packages/services/operations/src/queues/failed-jobs.ts',
+    edits: [['ids.push(job.id)), options, filter)', 'ids.push(job.id)), options)']],
+    killedBy: { file: 'test/operations/shop/queue-tenants.sim.ts', title: 'every way in counts, cancels' }
+  },
+  {
     name: 'error groups: an id applies to a queue that was created again',
     breaks: 'a group affects only the jobs that were shown',
     file: 'packages/services/operations/src/queues/error-groups.ts',

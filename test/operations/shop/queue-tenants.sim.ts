@@ -268,3 +268,25 @@ test('the pages report missing workers, the real backlog, and a retry as delayed
     assert.match(await run('jobs docs --state delayed -o table'), /delayed.*The scanner is down/)
     gate.resolve()
   }))
+
+test('a job whose worker has gone is waiting everywhere, and the dry run of its cancellation is true', () =>
+  atDesk(async ({ shop, run, page }) => {
+    await using queue = shop.cluster.kafka.queue<string, string>('scans', { results: {} })
+    const ticket = await queue.submit('page', { id: 'page', group: 'acme' })
+    const worker = shop.cluster.kafka.queue<string, string>('scans', { results: {} })
+    await new Promise((started) => {
+      void worker.work(() => new Promise(started)).catch(() => {})
+    })
+    await shop.cluster.sleep(200)
+    assert.match(await page('/queues/scans'), />active</)
+    await worker.close({ timeoutMs: 1 })
+    await shop.cluster.sleep(200)
+
+    assert.doesNotMatch(await page('/queues/scans'), />active</)
+    assert.match(await page(`/queues/scans/tickets/${ticket}`), /tag">waiting</)
+    assert.match(await run('jobs scans'), /"state":"waiting"/)
+
+    const planned = await run('cancel scans page --group acme --dry-run')
+    assert.equal(await run('cancel scans page --group acme'), planned.replace('would cancel', 'cancelled'))
+    assert.equal((await queue.counts()).waiting, planned.startsWith('0') ? 0 : 1)
+  }))

@@ -167,11 +167,11 @@ function jobTable(view: View, jobs: readonly JobRow[], log: FailedLog | undefine
   const all: Column[] = [
     ['Id', (job) => html`${job.id}${job.state === 'active' && activeTag}`, state !== 'delayed'],
     [{ delayed: 'Due', failed: 'Failed' }[state] ?? 'Added', ({ time }) => timeAt(time)],
-    ['Custom id', ({ customId }) => wrapped(customId), has('customId')],
+    ['Custom id', ({ customId }) => customId !== undefined && wrapped(customId), has('customId')],
     ['Group', ({ group }) => group !== undefined && scopeLink(view, { group }), has('group')],
     ['Batch', (job) => job.batch !== undefined && [scopeLink(view, job), job.isLast && lastTag], has('batch')],
     ['#Priority', ({ priority = 0 }) => number(priority), has('priority') || /priority/.test(query.get('sort') ?? '')],
-    ['Key', ({ key }) => wrapped(key ?? ''), jobs.some(({ key }) => key !== null)],
+    ['Key', ({ key }) => key !== null && wrapped(key), jobs.some(({ key }) => key !== null)],
     ['Value', ({ value }) => valueCell(value, query)],
     ['Ticket', ({ ticket }) => ticket !== undefined && ticketLink(queue, ticket), has('ticket')],
     [isFailed ? 'Error' : 'Last error', errorCell, has('error')],
