@@ -281,7 +281,7 @@ function streams(name: string, options: StreamsOptions, unreported: Program['unr
       const application = new KafkaStreams(builder.build(), { ...settings, ...options })
       const { promise: running, reject } = Promise.withResolvers<never>()
       running.catch(() => {})
-      application.onStateChange((state) => state === 'PENDING_ERROR' && reject(application.error))
+      application.closed.catch(reject)
       try {
         await application.start()
         await awaitValue(site, output, '1', running)

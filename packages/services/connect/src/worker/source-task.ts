@@ -111,7 +111,13 @@ export class SourceTask implements RunningTask {
 
     const hasEnded = await endsWithin(this.#host.world, this.ended, STOP_MS)
     if (!hasEnded) await this.#commit().catch(() => undefined)
-    await this.ended
+    const failure = await this.ended
+
+    // Nobody else reports the failure of a task that was asked to stop.
+    if (failure !== undefined && this.#unstoredOffsets.size > 0 && !this.#isCancelled) {
+      const message = `${taskName(this.#id)}: its last offsets could not be written, so its next run repeats records`
+      this.#host.world.logger.log('ERROR', LOGGER, message, failure)
+    }
   }
 
   cancel(): void {
