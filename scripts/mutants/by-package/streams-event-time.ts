@@ -29,8 +29,18 @@ export const streamsEventTimeMutants: readonly Mutant[] = [
   {
     name: 'event time: the default grace reopens the windows that 0.12 has closed',
     file: 'packages/libraries/streams/src/processor/close-time.ts',
-    edits: [['hadNoGrace ? time : time - graceMs', 'time - graceMs']],
+    edits: [['time - usedMs', 'time - graceMs']],
     ...byGrace('window stays closed when the grace grows')
+  },
+  {
+    name: 'event time: a window expires before its final result',
+    file: 'packages/libraries/streams/src/processor/task-stores.ts',
+    edits: [['host.metadata.get(builder.name)', 'undefined']],
+    breaks,
+    killedBy: {
+      file: 'packages/libraries/streams/test/upgrade/grace-changes.sim.ts',
+      title: 'a shorter grace loses no waiting'
+    }
   },
   {
     name: 'event time: operators follow a record from the future',

@@ -87,7 +87,7 @@ export const streamsThreadMutants: readonly Mutant[] = [
     name: 'a repair deletes the rows of a former input',
     breaks: 'A repair deletes no live key',
     file: 'packages/libraries/streams/src/repair/table-repair.ts',
-    edits: [["notes.get('hasForeignRows') === 1", 'false']],
+    edits: [["isOwn ? undefined : 'it may have rows of a former input'", 'undefined']],
     killedBy: { file: 'test/streams/table-repair/rules.sim.ts', title: 'with rows of a former input' }
   },
   {

@@ -89,6 +89,12 @@ scenario('a row whose tombstone is still in the topic is joined until that tombs
   assert.deepEqual(await directory.cluster.values('out'), ['user'])
 })
 
+/** Leaves the offset metadata as release 0.12 writes it. */
+async function forgetOrigin({ cluster }: Directory): Promise<void> {
+  const metadata = encodeOffsetMetadata({ partitionTime: 1, processors: new Map([[COVERED_OFFSET, 0]]) })
+  await cluster.admin.alterConsumerGroupOffsets('app', [{ topic: 'users', partition: 0, offset: 2, metadata }])
+}
+
 /** Each cause follows a first run, and leaves the table with the row `ann`, which the topic is about to lose. */
 const doubts: Record<string, (directory: Directory) => Promise<unknown>> = {
   'cleanup.policy=compact,delete': (directory) => directory.configure('cleanup.policy', 'compact,delete'),
@@ -104,13 +110,7 @@ const doubts: Record<string, (directory: Directory) => Promise<unknown>> = {
     await directory.send('ann', 'user')
     await directory.run()
   },
-  async 'an offset of a former input, and no notes'({ cluster }) {
-    const metadata = encodeOffsetMetadata({ partitionTime: 1, processors: new Map([[COVERED_OFFSET, 0]]) })
-    await cluster.admin.alterConsumerGroupOffsets('app', [
-      { topic: 'users', partition: 0, offset: 2, metadata },
-      { topic: 'former', partition: 0, offset: 0 }
-    ])
-  },
+  'no note of its origin': forgetOrigin,
   async 'a processor that can write to the store'(directory) {
     directory.program = (builder) => {
       builder.table('users', { ...text, store: 'users' })
@@ -160,6 +160,45 @@ scenario('with rows of a former input, a table deletes nothing', async (director
   ])
   await directory.cluster.admin.deleteTopics(['former'])
   await assertKeepsRows(directory, hasReports, ['ann', 'bob', 'cy', 'last'])
+})
+
+scenario('a table without a note of its origin is repaired once the topic has had all its keys', async (directory) => {
+  await directory.run()
+  await forgetOrigin(directory)
+  await directory.run()
+  await directory.erase('ann')
+  assert.deepEqual([await directory.run(), directory.machine.warnings], [['bob', 'last'], []])
+})
+
+scenario('a versioned table keeps a row that is newer than its tombstone', async (directory, hasReports) => {
+  directory.program = tables['a versioned table']
+  await directory.configure('delete.retention.ms', '60000')
+  await using producer = directory.cluster.kafka.producer()
+  await producer.send('users', { key: 'bob', value: null, timestamp: directory.machine.world.clock.now() - 120_000 })
+  assert.deepEqual(await directory.run(), ['ann', 'bob'])
+
+  await directory.configure('delete.retention.ms', '100')
+  await assertKeepsRows(directory, hasReports, ['ann', 'bob', 'last'])
+})
+
+scenario('a versioned table deletes a row from the future', async (directory) => {
+  const { cluster, machine } = directory
+  directory.program = (builder) => builder.table('users', { ...text, store: 'users', historyMs: 60_000 })
+  await using producer = cluster.kafka.producer()
+  await producer.send('users', { key: 'ann', value: 'early', timestamp: machine.world.clock.now() + 5000 })
+  await (await directory.start()).close()
+  await cluster.sleep(2000)
+  await directory.erase('ann')
+
+  directory.program = (builder) =>
+    builder
+      .stream('visits', text)
+      .leftJoin(builder.table('users', { ...text, store: 'users', historyMs: 60_000 }), (_, user) => user ?? 'nobody')
+      .to('out', text)
+  await using _streams = await directory.start()
+  await directory.send('ann', 'visit', 'visits')
+  await cluster.sleep(2000)
+  assert.deepEqual(await cluster.values('out'), ['nobody'])
 })
 
 scenario('a table that lacks no key continues, even if it could not tell why one is missing', async (directory) => {

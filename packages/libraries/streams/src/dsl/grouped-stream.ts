@@ -227,7 +227,7 @@ export function materializeWindows<K, VOut>(
     key: options.key ?? own.key,
     value: options.value ?? value,
     retentionMs,
-    grace: { graceMs, isDefault: windows.graceMs === undefined },
+    grace: { graceMs, isDefault: windows.graceMs === undefined, spanMs: windowSpanMs(windows) },
     emitsFinal,
     options
   }

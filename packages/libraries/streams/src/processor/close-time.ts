@@ -9,6 +9,8 @@ export interface Grace {
   readonly graceMs: number
   /** True if the windows have no explicit grace. */
   readonly isDefault: boolean
+  /** How long the store needs a window, in addition to the grace. */
+  readonly spanMs: number
 }
 
 export class CloseTime {
@@ -21,7 +23,7 @@ export class CloseTime {
   #value: number
 
   /** `emittedTo` is the close time of the last final results; -1 if there were none. */
-  constructor(context: TaskContext, store: string, { graceMs, isDefault }: Grace, emittedTo: number) {
+  constructor(context: TaskContext, store: string, { graceMs, isDefault, spanMs }: Grace, emittedTo: number) {
     const { metadata, nodeName } = context
     const id = crc32c(Buffer.from(`${store} ${nodeName}`)).toString(16)
     this.#metadata = metadata
@@ -29,10 +31,12 @@ export class CloseTime {
     this.#graceMs = graceMs
     this.#keys = { closed: `${OPTIONAL_PREFIX}c${id}`, storedAt: `${OPTIONAL_PREFIX}a${id}` }
 
-    // An owner of release 0.12 advances the observed time without these entries, and its default grace is 0.
+    // An owner of release 0.12 advances the observed time without these entries. Its default grace is 0, and an
+    // explicit one was at most what the store's retention allowed.
     const time = this.#observed.value
-    const hadNoGrace = isDefault && metadata.get(this.#keys.storedAt) !== time
-    this.#value = Math.max(metadata.get(this.#keys.closed) ?? -1, emittedTo, hadNoGrace ? time : time - graceMs)
+    const allowedMs = isDefault ? 0 : (context.formerRetentions?.get(store) ?? Number.POSITIVE_INFINITY) - spanMs
+    const usedMs = metadata.get(this.#keys.storedAt) === time ? graceMs : Math.min(graceMs, Math.max(0, allowedMs))
+    this.#value = Math.max(metadata.get(this.#keys.closed) ?? -1, emittedTo, time - usedMs)
   }
 
   /** -1 while no window can have closed. */

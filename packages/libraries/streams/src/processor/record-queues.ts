@@ -47,6 +47,8 @@ interface Shared {
   readonly queuedMax: number
   /** The time up to which sorted links hand out their records; Infinity if the task sorts none. */
   completeTime: number
+  /** True if the task has input beside its sorted links, and all of it feeds tables. */
+  hasOnlyTables?: boolean
 }
 
 /** Callbacks for records that cannot be deserialized or have no valid timestamp. They may throw. */
@@ -127,7 +129,12 @@ class PartitionQueue {
    */
   placeFutureHead({ context: { timestamp } }: QueuedRecord): boolean {
     this.mergeTime = -1
-    if (this.order !== undefined) return true
+    // In a sorted link it goes first, so that no stream passes the watermark. It only lets the rows of tables pass.
+    if (this.order !== undefined && !this.#shared.hasOnlyTables) return true
+    if (this.order !== undefined && Number.isFinite(this.order.oldestTime)) {
+      this.mergeTime = this.order.oldestTime
+      return true
+    }
 
     this.#ahead ??= { count: 0, time: undefined }
     const ahead = this.#ahead
@@ -319,7 +326,8 @@ export class RecordQueues {
   }
 
   /** From now on, records are taken in timestamp order, as far as `release` has declared these links complete. */
-  sortLinks(links: readonly string[], completeTime: number): void {
+  sortLinks(links: readonly string[], completeTime: number, { hasOnlyTables = false } = {}): void {
+    this.#shared.hasOnlyTables = hasOnlyTables
     this.#sortedTopics = links
     this.#shared.completeTime = completeTime
     for (const queue of this.#all()) {

@@ -75,6 +75,7 @@ export class RunningProcessor implements RunningNode, TaskContext {
   readonly serdes: DefaultSerdes
   readonly metadata: Map<string, number>
   readonly emitIntervalMs: number
+  readonly formerRetentions: ReadonlyMap<string, number> | undefined
   watermark = Number.POSITIVE_INFINITY
   readonly #node: ProcessorNode
   readonly #task: NodeHost
@@ -98,6 +99,7 @@ export class RunningProcessor implements RunningNode, TaskContext {
     this.serdes = serdes
     this.metadata = task.metadata
     this.emitIntervalMs = emitIntervalMs
+    this.formerRetentions = task.options.formerRetentions
     this.#node = node
     this.#task = task
     this.#agenda = task.agenda

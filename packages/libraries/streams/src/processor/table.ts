@@ -1,5 +1,6 @@
 // The interface between table operators. The operators that read a table determine whether it needs a store, and
 // whether its changes need old values. They request both while the topology is built, before the processors exist.
+import { crc32c } from '@odradek/base'
 import type { ChangeListener } from '../state/cached-store.ts'
 import type { TableStore } from '../state/create-store.ts'
 import type { ValueAndTimestamp } from '../state/key-value-store.ts'
@@ -85,16 +86,23 @@ export function storeView<K, V>(name: string): TableView<K, V> {
   return { storeNames: [name], open: (context, state) => new TableAccess<K, V>(context, name, state) }
 }
 
+/** The `metadata` key that is set once a versioned store has kept a row because its tombstone had an older timestamp. */
+export function lateTombstoneKey(store: string): string {
+  return `#late${crc32c(Buffer.from(store)).toString(16)}`
+}
+
 /** Stores a change, unless the table has no store, and forwards it. */
 export class TableWriter<K, V> {
   readonly #context: ProcessorContext<K, Change<V>>
   readonly #sendsOld: boolean
   readonly #isCached: boolean
+  readonly #store: string
   readonly access: TableAccess<K, V> | undefined
 
   constructor(context: ProcessorContext, store: string | undefined, sendsOld: boolean) {
     this.#context = context as ProcessorContext<K, Change<V>>
     this.#sendsOld = sendsOld
+    this.#store = store ?? ''
     this.access = store === undefined ? undefined : new TableAccess<K, V>(context, store)
     this.#isCached = this.access?.listen(forwardOnFlush(context, sendsOld)) ?? false
   }
@@ -107,6 +115,9 @@ export class TableWriter<K, V> {
     { timestamp, isLatest } = latestTimestamp(record)
   ): void {
     const outcome = this.access?.put(record.key, newValue, timestamp)
+    // Compaction goes by offset, so the topic will lose the key of this row.
+    if (newValue === null && outcome !== 'latest' && this.access?.get(record.key) !== undefined)
+      taskContext(this.#context).metadata.set(lateTombstoneKey(this.#store), 1)
     if (outcome === 'expired' || this.#isCached) return
     const change = {
       newValue,

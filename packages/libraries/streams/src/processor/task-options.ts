@@ -44,6 +44,8 @@ export interface TaskOptions {
   readonly links?: readonly string[]
   /** Identifies records from the future. Default: there are none, as with the invented times of a test. */
   readonly readerClock?: ReaderClock
+  /** By store: the retention that it had before a deployment raised it. */
+  readonly formerRetentions?: ReadonlyMap<string, number>
   readonly processorWrapper?: ProcessorWrapper
   /** Stores of global tables. */
   readonly globalStores: { get(name: string): StateStore | undefined }

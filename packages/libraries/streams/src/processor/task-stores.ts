@@ -18,6 +18,7 @@ export interface StoreHost {
   origin(store: string): Origin
   committedTime(): number
   watermark(): number
+  readonly metadata: ReadonlyMap<string, number>
   send(record: OutgoingRecord): void
 }
 
@@ -71,6 +72,7 @@ export class TaskStores {
         record: () => host.origin(builder.name).record,
         inputTime: () => Math.max(host.committedTime(), host.origin(builder.name).record.timestamp),
         watermark: host.watermark,
+        emittedTime: () => host.metadata.get(builder.name),
         open: (part) => {
           const opened = openStorage(builder, part, hasChangelog(topology, builder.name))
           this.#opened.push(opened)

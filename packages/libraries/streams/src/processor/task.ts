@@ -108,6 +108,7 @@ export class StreamTask implements NodeHost {
       partition: this.partition,
       committedTime: () => Math.min(this.committedTime, options.readerClock?.now() ?? Number.POSITIVE_INFINITY),
       watermark: () => this.watermark,
+      metadata: this.metadata,
       origin: (store: string) => this.#originOfStore(store),
       send: (record: OutgoingRecord) => this.send(record)
     }
@@ -544,7 +545,12 @@ export class StreamTask implements NodeHost {
       this.hasWatermark = true
       this.#startWatermark()
     }
-    if (this.#links.every((topic) => this.#canSort(topic))) this.queues.sortLinks(this.#links, this.watermark)
+    if (!this.#links.every((topic) => this.#canSort(topic))) return
+    const others = this.options.nodes
+      .filter((node) => node.kind === 'source')
+      .filter(({ topics }) => !topics.some((name) => this.#links.includes(this.topicName(name))))
+    const hasOnlyTables = others.length > 0 && others.every((source) => this.#feedsTable(source))
+    this.queues.sortLinks(this.#links, this.watermark, { hasOnlyTables })
   }
 
   /** The changes of a table must keep their order, and a restart finds held records by the timestamps in the topic. */
@@ -553,9 +559,13 @@ export class StreamTask implements NodeHost {
     const source = sourceFor(nodes, topic, (name) => this.topicName(name))
     if (source === undefined || (source.timestampExtractor ?? timestampExtractor) !== failOnInvalidTimestamp)
       return false
+    return !this.#feedsTable(source)
+  }
+
+  #feedsTable(source: SourceNode): boolean {
     const readsTable = (node: TopologyNode): boolean =>
       node.kind === 'processor' && (node.supplier instanceof TableSource || node.supplier instanceof TableAggregate)
-    return !nodes.some((node) => readsTable(node) && node.parents.some((parent) => parent === source.name))
+    return this.options.nodes.some((node) => readsTable(node) && node.parents.some((parent) => parent === source.name))
   }
 
   #requestWatermark(time: number): void {

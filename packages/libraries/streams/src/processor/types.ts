@@ -159,6 +159,8 @@ export interface TaskContext<KOut = unknown, VOut = unknown> extends ProcessorCo
   readonly metadata: Map<string, number>
   /** The processor's time must not pass this time. Infinity in a task without a watermark. */
   readonly watermark: number
+  /** By store: the retention that it had before a deployment raised it. */
+  readonly formerRetentions: ReadonlyMap<string, number> | undefined
   /** The interval between scans for unmatched records of joins. */
   readonly emitIntervalMs: number
   /**

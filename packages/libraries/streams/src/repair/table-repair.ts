@@ -3,10 +3,11 @@
 // only the rows that are left. If a key can be missing for another reason than a tombstone, its row stays.
 import type { Semaphore } from '@odradek/base'
 import type { TopicPartition } from '@odradek/client'
-import { partitionKey, readTopicCleanup } from '@odradek/client/internal'
+import { readTopicCleanup } from '@odradek/client/internal'
 import { sleep } from '@odradek/world'
 import { noHeaders } from '../processor/record.ts'
-import { qualifiedTopicName, type StreamTask, sourceFor } from '../processor/task.ts'
+import { lateTombstoneKey } from '../processor/table.ts'
+import type { StreamTask } from '../processor/task.ts'
 import { fromLatin1 } from '../state/bytes.ts'
 import { KeyValueBase } from '../state/key-value-store.ts'
 import type { StoredKeys } from '../state/store-base.ts'
@@ -101,10 +102,18 @@ export class TableRepair {
   }
 
   async #findDoubt(): Promise<string | undefined> {
-    const { host, table, notes, topic, partition, signal } = this.#options
-    if (table.isShared) return 'a processor can write to its store'
+    const { task, table, notes } = this.#options
     if (this.#comparison.hasUnreadableKeys) return 'the topic has keys that cannot be read'
-    if (notes.get('hasForeignRows') === 1) return 'it may have rows of a former input'
+    if (table.stores.some((store) => task.metadata.has(lateTombstoneKey(store))))
+      return 'it has kept a row that was newer than its tombstone'
+    const isOwn = notes.get('hasOwnRows') === 1 && notes.get('hasForeignRows') !== 1
+    return (await this.findSetupDoubt()) ?? (isOwn ? undefined : 'it may have rows of a former input')
+  }
+
+  /** Returns a reason in the topology or the topic why a key can be missing without a tombstone. */
+  async findSetupDoubt(): Promise<string | undefined> {
+    const { host, table, topic, partition, signal } = this.#options
+    if (table.isShared) return 'a processor can write to its store'
 
     const { configs } = await readTopicCleanup(host.admin, topic, { signal })
     const policy = configs?.['cleanup.policy']
@@ -113,23 +122,7 @@ export class TableRepair {
     const [start] = (await host.admin.listOffsets([{ topic, partition, spec: 'earliest' }], { signal })).values()
     if (start.offset > 0) return `the records before offset ${start.offset} were deleted`
     const topicId = (await host.admin.describeTopics([topic], { signal })).get(topic)?.topicId
-    if (topicId !== (this.#topicId ?? topicId)) return 'the topic was recreated'
-
-    const former = notes.get('hasOwnRows') === 1 ? undefined : await this.#findFormerInput()
-    return former && `it may have rows of ${former}, for which the application still has an offset`
-  }
-
-  /** For a table without a note of its origin, the group's offsets are the only trace of a former input. */
-  async #findFormerInput(): Promise<string | undefined> {
-    const { host, partition, signal } = this.#options
-    const groupId = host.options.settings['application.id']
-    const group = (await host.admin.listConsumerGroupOffsets([groupId], { signal })).get(groupId)
-    const qualify = (name: string) => qualifiedTopicName(host.topology, groupId, name)
-    const suffix = partitionKey('', partition)
-    return [...(group?.offsets.keys() ?? [])]
-      .filter((key) => key.endsWith(suffix) && !key.startsWith(`${groupId}-`))
-      .map((key) => key.slice(0, -suffix.length))
-      .find((topic) => sourceFor(host.topology.nodes.values(), topic, qualify) === undefined)
+    return topicId === (this.#topicId ?? topicId) ? undefined : 'the topic was recreated'
   }
 
   /** The delete has the partition's time, so it advances no stream time, and is the latest version of its row. */

@@ -42,8 +42,10 @@ export class TableWatch {
   readonly #failures: Waiter
   #held: Position | undefined
   #failure: { readonly error: unknown } | undefined
-  /** The table starts without an offset of its own, and the origin of its rows is still to be determined. */
+  /** The table starts without an offset of its own, so its notes are outdated. */
   #isNew: boolean
+  /** The origin of the table's rows is still to be determined. */
+  #needsOrigin: boolean
   #topicId: string | undefined
   /** The end of the log at the table's first fetch or last comparison. */
   #backlogEnd = 0
@@ -56,6 +58,8 @@ export class TableWatch {
     const { task, topic, partition, work, signal } = options
     // A partition has no time before its first record, or after a tool has set its offset.
     this.#isNew = task.queues.front(options).time < 0
+    this.#needsOrigin =
+      this.#isNew || (this.#notes.get('hasOwnRows') ?? this.#notes.get('hasForeignRows')) === undefined
     const message = `The table of ${partitionKey(topic, partition)} waits until it can be compared with its topic`
     this.#failures = work.waiter({ kind: 'table repair', topic, message, loggerName })
     signal.addEventListener('abort', () => this.#failures.end(), { once: true })
@@ -93,26 +97,37 @@ export class TableWatch {
     if (!isDue && spans.length > 0) this.#failures.end()
   }
 
-  /** Notes whether the table had rows before it read this topic. */
+  /** Notes whether the table has rows that may not have come from this topic. */
   #checkOrigin(position: Position): void {
     const { task, table, host } = this.#options
     const notes = this.#notes
     const { topicId = this.#topicId } = position
     const isRecreated = topicId !== (this.#topicId ?? topicId)
     this.#topicId = topicId
-    if (!this.#isNew && !isRecreated) return
+    if (!this.#needsOrigin && !isRecreated) return
 
-    notes.clear()
-    notes.set('upToDateMs', host.world.clock.now())
-    this.#target = undefined
+    if (this.#isNew || isRecreated) {
+      notes.clear()
+      notes.set('upToDateMs', host.world.clock.now())
+      this.#target = undefined
+    }
     const settle = (hasForeignRows: boolean): void => {
       notes.set(hasForeignRows ? 'hasForeignRows' : 'hasOwnRows', 1)
+      // An idle table commits no new offset.
+      task.fills.hasUncommittedWork ||= !this.#isNew
       this.#isNew = false
+      this.#needsOrigin = false
+    }
+    const compare = async (): Promise<void> => {
+      const repair = new TableRepair(this.#options, position)
+      // A table that cannot delete rows anyway does not wait for a comparison after an upgrade.
+      if (!this.#isNew && (await repair.findSetupDoubt()) !== undefined) this.#needsOrigin = false
+      else settle(await repair.hasMissingRows())
     }
     // The queue may still have records of the deleted topic.
     if (isRecreated) settle(true)
     else if (listStoredKeys(task, table).every(isEmpty)) settle(false)
-    else this.#hold(position, () => new TableRepair(this.#options, position).hasMissingRows().then(settle))
+    else this.#hold(position, compare)
   }
 
   #checkRemovals(position: Position, spans: readonly FetchedSpan[]): void {

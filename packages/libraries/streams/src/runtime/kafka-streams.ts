@@ -109,6 +109,7 @@ export class KafkaStreams implements AsyncDisposable {
   readonly #threads = new Set<StreamThread>()
   readonly #folder: StateFolder
   readonly #fills: StoreFill[] = []
+  readonly #formerRetentions = new Map<string, number>()
   readonly #started = new WeakSet<Processor>()
   /** Committed offsets of repartition topics since the last purge. */
   readonly #purgeable = new Map<string, CommittedOffset>()
@@ -556,6 +557,7 @@ export class KafkaStreams implements AsyncDisposable {
     const checked = await upgrade.run(counts)
     await requireCommittedOffsets(connected, checked.counts)
     this.#fills.push(...checked.fills)
+    for (const [store, ms] of checked.formerRetentions ?? []) this.#formerRetentions.set(store, ms)
     this.#changelogTopics = checked.changelogs
     await this.#prepare(checked.counts)
     await prepareOutputs(this.#admin, listDeclaredOutputs(this.#topology.builder, this.#options).values(), counts)
@@ -598,6 +600,7 @@ export class KafkaStreams implements AsyncDisposable {
       processId: this.#processId,
       global: this.#global.task,
       fills: this.#fills,
+      formerRetentions: this.#formerRetentions,
       changelogTopics: this.#changelogTopics,
       started: this.#started,
       sources: new TaskSources(this.#topology.builder, this.#options.settings['application.id']),

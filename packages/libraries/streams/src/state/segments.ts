@@ -410,8 +410,7 @@ export class Segments implements OuterChanges {
     this.#segmentMs = segmentLength(this.#retentionMs)
     this.#firstSegment = 0
     this.#removedTime = -1
-    this.time.value = -1
-    this.time.heldBack = -1
+    this.time.clear()
   }
 
   #segmentNumber(time: number): number {

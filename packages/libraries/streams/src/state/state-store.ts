@@ -49,6 +49,8 @@ export interface StoreContext {
   inputTime?(): number
   /** Older records may still arrive, so entries expire only by the time up to this one. */
   watermark?(): number
+  /** The end time up to which the final results of the store's windows have been emitted, if any have. */
+  emittedTime?(): number | undefined
   /**
    * Opens storage with a `name` that is unique in the store. Storage on disk keeps its content across restarts. It is
    * closed with the task, after the store.

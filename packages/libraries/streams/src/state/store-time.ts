@@ -10,19 +10,33 @@ export class StoreTime {
   #restored = -1
   #details: CheckpointDetails | undefined
   #isFromCheckpoint = false
-  /** -1 before the first write. */
-  value = -1
+  readonly #finalSpanMs: number | undefined
+  #value = -1
   /** The highest timestamp that was written beyond the watermark. */
   heldBack = -1
 
-  constructor(context: StoreContext) {
+  /** A store of final results passes `finalSpanMs`: how far its time can pass the emitted time before one expires. */
+  constructor(context: StoreContext, finalSpanMs?: number) {
     this.#context = context
+    this.#finalSpanMs = finalSpanMs
+  }
+
+  /** -1 before the first write. No window expires before its final result, even if the grace has been shortened. */
+  get value(): number {
+    if (this.#finalSpanMs === undefined) return this.#value
+    const emittedTime = this.#context.emittedTime?.() ?? Number.POSITIVE_INFINITY
+    return Math.min(this.#value, Math.max(-1, emittedTime + this.#finalSpanMs))
+  }
+
+  clear(): void {
+    this.#value = -1
+    this.heldBack = -1
   }
 
   /** A store on disk continues at the time of its checkpoint, as if it had been restored from its changelog. */
   saveIn(details: CheckpointDetails): void {
     this.#details = details
-    this.value = details.storeTime ?? -1
+    this.#value = details.storeTime ?? -1
     this.#isFromCheckpoint = true
   }
 
@@ -30,7 +44,7 @@ export class StoreTime {
   forgetCheckpoint(): void {
     if (this.#details === undefined || !this.#isFromCheckpoint) return
     this.#details.storeTime = undefined
-    this.value = -1
+    this.#value = -1
   }
 
   /** An earlier run has written an entry with this time. */
@@ -40,11 +54,11 @@ export class StoreTime {
 
   observe(time: number): void {
     this.#isFromCheckpoint = false
-    if (time <= this.value) return
+    if (time <= this.#value) return
     const limit = time <= this.#restored ? this.#context.inputTime?.() : undefined
     const watermark = this.#context.watermark?.() ?? time
     if (time > watermark) this.heldBack = Math.max(this.heldBack, time)
-    this.value = Math.max(this.value, Math.min(time, limit ?? time, watermark))
-    if (this.#details !== undefined) this.#details.storeTime = this.value
+    this.#value = Math.max(this.#value, Math.min(time, limit ?? time, watermark))
+    if (this.#details !== undefined) this.#details.storeTime = this.#value
   }
 }

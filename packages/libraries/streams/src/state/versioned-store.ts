@@ -151,7 +151,7 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
   }
 
   onCleared(): void {
-    this.#time.value = -1
+    this.#time.clear()
     this.#pass = undefined
   }
 

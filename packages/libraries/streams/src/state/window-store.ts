@@ -78,10 +78,11 @@ export abstract class WindowBase<K, Raw, V>
   }
 
   protected open(context: StoreContext): void {
-    if (this.options.isByTime) this.#byTime = context.open(BY_TIME)
+    const { isByTime, retentionMs, sizeMs } = this.options
+    if (isByTime) this.#byTime = context.open(BY_TIME)
     this.#segments = new Segments(context.open(), {
-      time: new StoreTime(context),
-      retentionMs: this.options.retentionMs,
+      time: new StoreTime(context, isByTime ? retentionMs - sizeMs : undefined),
+      retentionMs,
       schema,
       byTime: this.#byTime,
       hidesExpired: true,

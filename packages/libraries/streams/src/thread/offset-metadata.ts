@@ -77,13 +77,26 @@ export function decodeCommit(found: OffsetAndMetadata | undefined): OffsetMetada
 /** Keyed by `partitionKey`. */
 export type CommittedOffsets = ReadonlyMap<string, OffsetAndMetadata | undefined>
 
+/** The values of one metadata entry in the last commits of a task's partitions. */
+export function committedValues(
+  inputs: readonly TopicPartition[],
+  committed: CommittedOffsets,
+  name: string
+): number[] {
+  return decodeInputs(inputs, committed).flatMap(({ processors }) => processors.get(name) ?? [])
+}
+
 /** The watermark of a task at its last commit, or its stream time if its owner has no watermarks. */
 export function committedWatermark(inputs: readonly TopicPartition[], committed: CommittedOffsets): number {
-  const found = inputs.map(({ topic, partition }) =>
+  const watermarks = committedValues(inputs, committed, WATERMARK)
+  const times = watermarks.length > 0 ? watermarks : decodeInputs(inputs, committed).map((each) => each.partitionTime)
+  return Math.max(-1, ...times)
+}
+
+function decodeInputs(inputs: readonly TopicPartition[], committed: CommittedOffsets): OffsetMetadata[] {
+  return inputs.map(({ topic, partition }) =>
     decodeOffsetMetadata(committed.get(partitionKey(topic, partition))?.metadata)
   )
-  const watermarks = found.flatMap(({ processors }) => processors.get(WATERMARK) ?? [])
-  return Math.max(-1, ...(watermarks.length > 0 ? watermarks : found.map(({ partitionTime }) => partitionTime)))
 }
 
 /** The stream time of a task at its last commit: -1 before the first, and Infinity when a tool has set the offsets. */

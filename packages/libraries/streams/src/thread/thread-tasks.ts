@@ -39,7 +39,7 @@ import { checkTaskWithoutOffsets } from '../upgrade/missing-offsets.ts'
 import { findLinks, readSubtopologies } from '../watermarks/pipelines.ts'
 import type { HeldRange } from '../watermarks/time-order.ts'
 import { decideOnFailure, handlesFailures } from './failed-records.ts'
-import { type CommittedOffsets, committedTime, committedWatermark } from './offset-metadata.ts'
+import { type CommittedOffsets, committedTime, committedValues, committedWatermark } from './offset-metadata.ts'
 import type { RecordCollector } from './record-collector.ts'
 import { SkippedRecords } from './skipped-records.ts'
 import type { TimeSlices } from './time-slices.ts'
@@ -74,6 +74,7 @@ export interface TasksHost extends ChangelogHost {
   readonly global: GlobalTask
   readonly started: WeakSet<Processor>
   readonly fills?: readonly StoreFill[]
+  readonly formerRetentions?: ReadonlyMap<string, number>
   /** By store. */
   readonly changelogTopics?: ReadonlyMap<string, ChangelogTopic>
 }
@@ -258,6 +259,7 @@ export class ThreadTasks {
       callsMax: settings['max.in.flight.calls.per.task'],
       idleAdvanceMs: settings['stream.time.idle.advance.ms'],
       links,
+      formerRetentions: this.#host.formerRetentions,
       readerClock: { now: () => world.clock.now(), queuedMax: settings['buffered.records.per.partition'] },
       keepsRawRecords: handlesFailures(options),
       timeSlicer: slices,
@@ -424,6 +426,11 @@ export class ThreadTasks {
         onOffsets: (committed) => {
           task.committedTime = committedTime(inputs, committed)
           if (task.hasWatermark) task.metadata.set(WATERMARK, committedWatermark(inputs, committed))
+          // The value under a store's name is the time of its last final results.
+          for (const [name] of task.stores()) {
+            const emittedTimes = committedValues(inputs, committed, name)
+            if (emittedTimes.length > 0) task.metadata.set(name, Math.max(...emittedTimes))
+          }
         },
         commit: () => slot.writer.flush(readPositions(slot))
       })

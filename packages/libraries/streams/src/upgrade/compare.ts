@@ -194,10 +194,16 @@ function nextDescription(
   const { stores = [], dormant = [], history = [], topics = {} } = previous ?? {}
   const current = topologyFingerprint(next)
   const remaining = Object.entries(topics).filter(([topic]) => partitions.has(topic) && !deleted.includes(topic))
+  const former = next.stores.flatMap(({ changelog, retentionMs = 0 }) => {
+    const beforeMs = stores.find((store) => store.changelog === changelog)?.retentionMs ?? retentionMs
+    const formerMs = Math.min(beforeMs, previous?.formerRetentions?.[changelog] ?? beforeMs)
+    return formerMs < retentionMs ? [[changelog, formerMs] as const] : []
+  })
   return {
     ...next,
     stores: next.stores.map((store) => ({ ...store, fillId: fillIds.get(store.changelog) })),
     discarded,
+    ...(former.length > 0 && { formerRetentions: Object.fromEntries(former) }),
     dormant: [...stores, ...dormant].filter(({ changelog }) => kept.includes(changelog)),
     // Earlier versions cannot return to state that was given up.
     history: [...history.filter((each) => each !== current && lost.length === 0), current].slice(-HISTORY_MAX),

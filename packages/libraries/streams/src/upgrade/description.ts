@@ -86,6 +86,8 @@ export interface StoredDescription extends StateDescription {
   /** The partition count of every internal topic that the application owns, by name. The reset tool reads this. */
   readonly topics?: Readonly<Record<string, number>>
   readonly changelogNotes?: ChangelogNotes
+  /** For each changelog whose store's retention has grown, the shortest earlier one. Release 0.12 drops this field. */
+  readonly formerRetentions?: Readonly<Record<string, number>>
 }
 
 export function fingerprint(value: unknown): string {

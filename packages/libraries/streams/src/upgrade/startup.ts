@@ -39,6 +39,7 @@ interface CheckedUpgrade {
   readonly fills: StoreFill[]
   /** By store. */
   readonly changelogs?: ReadonlyMap<string, ChangelogTopic>
+  readonly formerRetentions?: [store: string, retentionMs: number][]
 }
 
 const ALREADY_DELETED = ['UNKNOWN_TOPIC_ID', 'UNKNOWN_TOPIC_OR_PARTITION']
@@ -47,6 +48,12 @@ function listFills({ previous, description }: Assessment): StoreFill[] {
   const known = [...(previous?.stores ?? []), ...(previous?.dormant ?? [])].map(({ fillId }) => fillId)
   return description.stores.flatMap(({ name, fillId }) =>
     fillId === undefined ? [] : { store: name, id: fillId, isNew: !known.includes(fillId) }
+  )
+}
+
+function listFormerRetentions({ stores, formerRetentions = {} }: StoredDescription): [string, number][] {
+  return stores.flatMap(({ name, changelog }) =>
+    changelog in formerRetentions ? [[name, formerRetentions[changelog]]] : []
   )
 }
 
@@ -86,7 +93,8 @@ export class UpgradeCheck {
     await this.#store({ ...result, description: { ...result.description, changelogNotes: notes } })
     this.#warnOfUnused(result)
     for (const warning of result.warnings) this.#host.warn(warning)
-    return { counts: result.counts, fills: listFills(result), changelogs: topics }
+    const formerRetentions = listFormerRetentions(result.description)
+    return { counts: result.counts, fills: listFills(result), changelogs: topics, formerRetentions }
   }
 
   #inputs(counts: ReadonlyMap<string, number>): string[] {

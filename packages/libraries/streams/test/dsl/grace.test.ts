@@ -117,6 +117,14 @@ for (const [kind, { openMs, spanMs, create }] of Object.entries(kinds)) {
     })
   }
 
+  test(`an emitted ${kind} window takes no record when the grace grows after 0.12`, async () => {
+    const counting = (graceMs: number) => aggregating(waiting.onWindowClose, create({ graceMs }))
+    const { metadata } = await run(counting(0), [`La${START + 60_000}`])
+    const withoutCloseTime = [...metadata].filter(([name]) => !/^#\?[ca]/.test(name))
+    const { dropped } = await run(counting(DEFAULT_MS), [`Lb${START}`], new Map(withoutCloseTime))
+    assert.ok(dropped.includes(START))
+  })
+
   test(`a closed ${kind} window stays closed when the grace grows`, async () => {
     const counting = (grace: Grace) => aggregating(atOnce.updates, create(grace))
     const now = START + 60_000

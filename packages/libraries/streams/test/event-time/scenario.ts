@@ -101,8 +101,8 @@ const LAG_TRUST_MS = 2500
 /** Longer than any window of a query. */
 const WINDOW_MS_MAX = 2500
 const HOUR_MS = 3_600_000
-/** Brokers accept timestamps up to an hour ahead. */
-const AHEAD_MS = 50 * 60_000
+/** The restricted cluster accepts timestamps up to ten minutes ahead. */
+const AHEAD_MS = 9 * 60_000
 
 const partitionForKey = (key: string, count: number): number => (murmur2(Buffer.from(key)) & 0x7fffffff) % count
 

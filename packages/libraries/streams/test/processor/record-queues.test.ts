@@ -80,3 +80,10 @@ test('the idle time runs from the latest record, and a late one only makes it wa
   for (const late of [50, 10]) time.onRecord(late, 1200)
   assert.deepEqual([time.streamTime(1299), time.streamTime(1300)], [-1, 250])
 })
+
+test('a committed time from a faster clock counts only up to the clock of its reader', () => {
+  const source = { key: string(), value: string() } as QueueSource
+  const queues = new RecordQueues(() => source, { unreadable() {}, withoutTime() {} }, { now: () => 50, queuedMax: 10 })
+  queues.open('in', 0, 900)
+  assert.equal(queues.streamTime, 50)
+})
