@@ -500,7 +500,7 @@ scenario(
     await assert.rejects(aborted)
     await producer.transaction((transaction) => transaction.send('in', { key: 'k', value: 'a' }))
 
-    await app.start({ ...exactlyOnce, consumer: { enableAutoCommit: true, isolationLevel: 'read_uncommitted' } })
+    await app.start(exactlyOnce)
     await app.untilCommitted(4)
     assert.deepEqual(app.processed, ['a'])
   }

@@ -297,11 +297,12 @@ scenario(
 scenario(
   'a close does not wait for the requests of a standby',
   async (app, cluster) => {
-    await app.start()
+    // A standby reads committed offsets only if it needs them, as for a table that is its own changelog.
+    await app.start({}, sourceTable(app))
     for (const api of ['OffsetFetch', 'ListOffsets'] as const) {
       using hang = cluster.inject(api, { delayMs: 20_000, clientId: 'restore' })
       const other = new App(cluster, api)
-      const standby = await other.start()
+      const standby = await other.start({}, sourceTable(other))
       await cluster.until(() => hang.count > 0)
 
       const startMs = cluster.sim.nowMs

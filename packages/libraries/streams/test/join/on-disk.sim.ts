@@ -21,10 +21,9 @@ await (await DiskStorage.open(nodeWorld, join(root, 'first'))).close()
 
 async function compareWithBatch(sim: Simulation): Promise<void> {
   const random = sim.prng.fork('scenario')
-  const startMs = sim.node('client').world.clock.now() - 3_600_000
-  let scenario = chooseScenario(random, startMs)
-  while (scenario.query.kind !== 'streamJoin' || scenario.faults.length === 0)
-    scenario = chooseScenario(random, startMs)
+  const nowMs = sim.node('client').world.clock.now()
+  let scenario = chooseScenario(random, nowMs)
+  while (scenario.query.kind !== 'streamJoin' || scenario.faults.length === 0) scenario = chooseScenario(random, nowMs)
   const { inputs, outputs } = topicCounts(scenario, 'app')
   const cluster = await SimulatedCluster.start(sim, { ...inputs, ...outputs })
 

@@ -304,7 +304,7 @@ describe('state that outlives an application', { timeout: 300_000 }, () => {
         .toStream()
         .foreach(({ key, window }, count) => void results.push(`${key}@${window.start - beginMs}=${count}`))
     )
-    const beginMs = Math.floor(Date.now() / 1000) * 1000
+    const beginMs = Math.floor(Date.now() / 1000) * 1000 - 2000
     for (const times of [[1, 2], [1500]]) {
       await kafka.producer().sendBatch(
         'final',
