@@ -123,13 +123,13 @@ export const streamsEventTimeMutants: readonly Mutant[] = [
   },
   {
     name: 'event time: a table expires the version that a buffered record needs',
-    file: 'packages/libraries/streams/src/processor/stream-table-join.ts',
+    file: 'packages/libraries/streams/src/processor/joins/stream-table-join.ts',
     edits: [['historyStart - 1 + graceMs', 'historyStart - 2 + graceMs']],
     ...byLimit('a buffered record is joined before its table version expires')
   },
   {
     name: 'event time: the last unmatched records wait for another record',
-    file: 'packages/libraries/streams/src/processor/stream-join.ts',
+    file: 'packages/libraries/streams/src/processor/joins/stream-join.ts',
     edits: [['if (this.#time.streamTime === scannedTime) return', 'return']],
     ...byLimit('a left join reports the unmatched records at the end of a backlog')
   },

@@ -105,7 +105,7 @@ export const streamsMutants: readonly Mutant[] = [
   {
     name: 'an outer join forgets its time',
     breaks: 'Streams state survives a pause',
-    file: 'packages/libraries/streams/src/processor/stream-join.ts',
+    file: 'packages/libraries/streams/src/processor/joins/stream-join.ts',
     edits: [['this.#observed?.value ?? -1', '-1']],
     killedBy: {
       file: 'packages/libraries/streams/test/retention/changelogs.sim.ts',

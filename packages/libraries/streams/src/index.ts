@@ -81,10 +81,10 @@ export type {
   StreamsMetrics,
   StreamsSensor
 } from './processor/custom-metrics.ts'
+export type { Joiner } from './processor/joins/stream-join.ts'
 export type { FailedRecord } from './processor/record.ts'
 export { type FixedKeyRecord, type RecordContext, StreamRecord } from './processor/record.ts'
 export { currentSignal } from './processor/stream-functions.ts'
-export type { Joiner } from './processor/stream-join.ts'
 export type { ValueTransformerWithKey } from './processor/table-functions.ts'
 export type { TaskId } from './processor/task-id.ts'
 export {

@@ -9,8 +9,8 @@ import {
   type SubscriptionStore,
   subscribe,
   subscriptionJoin
-} from '../processor/foreign-key-join.ts'
-import type { Joiner } from '../processor/stream-join.ts'
+} from '../processor/joins/foreign-key-join.ts'
+import type { Joiner } from '../processor/joins/stream-join.ts'
 import { TableSource } from '../processor/table-functions.ts'
 import type { StreamPartitioner } from '../processor/types.ts'
 import {

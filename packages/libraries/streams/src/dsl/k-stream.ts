@@ -5,6 +5,8 @@ import { inspect } from 'node:util'
 import { withDurations } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import { requireSynchronous, topologyInvalid } from '../errors.ts'
+import type { Joiner } from '../processor/joins/stream-join.ts'
+import { joinWithTable } from '../processor/joins/stream-table-join.ts'
 import {
   branchStream,
   filterStream,
@@ -16,8 +18,6 @@ import {
   passThrough,
   selectKeyStream
 } from '../processor/stream-functions.ts'
-import type { Joiner } from '../processor/stream-join.ts'
-import { joinWithTable } from '../processor/stream-table-join.ts'
 import type { TableView } from '../processor/table.ts'
 import { TableSource } from '../processor/table-functions.ts'
 import {

@@ -2,8 +2,8 @@
 // the results.
 
 import { readDuration } from '@odradek/base'
+import { type Joiner, StreamJoin, selfJoin, storeForJoin } from '../processor/joins/stream-join.ts'
 import { passThrough } from '../processor/stream-functions.ts'
-import { type Joiner, StreamJoin, selfJoin, storeForJoin } from '../processor/stream-join.ts'
 import { supplierStores } from '../processor/types.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'
 import { joinStore } from '../state/create-store.ts'

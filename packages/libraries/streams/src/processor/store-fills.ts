@@ -12,10 +12,10 @@ import { VersionedKeyValueStore } from '../state/versioned-store.ts'
 import { WindowBase } from '../state/window-store.ts'
 import { type Derivation, TableLineage } from '../topology/table-lineage.ts'
 import { FILL_MARKER_PREFIX, fillMarker } from '../upgrade/description.ts'
+import { fillUnmatched } from './joins/stream-join.ts'
 import { noHeaders, StreamRecord } from './record.ts'
 import type { RecordQueues } from './record-queues.ts'
 import { type NodeHost, RunningProcessor } from './running-nodes.ts'
-import { fillUnmatched } from './stream-join.ts'
 import type { TableOperator, TableReader, TableView } from './table.ts'
 
 export interface StoreFill {

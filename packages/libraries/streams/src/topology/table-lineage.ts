@@ -1,9 +1,9 @@
 // What each store of the DSL is derived from, and how it can be filled. Lineage ends where a table becomes a stream.
 import { assert } from '@odradek/base'
 import { MergedAggregates, TableAggregate } from '../processor/aggregate.ts'
+import { TableJoin, TableJoinMerge } from '../processor/joins/table-join.ts'
 import { TableSuppress } from '../processor/suppress.ts'
 import { TableMap, TableSource, TableTransform } from '../processor/table-functions.ts'
-import { TableJoin, TableJoinMerge } from '../processor/table-join.ts'
 import { supplierStores } from '../processor/types.ts'
 import { storeTraits } from './store-traits.ts'
 import type { ProcessorNode, TopologyBuilder, TopologyNode } from './topology-builder.ts'

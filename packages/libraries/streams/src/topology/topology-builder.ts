@@ -4,7 +4,7 @@
 import { type DurationInput, readDuration } from '@odradek/base'
 import type { Deserializer, Serializer, TopicCreation } from '@odradek/client'
 import { topologyInvalid } from '../errors.ts'
-import type { StreamJoinOptions } from '../processor/stream-join.ts'
+import type { StreamJoinOptions } from '../processor/joins/stream-join.ts'
 import type {
   ProcessorSupplier,
   StreamPartitioner,

@@ -2,8 +2,8 @@
 
 import { compareText } from '@odradek/base'
 import { topologyInvalid } from '../errors.ts'
+import { type JoinOutline, TableJoinMerge } from '../processor/joins/table-join.ts'
 import { noHeaders } from '../processor/record.ts'
-import { type JoinOutline, TableJoinMerge } from '../processor/table-join.ts'
 import { connectedStores } from '../processor/task.ts'
 import { changelogName, hasChangelog } from '../processor/task-stores.ts'
 import { observeFormats, type SerdeFormats } from '../serdes/serde-format.ts'

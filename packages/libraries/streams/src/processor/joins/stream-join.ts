@@ -1,14 +1,14 @@
 // Stream-stream joins: each side stores its records as long as matches may arrive, and looks for matches in the other
 // side's store.
 import { assert } from '@odradek/base'
-import { requireSynchronous } from '../errors.ts'
-import type { JoinSide, OuterJoinStore } from '../state/outer-join-store.ts'
-import type { StoreBuilder } from '../state/state-store.ts'
-import type { WindowStore } from '../state/window-store.ts'
-import { ObservedTime } from './observed-time.ts'
-import { noHeaders, StreamRecord } from './record.ts'
-import { taskContext } from './table.ts'
-import type { Processor, ProcessorContext, TaskContext, TimedProcessor } from './types.ts'
+import { requireSynchronous } from '../../errors.ts'
+import type { JoinSide, OuterJoinStore } from '../../state/outer-join-store.ts'
+import type { StoreBuilder } from '../../state/state-store.ts'
+import type { WindowStore } from '../../state/window-store.ts'
+import { ObservedTime } from '../observed-time.ts'
+import { noHeaders, StreamRecord } from '../record.ts'
+import { taskContext } from '../table.ts'
+import type { Processor, ProcessorContext, TaskContext, TimedProcessor } from '../types.ts'
 
 export type Joiner<VLeft, VRight, VOut, K = unknown> = (left: VLeft, right: VRight, key: K) => VOut
 type AnyJoiner = Joiner<unknown, unknown, unknown>

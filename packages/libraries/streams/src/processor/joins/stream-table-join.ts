@@ -1,11 +1,11 @@
 // Stream-table joins. Each record looks up its own key in a table, or a key derived from the record in a global table.
-import { requireSynchronous } from '../errors.ts'
-import type { StoreBuilder } from '../state/state-store.ts'
-import type { TimeOrderedBuffer } from '../state/time-ordered-buffer.ts'
-import { type RecordBytes, type RecordContext, StreamRecord } from './record.ts'
+import { requireSynchronous } from '../../errors.ts'
+import type { StoreBuilder } from '../../state/state-store.ts'
+import type { TimeOrderedBuffer } from '../../state/time-ordered-buffer.ts'
+import { type RecordBytes, type RecordContext, StreamRecord } from '../record.ts'
+import { type TableReader, type TableView, taskContext } from '../table.ts'
+import type { ProcessorSupplier, TaskContext } from '../types.ts'
 import type { Joiner } from './stream-join.ts'
-import { type TableReader, type TableView, taskContext } from './table.ts'
-import type { ProcessorSupplier, TaskContext } from './types.ts'
 
 export interface StreamTableJoinOptions {
   readonly view: TableView<unknown, unknown>

@@ -5,7 +5,7 @@
 // Invariant: a response for an existing row is dropped only if this task has sent a newer subscription for that row.
 // A different hash does not prove that, because another version of the program may have serialized the row differently.
 import type { Serde } from '@odradek/client'
-import { requireSynchronous } from '../errors.ts'
+import { requireSynchronous } from '../../errors.ts'
 import {
   combinedKey,
   foreignKeyPrefix,
@@ -13,16 +13,16 @@ import {
   primaryKeyIn,
   type Subscription,
   type SubscriptionResponse
-} from '../serdes/foreign-key.ts'
-import { murmur3 } from '../serdes/murmur3.ts'
-import { SentSubscriptions } from '../serdes/sent-subscriptions.ts'
-import { resolveSerde, type SerdeSource, toBytes } from '../serdes/serde-source.ts'
-import type { TimestampedKeyValueStore, ValueAndTimestamp } from '../state/key-value-store.ts'
-import type { StoreBuilder } from '../state/state-store.ts'
-import type { Change, StreamRecord } from './record.ts'
+} from '../../serdes/foreign-key.ts'
+import { murmur3 } from '../../serdes/murmur3.ts'
+import { SentSubscriptions } from '../../serdes/sent-subscriptions.ts'
+import { resolveSerde, type SerdeSource, toBytes } from '../../serdes/serde-source.ts'
+import type { TimestampedKeyValueStore, ValueAndTimestamp } from '../../state/key-value-store.ts'
+import type { StoreBuilder } from '../../state/state-store.ts'
+import type { Change, StreamRecord } from '../record.ts'
+import { type TableReader, type TableView, taskContext } from '../table.ts'
+import type { Processor, TaskContext } from '../types.ts'
 import type { Joiner } from './stream-join.ts'
-import { type TableReader, type TableView, taskContext } from './table.ts'
-import type { Processor, TaskContext } from './types.ts'
 
 export interface ForeignKeyJoin {
   readonly foreignKeyOf: (key: unknown, value: unknown) => unknown

@@ -1,11 +1,11 @@
 // Table-table joins by key. A change on either side looks up the key in the other table.
-import type { Materialization } from '../dsl/options.ts'
-import { requireSynchronous } from '../errors.ts'
-import type { StoreBuilder } from '../state/state-store.ts'
-import type { Change, StreamRecord } from './record.ts'
+import type { Materialization } from '../../dsl/options.ts'
+import { requireSynchronous } from '../../errors.ts'
+import type { StoreBuilder } from '../../state/state-store.ts'
+import type { Change, StreamRecord } from '../record.ts'
+import { storeView, type TableOperator, type TableReader, type TableView, TableWriter, taskContext } from '../table.ts'
+import type { Processor, TaskContext } from '../types.ts'
 import type { Joiner } from './stream-join.ts'
-import { storeView, type TableOperator, type TableReader, type TableView, TableWriter, taskContext } from './table.ts'
-import type { Processor, TaskContext } from './types.ts'
 
 type AnyJoiner = Joiner<unknown, unknown, unknown>
 
