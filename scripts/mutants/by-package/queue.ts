@@ -112,6 +112,20 @@ export const queueMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/libraries/queue/test/cleanup.sim.ts', title: 'a retried job stays resolved' }
   },
   {
+    name: 'erasure: the leader copies a job behind its resolution record',
+    breaks: 'a retried or removed job is never failed again',
+    file: 'packages/node/broker/src/queue/backlog/failed-cleanups.ts',
+    edits: [[' && !tail.ids.has(letter.id)', '']],
+    killedBy: { file: 'packages/libraries/queue/test/cleanup.sim.ts', title: 'the leader copies no job behind' }
+  },
+  {
+    name: 'erasure: the leader cleans a topic with several partitions',
+    breaks: 'a retried or removed job is never failed again',
+    file: 'packages/node/broker/src/queue/backlog/failed-cleanups.ts',
+    edits: [['partitions.size === 1', 'partitions.size !== 0']],
+    killedBy: { file: 'packages/libraries/queue/test/cleanup.sim.ts', title: 'the leader keeps the resolution records' }
+  },
+  {
     name: 'adding: a job on its way is reported as not stored',
     breaks: 'a job with the outcome not-done is never stored',
     file: 'packages/libraries/queue/src/add-outcomes.ts',

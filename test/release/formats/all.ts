@@ -24,6 +24,7 @@ import { outbox } from './outbox/rows.ts'
 import { outboxTopicConfig } from './outbox/topic-config.ts'
 import { postgresSource } from './postgres-source.ts'
 import { producerEpochs } from './producer-epochs.ts'
+import { cleanupRequests } from './queue/cleanup-requests.ts'
 import { earlierRuns } from './queue/earlier-runs.ts'
 import { failedIds } from './queue/failed-ids.ts'
 import { jobBatches } from './queue/job-batches.ts'
@@ -37,6 +38,7 @@ import { queueRates } from './queue/queue-rates.ts'
 import { queues } from './queue/queues.ts'
 import { rateRecords } from './queue/rate-records.ts'
 import { removedLimits } from './queue/removed-limits.ts'
+import { retryErrors } from './queue/retry-errors.ts'
 import { retryFields } from './queue/retry-fields.ts'
 import { removals } from './removals.ts'
 import { retries } from './retries.ts'
@@ -97,6 +99,8 @@ export const dataFormats = [
   earlierRuns,
   jobBatches,
   movedFailedJobs,
+  cleanupRequests,
+  retryErrors,
   journal,
   journalFences,
   savedRetention,

@@ -24,11 +24,11 @@ export type {
   QueueLimits,
   QueuePause
 } from './limits/options.ts'
-export type { JobFilter } from './listing/filter.ts'
 export type {
   AddManyOptions,
   AddOptions,
   CountsOptions,
+  JobFilter,
   JobIdOptions,
   JobOptions,
   LimitChanges,

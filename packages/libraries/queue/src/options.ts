@@ -4,7 +4,6 @@ import type { DurationInput, InMs, TimeInput } from '@odradek/base'
 import type { CallOptions, Headers, ProducerInterceptor, Serde, Transaction } from '@odradek/client'
 import { invalidConfig, type NamesOf, quoted, requireNames, withDurations } from '@odradek/client/internal'
 import { BACKLOG_LIMIT_MAX } from '@odradek/protocol'
-import type { JobFilter } from './listing/filter.ts'
 
 /** Null removes a limit, and an omitted limit stays as it is. */
 export interface LimitChanges {
@@ -109,6 +108,15 @@ export interface AddManyOptions {
 }
 
 export interface AddOptions extends JobOptions, AddManyOptions {}
+
+/** Selects the jobs that have each of the given properties. */
+export interface JobFilter {
+  readonly group?: string | undefined
+  /** A batch belongs to its group, so without `group`, this is a batch of jobs that have none. */
+  readonly batch?: string | undefined
+  /** The `id` that `add` or `schedule` gave the job, which lists call `customId`. Without `group`, in any group. */
+  readonly id?: string | undefined
+}
 
 export interface CountsOptions extends JobFilter, CallOptions {
   /** Adds `retrying` to the result: how many of the delayed jobs are retries. */

@@ -7,7 +7,6 @@ import { type Cluster, closedError, createSeparation, forCopies, SHARING } from 
 import type { World } from '@odradek/world'
 import { CommandOrder } from './commands.ts'
 import { ANY_SIZE, type QueueContext } from './context.ts'
-import { FailedJobCleanups } from './failed/cleanups.ts'
 import type { ResultReader } from './results/reader.ts'
 
 interface PoolOptions {
@@ -65,7 +64,8 @@ export class QueuePool {
   /** For each queue, the partition to use for delayed jobs after another partition was full. */
   readonly fallbackPartitions = new Map<string, { readonly partition: number; readonly untilMs: number }>()
   readonly commandOrder = new CommandOrder()
-  readonly cleanups: FailedJobCleanups
+  /** Concurrent calls that retry or remove a queue's failed jobs would fence each other. */
+  readonly resolutionOrder = new CommandOrder()
   #connections: QueueConnections | undefined
   #leaseCount = 0
   #isClosed = false
@@ -74,7 +74,6 @@ export class QueuePool {
 
   constructor(options: PoolOptions) {
     this.options = options
-    this.cleanups = new FailedJobCleanups(options.world)
   }
 
   /** Random bytes for each job would take a tenth of an `add`. */
@@ -105,7 +104,6 @@ export class QueuePool {
       await Promise.all([...this.busy].map((queue) => queue.close({ timeoutMs })))
     } finally {
       this.#isClosed = true
-      await this.cleanups.finish(Math.max(0, deadlineMs - clock.monotonicMs()))
       await this.#disconnect(Math.max(0, deadlineMs - clock.monotonicMs()))
     }
   }

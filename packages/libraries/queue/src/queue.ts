@@ -66,9 +66,10 @@ import {
   toResumeSettings
 } from './limits/options.ts'
 import { countJobs } from './listing/counts.ts'
-import { checkFilter, type JobFilter } from './listing/filter.ts'
+import { checkFilter } from './listing/filter.ts'
 import { readPage, requireCompleteList } from './listing/lists.ts'
 import { listSchedules, readJobStatus, readSchedule } from './lookups.ts'
+import type { JobFilter } from './options.ts'
 import {
   type AddManyOptions,
   type AddOptions,
@@ -391,7 +392,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
 
   /**
    * Deletes failed jobs: `'all'`, a list of ids, or `{ group, batch, id }`. Resolves to the number of deleted jobs. Their
-   * records are erased after 30 s, or by `close`.
+   * records are erased before it resolves, or by the broker within 30 s, even if this process exits.
    */
   removeFailed(selection: FailedJobSelection, options: CallOptions = {}): Promise<number> {
     return this.#resolveFailed('remove', selection, options)
@@ -445,7 +446,6 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     } finally {
       this.#isReleased = true
       for (const call of this.#calls) call.abort(closedError())
-      await this.#pool.cleanups.finish(leftMs(), this.#context)
       if (this.#lease !== undefined) await this.#pool.release(leftMs())
       this.#addHost.interceptors?.close()
     }
@@ -526,7 +526,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
       return resolveFailedJobs(this.#context, {
         action,
         selection,
-        cleanups: this.#pool.cleanups,
+        order: this.#pool.resolutionOrder,
         signal,
         prepareRetrying
       })

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { type Kafka, PermanentError, type Queue } from 'odradek'
-import { scenario } from './support/queue-scenario.ts'
+import { type Scene, scenario } from './support/queue-scenario.ts'
 
-const ERASURE_MS = 35_000
+const ERASURE_MS = 30_000
 
 async function failAll(queue: Queue<string>, values: readonly string[]): Promise<void> {
   await queue.addMany(values.map((value) => ({ value })))
@@ -15,9 +15,9 @@ async function failAll(queue: Queue<string>, values: readonly string[]): Promise
 }
 
 /** The values that a plain consumer finds in the failed-jobs topic. */
-async function readFailedTopic(kafka: Kafka): Promise<string[]> {
+async function readFailedTopic(kafka: Kafka, partition = 0): Promise<string[]> {
   await using consumer = kafka.consumer({ autoOffsetReset: 'earliest', isolationLevel: 'read_uncommitted' })
-  consumer.assign([{ topic: 'mail.jobs.failed', partition: 0 }])
+  consumer.assign([{ topic: 'mail.jobs.failed', partition }])
   const records = [...(await consumer.poll({ timeoutMs: 1000 }))]
   return records.flatMap(({ rawValue }) => (rawValue === null ? [] : JSON.parse(String(rawValue)))).sort()
 }
@@ -53,29 +53,29 @@ scenario('a removed job is erased in time, and the others keep their ids, times 
   )
 })
 
-scenario('removing a job also erases the dead letter of its earlier failure', async ({ kafka, queue }) => {
+scenario('removing a job also erases the dead letter of its earlier failure', async ({ kafka, queue, sleep }) => {
   await failAll(queue, ['older', 'erased'])
   await queue.retryFailed([(await queue.listFailed())[1].id])
   await failAll(queue, ['newer', 'newest'])
   const { id } = (await queue.listFailed())[1]
   await queue.removeFailed([id])
-  await queue.close()
+  await sleep(ERASURE_MS)
   assert.ok(!(await readFailedTopic(kafka)).includes('erased'))
 })
 
-scenario('one call erases several jobs between those that stay failed', async ({ kafka, queue }) => {
+scenario('one call erases several jobs between those that stay failed', async ({ kafka, queue, sleep }) => {
   await failAll(queue, ['a', 'b', 'c', 'd', 'e'])
   const [, second, , fourth] = await queue.listFailed()
   await queue.removeFailed([second.id, fourth.id])
-  await queue.close()
+  await sleep(ERASURE_MS)
   assert.deepEqual(await readFailedTopic(kafka), ['a', 'c', 'e'])
 })
 
-scenario('with a retention, a removal copies no job, which would then be kept longer', async ({ kafka }) => {
+scenario('with a retention, a removal copies no job, which would then be kept longer', async ({ kafka, sleep }) => {
   const queue = kafka.queue<string>('mail', { failedRetentionMs: 3_600_000 })
   await failAll(queue, ['older', 'removed'])
   await queue.removeFailed([(await queue.listFailed())[1].id])
-  await queue.close()
+  await sleep(ERASURE_MS)
   assert.deepEqual(await readFailedTopic(kafka), ['older', 'removed'])
 })
 
@@ -108,35 +108,118 @@ scenario('many removals share one copy of the older jobs, which no call waits fo
   assert.equal((await queue.counts()).failed, 40)
   assert.equal(await readEnd(), 50 + 2 * 10, 'a resolution record and a commit marker for each removal')
   await sleep(ERASURE_MS)
-  assert.equal(await readEnd(), 70 + 40 + 1)
+  assert.equal(await readEnd(), 70 + 40)
   assert.equal((await readFailedTopic(kafka)).length, 40)
 })
 
-scenario('closing the client erases a removed job, even if its queue was never closed', async (scene) => {
-  await failAll(scene.queue, ['older', 'removed'])
-  const other = scene.connect()
-  await other.queue('mail').removeFailed([(await scene.queue.listFailed())[1].id])
-  await other.close()
-  assert.deepEqual(await readFailedTopic(scene.kafka), ['older'])
-  assert.deepEqual(
-    scene.warnings.filter((text) => text.includes('stay on the disk')),
-    []
-  )
+async function removeAndDie({ spawn }: Scene, id: string): Promise<void> {
+  const caller = spawn()
+  assert.equal(await caller.kafka.queue('mail').removeFailed([id]), 1)
+  caller.kill()
+}
+
+scenario(
+  'a removed job is erased after its caller and the leader have died, and no other leader has it',
+  async (scene) => {
+    const { kafka, queue, brokers, sleep } = scene
+    const findLeader = async () => {
+      const [{ partitions }] = (await kafka.admin().describeTopics(['mail.jobs.failed'])).values()
+      return brokers.find(({ id }) => id === partitions[0].leader?.id) ?? assert.fail('no leader')
+    }
+    await failAll(queue, ['older', 'removed', 'newer'])
+    const [older, removed, newer] = await queue.listFailed()
+    await removeAndDie(scene, removed.id)
+    assert.ok((await readFailedTopic(kafka)).includes('removed'), 'the first leader has not erased it')
+
+    for (let changes = 0; changes < 3; changes++) {
+      const leader = await findLeader()
+      leader.kill()
+      await sleep(15_000 + ERASURE_MS)
+      assert.deepEqual(await readFailedTopic(kafka), ['newer', 'older'])
+      assert.deepEqual(await queue.listFailed(), [older, newer])
+      leader.start()
+      await sleep(15_000)
+    }
+  },
+  { 'default.replication.factor': 3 },
+  3
+)
+
+scenario('with several partitions, a removed job is erased when the call resolves', async (scene) => {
+  const { kafka, queue } = scene
+  await queue.setUp()
+  await kafka.admin().createPartitions({ 'mail.jobs.failed': 2 })
+  const letters = ['"older"', '"removed"'].map((value) => ({ partition: 1, value }))
+  await kafka.producer().sendBatch('mail.jobs.failed', letters)
+
+  await removeAndDie(scene, (await queue.listFailed())[1].id)
+  assert.deepEqual(await readFailedTopic(kafka, 1), ['older'])
 })
 
-scenario('an erasure that close() cuts short warns, and the next removal completes it', async (scene) => {
-  const { kafka, queue, warnings } = scene
-  await failAll(queue, ['older', 'removed'])
-  const other = kafka.queue('mail')
-  await other.removeFailed([(await queue.listFailed())[1].id])
-  await other.close({ timeoutMs: 0 })
-  await scene.sleep(ERASURE_MS)
-  assert.deepEqual(await readFailedTopic(kafka), ['older', 'removed'])
-  assert.equal(warnings.filter((text) => text.includes('until the next removeFailed()')).length, 1)
+scenario('the leader keeps the resolution records of a topic that has gained a partition', async (scene) => {
+  const { kafka, queue, sleep } = scene
+  await failAll(queue, ['first'])
+  await queue.retryFailed([(await queue.listFailed())[0].id])
+  await kafka.admin().createPartitions({ 'mail.jobs.failed': 2 })
+  const letters = ['"older"', '"retried"'].map((value) => ({ partition: 1, value }))
+  await kafka.producer().sendBatch('mail.jobs.failed', letters)
+  const [older, retried] = await queue.listFailed()
 
-  assert.equal(await queue.removeFailed([]), 0)
-  await queue.close()
+  await kafka
+    .producer()
+    .send('mail.jobs.failed', { partition: 0, value: null, headers: { 'queue.resolved': retried.id } })
+  await sleep(ERASURE_MS)
+  assert.deepEqual(await queue.listFailed(), [older])
+})
+
+scenario('the leader copies no job behind its uncommitted resolution record', async ({ kafka, queue, sleep }) => {
+  await failAll(queue, ['older', 'removed'])
+  const [older, removed] = await queue.listFailed()
+  await queue.removeFailed([removed.id])
+
+  const aborted = kafka.producer({ transactionalId: 'other' }).transaction(async (tx) => {
+    await tx.send('mail.jobs.failed', { value: null, headers: { 'queue.resolved': older.id } })
+    await sleep(ERASURE_MS)
+    assert.deepEqual(await readFailedTopic(kafka), ['older', 'removed'])
+    throw new Error('abort')
+  })
+  await assert.rejects(aborted, { message: 'abort' })
+  await sleep(ERASURE_MS)
   assert.deepEqual(await readFailedTopic(kafka), ['older'])
+  assert.deepEqual(await queue.listFailed(), [older])
+})
+
+scenario(
+  'the leader deletes a retried job without copying, and ignores the request of another topic',
+  async (scene) => {
+    const { kafka, queue, sleep } = scene
+    await failAll(queue, ['a', 'b', 'c', 'd'])
+    const [a, , c, d] = await queue.listFailed()
+    await queue.retryFailed([a.id, c.id])
+    const mirrored = { key: 'remove c2ltdWxhdGVkLWNsdXN0ZQ', value: null, headers: { 'queue.resolved': d.id } }
+    await kafka.producer().send('mail.jobs.failed', mirrored)
+    await sleep(ERASURE_MS)
+    assert.deepEqual(await readFailedTopic(kafka), ['b', 'c', 'd'])
+  }
+)
+
+scenario('the leader moves many jobs, and one that fits only with compression', async ({ kafka, queue, sleep }) => {
+  await queue.setUp()
+  const values = ['x'.repeat(2_000_000), ...Array.from({ length: 2500 }, (_, n) => `${n}`), 'removed']
+  const producer = kafka.producer({ compressionType: 'gzip', maxRequestSize: 4_000_000 })
+  await producer.sendBatch(
+    'mail.jobs.failed',
+    values.map((value) => ({ value: JSON.stringify(value) }))
+  )
+  const jobs = await queue.listFailed({ limit: 10_000 })
+
+  await queue.removeFailed([jobs[jobs.length - 1].id])
+  await sleep(ERASURE_MS)
+  assert.deepEqual(await queue.listFailed({ limit: 10_000 }), jobs.slice(0, -1))
+  const [start] = (
+    await kafka.admin().listOffsets([{ topic: 'mail.jobs.failed', partition: 0, spec: 'earliest' }])
+  ).values()
+  assert.ok(start.offset >= values.length)
 })
 
 scenario('an erasure outlasts an outage of the broker', async ({ kafka, queue, brokers, sleep }) => {

@@ -17,6 +17,8 @@ export const movedFailedJobs = archived({
     const working = queue.work(() => Promise.reject(withPortableStack(new Error('bounced'))), { attempts: 1 })
     await eventually(async () => assert.equal((await queue.counts()).failed, 4), WAIT_MS)
     await queue.removeFailed([(await queue.listFailed())[2].id])
+    // A call that selects nothing erases at once.
+    await queue.removeFailed([])
     await Promise.all([queue.close(), working])
   },
 

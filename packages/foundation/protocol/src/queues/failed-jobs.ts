@@ -33,6 +33,14 @@ export function classifyFailedRecord({ headers, value }: FailedTopicRecord): 'le
   return value === null && headers.length === 1 && headers[0].key === RESOLUTION_HEADER ? 'resolution' : 'letter'
 }
 
+/**
+ * The key with which a resolution record asks the leader to delete the job's dead letter. It has the topic's id, so that
+ * a copy of the record in a mirror or a restore asks for nothing.
+ */
+export function toCleanupKey(action: 'retry' | 'remove', topicId: string): string {
+  return `${action} ${topicId}`
+}
+
 /** A dead letter as it was before any move. */
 function readUnmoved({ headers, offset }: FailedTopicRecord) {
   const last = headers.at(-1)
@@ -117,6 +125,10 @@ export class FailedJobIndex {
   /** Undefined unless the job is failed. */
   find(id: string): FailedLetter | undefined {
     return this.#resolutions.has(id) ? undefined : this.#letters.get(id)
+  }
+
+  hasLetter(id: string): boolean {
+    return this.#letters.has(id)
   }
 
   /** Oldest first. */

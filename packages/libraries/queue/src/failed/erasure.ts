@@ -1,6 +1,7 @@
-// Deletes the dead letters of resolved jobs. Only the start of a log can be deleted, so to erase a removed job, the dead
-// letters of older jobs that stay failed are first copied to the end of their partition. A copy has the job's id, time
-// and position in the list, so an interruption changes no job, and the next erasure continues from there.
+// Deletes the dead letters of resolved jobs where the leader does not (broker/src/queue/backlog/failed-cleanups.ts).
+// Only the start of a log can be deleted, so to erase a removed job, the dead letters of older jobs that stay failed
+// are first copied to the end of their partition. A copy has the job's id, time and position in the list, so an
+// interruption changes no job, and the next erasure continues from there.
 
 import { readTopicDurationMs } from '@odradek/base'
 import type { ConsumerRecord, Producer } from '@odradek/client'

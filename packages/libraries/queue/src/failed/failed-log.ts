@@ -36,8 +36,8 @@ export const SCAN_FAILED = Symbol.for('odradek.scanFailed')
 /** Outlasts the open transaction of a crashed caller. The timeout of a call usually ends the wait sooner. */
 const STALL_MS_MAX = TRANSACTION_TIMEOUT_MS_MAX + 60_000
 
-export function createResolutionRecord(id: string) {
-  return { partition: 0, value: null, headers: { [RESOLUTION_HEADER]: id } }
+export function createResolutionRecord(id: string, key: string | null = null) {
+  return { partition: 0, key, value: null, headers: { [RESOLUTION_HEADER]: id } }
 }
 
 export function readFailedRanges(context: QueueContext, signal: AbortSignal): Promise<LogRange[]> {

@@ -1,7 +1,8 @@
 // The arguments of `listFailed`, `retryFailed` and `removeFailed`, with their checks.
 import type { CallOptions } from '@odradek/client'
 import { invalidConfig, quoted, requireNames } from '@odradek/client/internal'
-import { checkFilter, type JobFilter } from '../listing/filter.ts'
+import { checkFilter } from '../listing/filter.ts'
+import type { JobFilter } from '../options.ts'
 import { checkListOptions } from '../options.ts'
 
 export interface ListFailedOptions extends JobFilter, CallOptions {

@@ -1,21 +1,24 @@
 // Retries or removes failed jobs, each exactly once.
 //
 // A job and its resolution record are written in one transaction, so an interrupted call has written both or neither.
-// Their dead letters are deleted later (cleanups.ts), so a call costs the same anywhere in the list.
+// The resolution records ask the leader to delete the dead letters, so a call costs the same anywhere in the list. If
+// the leader cannot do that, the call deletes them before it resolves (erasure.ts).
 import { errorText } from '@odradek/base'
 import { KafkaError, type Producer } from '@odradek/client'
-import { isTooLarge, unlessAborted } from '@odradek/client/internal'
+import { isTooLarge, toKafkaError, unlessAborted } from '@odradek/client/internal'
 import {
   DELIVER_AT_HEADER,
   ErrorCode,
   JOB_ID_PARTITION,
   parseJobRefusal,
   readJobId,
+  toCleanupKey,
   toCommandHeaders
 } from '@odradek/protocol'
-import { explainDenial, hasErrorCode, type QueueContext } from '../context.ts'
+import type { CommandOrder } from '../commands.ts'
+import { explainDenial, hasErrorCode, type QueueContext, warn } from '../context.ts'
 import { toLineageHeaders } from '../lineage.ts'
-import type { FailedJobCleanups } from './cleanups.ts'
+import { eraseResolvedJobs, trimResolvedJobs } from './erasure.ts'
 import { repeatIfFenced, withTransactionalId } from './exclusive.ts'
 import { createResolutionRecord, type FailedRecord } from './failed-log.ts'
 import { type FailedJobSelection, readSelection } from './options.ts'
@@ -25,36 +28,64 @@ import { selectFailedJobs } from './selection.ts'
 export interface Resolution {
   readonly action: 'retry' | 'remove'
   readonly selection: FailedJobSelection
-  readonly cleanups: FailedJobCleanups
+  readonly order: CommandOrder
   readonly signal: AbortSignal
   /** Checks the jobs topic, which may have been altered or deleted since the jobs failed. */
   readonly prepareRetrying: (kind: 'retried' | 'identified') => Promise<unknown>
+}
+
+interface Chunk {
+  readonly ids: readonly string[]
+  readonly retried: readonly FailedRecord[]
+  readonly cleanupKey: string | null
 }
 
 interface Progress {
   /** Becomes a list of ids with the first read, so that it does not include retried jobs that fail again. */
   wanted: ReturnType<typeof readSelection>
   count: number
+  /** False once a pass has not left the cleanup to the leader. */
+  leaderCleans: boolean
   readonly pacing: Pacing
 }
 
 /** Resolves to the number of resolved jobs. Retries until the signal aborts. */
 export async function resolveFailedJobs(context: QueueContext, resolution: Resolution): Promise<number> {
-  const { action, selection, cleanups, signal } = resolution
+  const { action, selection, order, signal } = resolution
   const wanted = readSelection(`${action}Failed()`, selection)
-  const progress: Progress = { wanted, count: 0, pacing: new Pacing(context.cluster.world.clock) }
+  const progress: Progress = { wanted, count: 0, leaderCleans: true, pacing: new Pacing(context.cluster.world.clock) }
 
-  return cleanups.inTurn(context, signal, async () => {
+  const turn = order.takeTurn(context.layout.name)
+  try {
+    if (turn.previous !== undefined) await unlessAborted(turn.previous, signal)
     await repeatIfFenced(context, signal, async () => {
       // A topic limits the compressed size, so one job may fit only with compression, and incompressible data only
       // without it.
       const hasSkipped = await resolvePass(context, resolution, progress, 'none')
       if (hasSkipped) await resolvePass(context, resolution, progress, 'gzip')
     })
-    // No older job is left to copy, so waiting would save nothing.
-    if (selection === 'all') await cleanups.runNow(context, signal)
+    // After `all`, no older job is left to copy, so leaving it to the leader would save nothing.
+    if (!progress.leaderCleans || selection === 'all') await cleanUp(context, resolution, progress)
     return progress.count
-  })
+  } finally {
+    turn.pass()
+  }
+}
+
+/** An interrupted erasure rejects. Any other error only warns, because repeating the call would not help. */
+async function cleanUp(context: QueueContext, { action, signal }: Resolution, { leaderCleans }: Progress) {
+  try {
+    await unlessAborted((action === 'remove' ? eraseResolvedJobs : trimResolvedJobs)(context, signal), signal)
+  } catch (error) {
+    if (action === 'remove' && (signal.aborted || toKafkaError(error).retriable)) throw error
+    if (leaderCleans) return
+
+    const { failedTopic } = context.layout
+    warn(
+      context,
+      `Resolved jobs stay on the disk in ${failedTopic} until the next ${action}Failed(): ${errorText(error)}`
+    )
+  }
 }
 
 /**
@@ -66,14 +97,15 @@ async function resolvePass(
   progress: Progress,
   compressionType: 'none' | 'gzip'
 ): Promise<boolean> {
-  const { action, cleanups, signal } = resolution
+  const { action, signal } = resolution
   const { pacing } = progress
   const tooLarge: string[] = []
+  let cleanupKey: string | null = null
 
   const commitWhatFits = async (producer: Producer, ids: readonly string[], retried: readonly FailedRecord[]) => {
     try {
       const write = (holdsIds: boolean) =>
-        pacing.time(() => commit(context, producer, { ids, retried }, { ...resolution, holdsIds }))
+        pacing.time(() => commit(context, producer, { ids, retried, cleanupKey }, { ...resolution, holdsIds }))
       await write(true).catch((error) => (cannotHoldIds(error) ? write(false) : Promise.reject(error)))
       progress.count += ids.length
     } catch (error) {
@@ -94,7 +126,8 @@ async function resolvePass(
   await withTransactionalId(context, { pacing, compressionType, signal }, async (producer) => {
     const selected = await selectFailedJobs(context, { ...progress.wanted, needsRecords: action === 'retry' }, signal)
     progress.wanted = { ids: selected.ids }
-    cleanups.request(context, action === 'retry' ? 'trim' : 'erase')
+    if (selected.leaderTopicId === undefined) progress.leaderCleans = false
+    else cleanupKey = toCleanupKey(action, selected.leaderTopicId)
 
     if (action === 'remove') {
       for await (const ids of pacing.inChunks(selected.ids, () => OVERHEAD_BYTES))
@@ -124,14 +157,14 @@ function cannotHoldIds(error: unknown): boolean {
 async function commit(
   context: QueueContext,
   producer: Producer,
-  { ids, retried }: { readonly ids: readonly string[]; readonly retried: readonly FailedRecord[] },
+  { ids, retried, cleanupKey }: Chunk,
   { signal, prepareRetrying, holdsIds }: Resolution & { readonly holdsIds: boolean }
 ): Promise<void> {
   const { topic, failedTopic } = context.layout
   const timestamp = Math.floor(context.cluster.world.clock.now())
   const jobs = toRetriedJobs(retried, timestamp, holdsIds)
   if (jobs.some((job) => 'partition' in job)) await prepareRetrying('identified')
-  const marks = ids.map(createResolutionRecord)
+  const marks = ids.map((id) => createResolutionRecord(id, cleanupKey))
 
   const committing = producer.transaction(
     async (tx) => {

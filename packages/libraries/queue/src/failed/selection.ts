@@ -27,6 +27,8 @@ interface Selected {
   /** The number of matching jobs, on any page. */
   readonly count: number
   readonly ids: readonly string[]
+  /** The id of the failed-jobs topic, if the leader's table has answered. Such a leader also deletes resolved jobs. */
+  readonly leaderTopicId?: string
   /** Yields the jobs in the order of `ids`. Those deleted in the meantime are skipped. */
   read(): AsyncIterable<FailedRecord>
 }
@@ -57,7 +59,7 @@ async function selectAtLeader(
   signal: AbortSignal
 ): Promise<Selected | undefined> {
   const { cluster, layout } = context
-  const [{ partitions }] = (await describeTopics(cluster, [layout.failedTopic], { signal })).values()
+  const [{ partitions, topicId }] = (await describeTopics(cluster, [layout.failedTopic], { signal })).values()
   if (partitions.length > 1) return undefined
 
   const { filter, ids = [], offset: skip = 0, limit: length = Number.MAX_SAFE_INTEGER } = wanted
@@ -90,6 +92,7 @@ async function selectAtLeader(
       return {
         count: page.count,
         ids: page.ids,
+        leaderTopicId: topicId,
         read: () => readInParts(context, { ...wanted, ...page, first }, signal)
       }
     }

@@ -2,11 +2,12 @@
 import { BACKLOG_LIMIT_MAX, type BacklogReport, ErrorCode } from '@odradek/protocol'
 import { hasErrorCode, type QueueContext } from '../context.ts'
 import type { JobCounts } from '../jobs.ts'
+import type { JobFilter } from '../options.ts'
 import { readGroupCounts } from '../order/counts.ts'
 import { readParkedJobs } from '../parked-jobs.ts'
 import { readProgress } from '../progress.ts'
 import { readRetryState } from '../retry-header.ts'
-import { type JobFilter, matchesFilter, toFilterFields } from './filter.ts'
+import { matchesFilter, toFilterFields } from './filter.ts'
 import { askLeadersForJobs, noFilters } from './lists.ts'
 
 interface CountsQuery {

@@ -5,8 +5,9 @@ import { invalidConfig, quoted, readBacklogReports } from '@odradek/client/inter
 import { type BacklogQuery, type BacklogRecord, ErrorCode, type ListPosition } from '@odradek/protocol'
 import { explainDenial, hasErrorCode, type QueueContext } from '../context.ts'
 import { jobId } from '../jobs.ts'
+import type { JobFilter } from '../options.ts'
 import { readParkedJobs } from '../parked-jobs.ts'
-import { type JobFilter, matchesFilter, toFilterFields } from './filter.ts'
+import { matchesFilter, toFilterFields } from './filter.ts'
 
 type View = 'waiting' | 'delayed'
 type ListedRecord = BacklogRecord & { readonly partition: number }

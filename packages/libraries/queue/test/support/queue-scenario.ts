@@ -2,7 +2,7 @@
 import { test } from 'node:test'
 import { type Kafka, type Queue, type SimulatedKafka, simulateKafka } from 'odradek'
 
-export interface Scene extends Pick<SimulatedKafka, 'sleep' | 'now' | 'brokers'> {
+export interface Scene extends Pick<SimulatedKafka, 'sleep' | 'now' | 'brokers' | 'spawn'> {
   readonly kafka: Kafka
   readonly queue: Queue<string>
   readonly connect: () => Kafka
@@ -19,11 +19,11 @@ const SMALL = {
 export function scenario(name: string, body: (scene: Scene) => Promise<void>, config = {}, brokers = 1): void {
   test(name, () =>
     simulateKafka({ brokers, config: { ...SMALL, ...config } }, async (cluster) => {
-      const { sleep, now, brokers } = cluster
+      const { sleep, now, brokers, spawn } = cluster
       const warnings: string[] = []
       const connect = () => cluster.kafka({ logger: { warn: (text: string) => warnings.push(text) } })
       const kafka = connect()
-      await body({ kafka, queue: kafka.queue<string>('mail'), connect, warnings, sleep, now, brokers })
+      await body({ kafka, queue: kafka.queue<string>('mail'), connect, warnings, sleep, now, brokers, spawn })
       await kafka.close()
     })
   )

@@ -225,6 +225,7 @@ export class Membership {
     this.inheritedSettings?.close()
     this.replication.close()
     this.#options.queues.deliveries.close()
+    this.#options.queues.failedCleanups.close()
     this.#failover.close()
     this.#loads.close()
     this.assignments.close()

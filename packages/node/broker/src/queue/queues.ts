@@ -7,6 +7,7 @@ import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { SharePartitions } from '../share/share-partitions.ts'
 import type { Sharing } from '../share/sharing.ts'
 import { Backlogs } from './backlog/backlogs.ts'
+import { FailedJobCleanups } from './backlog/failed-cleanups.ts'
 import { LogAges } from './backlog/log-ages.ts'
 import { ShareLags } from './backlog/share-lags.ts'
 import { UnreadRecords } from './backlog/unread-records.ts'
@@ -22,6 +23,7 @@ interface QueuesOptions {
 export class Queues {
   /** The owner of the replicas closes these, when replication stops. */
   readonly deliveries: Deliveries
+  readonly failedCleanups: FailedJobCleanups
   readonly limiters: QueueLimiters
   readonly backlogs: Backlogs
   readonly lags: ShareLags
@@ -38,6 +40,7 @@ export class Queues {
     this.deliveries = new Deliveries(cluster.world)
     this.limiters = new QueueLimiters({ cluster, replicas, partitions, store })
     this.backlogs = new Backlogs({ cluster, partitions, limiters: this.limiters, store })
+    this.failedCleanups = new FailedJobCleanups(cluster, this.backlogs.failedJobs)
     this.ages = new LogAges(cluster)
     this.unread = new UnreadRecords(cluster.world)
     this.lags = new ShareLags({ cluster, replicas, backlogs: this.backlogs })
@@ -58,6 +61,7 @@ export class Queues {
   onRole(partition: Partition): void {
     this.deliveries.updatePartition(partition)
     this.limiters.onRole(partition)
+    this.failedCleanups.onRole(partition)
   }
 
   /** The pause or limit that keeps a waiting job from starting, if this broker leads partition 0 and has workers. */

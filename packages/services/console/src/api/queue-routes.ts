@@ -287,8 +287,7 @@ function forFailedJobs(action: FailedJobsAction['action'], about: string): Queue
             action,
             selection: selections[0],
             filter: readFilter(fields),
-            isDryRun: readBoolean(fields, 'isDryRun', false),
-            defersErasure: true
+            isDryRun: readBoolean(fields, 'isDryRun', false)
           })
         }
       }

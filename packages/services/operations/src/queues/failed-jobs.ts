@@ -19,8 +19,6 @@ export interface FailedJobsAction {
   readonly ends?: readonly number[] | undefined
   /** Only counts the jobs. */
   readonly isDryRun?: boolean
-  /** For a server: returns before the jobs are erased, so that the removals of many requests share one erasure. */
-  readonly defersErasure?: boolean
 }
 
 /** A million jobs can take longer than the client's default timeout. */
@@ -44,13 +42,8 @@ export async function listErrorGroups(
 
 /** Returns the number of affected jobs. Jobs that are no longer failed are skipped, so the call is idempotent. */
 export async function resolveFailedJobs(clients: QueueClients, wanted: FailedJobsAction): Promise<number> {
-  const queue = await openExisting(clients, wanted.queue)
-  try {
-    return await resolveSelection(clients, queue, wanted)
-  } finally {
-    // A queue that stays open has only the connections that its `Kafka` object shares.
-    if (!wanted.defersErasure) await queue.close({ timeoutMs: ALL_JOBS_TIMEOUT_MS })
-  }
+  await using queue = await openExisting(clients, wanted.queue)
+  return await resolveSelection(clients, queue, wanted)
 }
 
 async function resolveSelection(clients: QueueClients, queue: Queue, wanted: FailedJobsAction): Promise<number> {

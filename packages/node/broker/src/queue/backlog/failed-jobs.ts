@@ -2,11 +2,14 @@
 // one, and the dead letters that it returns.
 import {
   type BacklogReport,
+  classifyFailedRecord,
   ErrorCode,
   FailedJobIndex,
   type FailedLetter,
   type FailedQuery,
-  iterateBatches
+  iterateBatches,
+  type KafkaRecord,
+  toCleanupKey
 } from '@odradek/protocol'
 import { readAnyTier } from '@odradek/storage'
 import type { Partition } from '../../replica/partition.ts'
@@ -14,19 +17,25 @@ import { FailedLists, takePage, toList } from './failed-lists.ts'
 import { type ListLimits, type LogView, RecordList, viewLog } from './log-view.ts'
 import { decode, readBatches } from './unfinished-records.ts'
 
-interface Table {
+export interface FailedJobTable {
   /** A follower may truncate its log, so a table is valid for one leader epoch. */
   readonly leaderEpoch: number
   readonly index: FailedJobIndex
   readonly lists: FailedLists
   nextOffset: number
+  /** The offset of the latest resolution record that asks the leader for a cleanup, or -1. */
+  requestOffset: number
+  /** The jobs whose resolution record asks for an erasure, with the offset of that record. */
+  readonly removals: Map<string, number>
 }
 
 /** Bounds the memory of a partition's table. Beyond it, each further offset counts as one failed job. */
 const ENTRIES_MAX = 250_000
+/** A cleanup reads a little further to find a request. That call may have resolved every job of a full table. */
+const CLEANUP_ENTRIES_MAX = { withoutRequest: 1.1 * ENTRIES_MAX, withRequest: 3 * ENTRIES_MAX }
 
 export class FailedJobTables {
-  readonly #tables = new WeakMap<Partition, Table>()
+  readonly #tables = new WeakMap<Partition, FailedJobTable>()
 
   /** The count is not exact above ENTRIES_MAX, or while an open transaction may resolve jobs. */
   async count(partition: Partition, pause: LogView['pause']): Promise<{ count: number; isExact: boolean }> {
@@ -47,7 +56,7 @@ export class FailedJobTables {
     const { highWatermark, lastStableOffset } = partition.log
     const table = await this.#update(partition, pause)
     const stableOffset = table.nextOffset
-    if (stableOffset < lastStableOffset) return {}
+    if (stableOffset < lastStableOffset || table.index.entryCount > ENTRIES_MAX) return {}
 
     const { count, letters } = takePage(select(table, query), query)
     return {
@@ -56,7 +65,18 @@ export class FailedJobTables {
     }
   }
 
-  async #update(partition: Partition, pause: LogView['pause']): Promise<Table> {
+  updateForCleanup(partition: Partition, pause: LogView['pause']): Promise<FailedJobTable> {
+    const { withRequest, withoutRequest } = CLEANUP_ENTRIES_MAX
+    return this.#update(partition, pause, ({ requestOffset }) =>
+      requestOffset >= partition.log.logStartOffset ? withRequest : withoutRequest
+    )
+  }
+
+  async #update(
+    partition: Partition,
+    pause: LogView['pause'],
+    entriesMax = (_: FailedJobTable) => ENTRIES_MAX
+  ): Promise<FailedJobTable> {
     const { log, leaderEpoch } = partition
     const { lastStableOffset, logStartOffset } = log
     const known = this.#tables.get(partition)
@@ -65,18 +85,22 @@ export class FailedJobTables {
 
     const { index } = table
     index.forgetBefore(logStartOffset)
+    for (const [id, offset] of table.removals) {
+      if (offset >= logStartOffset) break
+      table.removals.delete(id)
+    }
     table.nextOffset = Math.max(table.nextOffset, logStartOffset)
 
     const view = { ...viewLog(log, pause), isCommitted: true }
     await log.writer.whenWritten(lastStableOffset)
     const unread = { firstOffset: table.nextOffset, lastOffset: lastStableOffset - 1 }
     for await (const batches of readBatches(view, [unread])) {
-      if (index.entryCount >= ENTRIES_MAX) return table
+      if (index.entryCount >= entriesMax(table)) return table
 
       for (const record of batches.flatMap((batch) => decode(view, batch))) {
         // A concurrent call may have added the record already.
         if (record.offset < table.nextOffset || record.offset >= lastStableOffset) continue
-        index.add({ ...record, partition: partition.partition })
+        addRecord(table, partition, record)
         table.nextOffset = record.offset + 1
       }
     }
@@ -85,12 +109,23 @@ export class FailedJobTables {
   }
 }
 
-function createTable(leaderEpoch: number): Table {
+function createTable(leaderEpoch: number): FailedJobTable {
   const lists = new FailedLists()
-  return { leaderEpoch, index: new FailedJobIndex(lists), lists, nextOffset: 0 }
+  return { leaderEpoch, index: new FailedJobIndex(lists), lists, nextOffset: 0, requestOffset: -1, removals: new Map() }
 }
 
-function select({ index, lists }: Table, { group, batch, customId, ids }: FailedQuery) {
+function addRecord(table: FailedJobTable, { partition, topicId }: Partition, stored: KafkaRecord): void {
+  const record = { ...stored, partition }
+  table.index.add(record)
+  if (record.key === null || classifyFailedRecord(record) !== 'resolution') return
+
+  const key = String(record.key)
+  const isRemoval = key === toCleanupKey('remove', topicId)
+  if (isRemoval) table.removals.set(String(record.headers[0].value), record.offset)
+  if (isRemoval || key === toCleanupKey('retry', topicId)) table.requestOffset = record.offset
+}
+
+function select({ index, lists }: FailedJobTable, { group, batch, customId, ids }: FailedQuery) {
   const filter = { group: group || undefined, batch: batch || undefined, id: customId || undefined }
   if (ids.length === 0) return lists.select(filter)
 
@@ -99,7 +134,7 @@ function select({ index, lists }: Table, { group, batch, customId, ids }: Failed
 }
 
 /** Returns the records of the first letters, in the same order. */
-async function readLetters(view: LogView, letters: readonly FailedLetter[], limits: ListLimits) {
+export async function readLetters(view: LogView, letters: readonly FailedLetter[], limits: ListLimits) {
   const list = new RecordList(limits)
   const findNextOffset = () => (list.isFull ? undefined : letters.at(list.records.length)?.offset)
 

@@ -50,7 +50,7 @@ export async function resolve(
     readTopicId(clients.admin, queueLayout(queue).failedTopic)
   )
   const filter = readFilter(form)
-  const count = await resolveFailedJobs(clients, { queue, action, selection, filter, ends, defersErasure: true })
+  const count = await resolveFailedJobs(clients, { queue, action, selection, filter, ends })
   const state = errorGroup === null ? 'failed' : 'errors'
   return { location: View.of(queue, form).with({ state, [action]: String(count) }) }
 }
