@@ -25,8 +25,8 @@ test('each replica deletes the full segment of a removed job, after its caller h
     await using kafka = new Kafka({ brokers: cluster.bootstrapServers, logger: {} })
     const queue = kafka.queue('mail')
     await queue.setUp()
-    const set = { 'segment.bytes': String(2 ** 20), 'file.delete.delay.ms': '0' }
-    await kafka.admin().alterConfigs([{ type: 'TOPIC', name: TOPIC, set }])
+    const ops = [{ name: 'segment.bytes', value: String(2 ** 20) }, { name: 'file.delete.delay.ms', value: '0' }]
+    await kafka.admin().incrementalAlterConfigs([{ type: 'TOPIC', name: TOPIC, ops }])
 
     const producer = kafka.producer({ compressionType: 'none' })
     for (const value of ['the older job', 'the removed job'.padEnd(600_000), 'the newer job'.padEnd(600_000)]) {

@@ -17,7 +17,7 @@ export const retryErrors = archived({
     const queue = node.kafka.queue<string>('mail', { partitions: 1 })
     await queue.addMany([{ value: 'failing' }, { value: 'postponed' }])
     const fail = ({ value }: { value: string }) =>
-      Promise.reject(value === 'failing' ? new RangeError('bounced') : new RetryLater(2 * HOUR_MS))
+      Promise.reject(value === 'failing' ? new RangeError('bounced') : new RetryLater({ afterMs: 2 * HOUR_MS }))
     const working = queue.work(fail, { backoff: { initialMs: HOUR_MS, maxMs: HOUR_MS } })
     await eventually(async () => assert.equal((await queue.counts()).delayed, 2), WAIT_MS)
     await Promise.all([queue.close(), working])

@@ -1,7 +1,10 @@
-// A sorted list in chunks, so that an insertion or a removal moves at most one chunk's elements.
+// A sorted list in chunks, so that an insertion or a removal moves at most one chunk's elements. Removals take
+// effect at the next other call, which applies many of them in one pass.
 import { assert, countWhile } from '@odradek/base'
 
 const CHUNK_LENGTH_MAX = 1024
+/** A single removal costs about as much as passing this many elements. */
+const REMOVAL_COST = 32
 
 /** True for a prefix of the list. */
 type IsBefore<T> = (element: T) => boolean
@@ -10,6 +13,8 @@ export class SortedList<T> {
   readonly #compare: (a: T, b: T) => number
   /** None is empty. */
   #chunks: T[][] = []
+  /** These are still in the chunks. */
+  #deleted: T[] = []
   #size = 0
 
   /** No two elements may compare as equal. */
@@ -22,6 +27,7 @@ export class SortedList<T> {
   }
 
   add(element: T): void {
+    this.#applyDeletions()
     this.#size++
     if (this.#chunks.length === 0) {
       this.#chunks = [[element]]
@@ -43,15 +49,41 @@ export class SortedList<T> {
   }
 
   delete(element: T): void {
+    this.#deleted.push(element)
+    this.#size--
+  }
+
+  #applyDeletions(): void {
+    const deleted = this.#deleted
+    if (deleted.length === 0) return
+
+    this.#deleted = []
+    if (deleted.length === 1 || deleted.length * REMOVAL_COST < this.#size) {
+      for (const element of deleted) this.#deleteOne(element)
+      return
+    }
+
+    deleted.sort(this.#compare)
+    let count = 0
+    const stays = (element: T) => {
+      if (element !== deleted[count]) return true
+      count++
+      return false
+    }
+    this.#chunks = this.#chunks.map((chunk) => chunk.filter(stays)).filter(({ length }) => length > 0)
+    assert(count === deleted.length, 'only an element of the list is deleted')
+  }
+
+  #deleteOne(element: T): void {
     const [chunkAt, at] = this.#locate((each) => this.#compare(each, element) < 0)
     const chunk = this.#chunks[chunkAt]
     assert(chunk[at] === element, 'only an element of the list is deleted')
     chunk.splice(at, 1)
     if (chunk.length === 0) this.#chunks.splice(chunkAt, 1)
-    this.#size--
   }
 
   countWhile(isBefore: IsBefore<T>): number {
+    this.#applyDeletions()
     if (this.#size === 0) return 0
 
     let [chunkAt, count] = this.#locate(isBefore)
@@ -61,6 +93,7 @@ export class SortedList<T> {
 
   /** The elements from the index `start` to before `end`. Either may be outside the list. */
   slice(start: number, end: number): T[] {
+    this.#applyDeletions()
     const elements: T[] = []
     let position = 0
     for (const chunk of this.#chunks) {
@@ -74,6 +107,7 @@ export class SortedList<T> {
 
   /** Yields the elements after the prefix. The list must not change meanwhile. */
   *dropWhile(isBefore: IsBefore<T>): Generator<T> {
+    this.#applyDeletions()
     if (this.#size === 0) return
 
     for (let [chunkAt, at] = this.#locate(isBefore); chunkAt < this.#chunks.length; chunkAt++, at = 0) {

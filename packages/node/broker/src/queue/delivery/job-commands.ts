@@ -116,7 +116,7 @@ export class CommandPlan {
     const timing = this.#classify(command, table)
     if (timing === 'unknown') return { errorCode: RETRY, message: 'The leader is still loading the finished jobs' }
 
-    const before = this.#changed.get(id) ?? table.find(id)
+    const before = this.#find(id, table)
     const { record: fate, discarded } = timing === 'late' ? DROP : decideCommand(command, { ...before, retries })
     const grows = fate === 'store' && discarded.length === 0
     const refusal = grows ? this.#admit(command, table, { free, priority }) : undefined
@@ -155,6 +155,12 @@ export class CommandPlan {
     return undefined
   }
 
+  /** The entries of an id after the earlier commands. */
+  #find(id: string, table: JobTable): IdEntries {
+    const entries = this.#changed.get(id) ?? table.find(id)
+    return entries.job !== undefined && this.discarded.has(entries.job) ? { ...entries, job: undefined } : entries
+  }
+
   /** Also discards the jobs of open transactions, whose later jobs are then dropped by the ids of their calls. */
   #cancelAll(id: string, part: RecordPart, table: JobTable): CommandRefusal | undefined {
     const scope = parseEntryName(id)
@@ -167,10 +173,7 @@ export class CommandPlan {
       batch === undefined ? this.#byGroup?.get(group ?? '') : table.batches.listHeld(toBatchKey({ group, batch }))
     const added = this.held.map(({ entry }) => entry).filter((entry) => isCancelled(entry.id))
     const entries = [...(stored ?? []), ...added].filter((entry) => !this.discarded.has(entry))
-    for (const entry of entries) {
-      this.discarded.add(entry)
-      this.#changed.set(entry.id, { job: undefined, schedule: undefined })
-    }
+    for (const entry of entries) this.discarded.add(entry)
 
     const isUnfinished = (offset: number) => !this.#isCancelledRun(offset, table) && !this.#options.isFinished?.(offset)
     const running = [...table.running].filter(([name, offset]) => isCancelled(name) && isUnfinished(offset))
