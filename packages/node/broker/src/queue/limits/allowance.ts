@@ -27,7 +27,8 @@ const WINDOW_PARTS = 100
 const CATCH_UP_MS = 500
 /** After a longer time without a start, none is made up, because a burst would leave a gap in the next window. */
 const IDLE_MS = 1000
-/** A high rate starts several jobs at a time. */
+/** A high rate starts the jobs of this time together, because a fetch for each job would multiply the CPU time. */
+const PACE_TICK_MS = 50
 const PACE_WAIT_MS_MIN = 10
 
 export function isStoredRate({ perMs }: QueueRate): boolean {
@@ -54,10 +55,11 @@ function decideRate(rate: QueueRate, usage: Usage): Allowance {
   const lateMs = findLateMs(usage)
   const paced = lateMs < 0 ? 0 : 1 + Math.floor((lateMs * jobs) / perMs)
   if (ofWindow.count <= paced || !usage.hasMoreWaiting(countUnused(rate, usage))) return ofWindow
-  if (paced > 0) return { count: paced }
+  const earlyMs = usage.paceMs + Math.max(0, PACE_TICK_MS - perMs / jobs) - usage.monotonicMs
+  if (earlyMs <= 0) return { count: paced }
 
   // The waiting jobs may fit once another start has left the window.
-  const waitMs = Math.min(-lateMs, findExpiryMs(rate, usage))
+  const waitMs = Math.min(earlyMs, findExpiryMs(rate, usage))
   return { count: 0, heldBy: 'rate', retryInMs: Math.max(waitMs, PACE_WAIT_MS_MIN) }
 }
 
