@@ -25,7 +25,10 @@ test('each replica deletes the full segment of a removed job, after its caller h
     await using kafka = new Kafka({ brokers: cluster.bootstrapServers, logger: {} })
     const queue = kafka.queue('mail')
     await queue.setUp()
-    const ops = [{ name: 'segment.bytes', value: String(2 ** 20) }, { name: 'file.delete.delay.ms', value: '0' }]
+    const ops = [
+      { name: 'segment.bytes', value: String(2 ** 20) },
+      { name: 'file.delete.delay.ms', value: '0' }
+    ]
     await kafka.admin().incrementalAlterConfigs([{ type: 'TOPIC', name: TOPIC, ops }])
 
     const producer = kafka.producer({ compressionType: 'none' })

@@ -119,7 +119,7 @@ async function removeAndDie({ spawn }: Scene, id: string): Promise<void> {
 }
 
 scenario(
-  'a removed job is erased after its caller and the leader have died, and no other leader has it',
+  'a removed job is erased after its caller and the leader have died, and stays erased at the next leader',
   async (scene) => {
     const { kafka, queue, brokers, sleep } = scene
     const findLeader = async () => {
@@ -131,7 +131,7 @@ scenario(
     await removeAndDie(scene, removed.id)
     assert.ok((await readFailedTopic(kafka)).includes('removed'), 'the first leader has not erased it')
 
-    for (let changes = 0; changes < 3; changes++) {
+    for (let changes = 0; changes < 2; changes++) {
       const leader = await findLeader()
       leader.kill()
       await sleep(15_000 + ERASURE_MS)

@@ -47,7 +47,8 @@ const table: readonly [string, Situation, Allowance][] = [
   ['jobs that do not fit wait for the pace', { rate: long, starts: [9900], waiting: 4, paceMs: 10_900 }, byRate(900)],
   ['they may fit when a start leaves', { rate: long, starts: [6200], waiting: 4, paceMs: 10_900 }, byRate(200)],
   ['an idle time earns no burst', { rate: long, waiting: 5 }, { count: 1 }],
-  ['a short delay is made up', { rate: { jobs: 400, perMs: 4000 }, waiting: 401, paceMs: 9970 }, { count: 4 }]
+  ['a short delay is made up', { rate: { jobs: 400, perMs: 4000 }, waiting: 401, paceMs: 9930 }, { count: 8 }],
+  ['a high rate waits for several jobs', { rate: { jobs: 400, perMs: 4000 }, waiting: 401, paceMs: 9990 }, byRate(30)]
 ]
 
 for (const [title, { waiting = 0, paceMs = -Infinity, ...situation }, expected] of table) {
