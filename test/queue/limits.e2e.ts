@@ -21,7 +21,8 @@ test("Java's share consumers obey a pause, a concurrency and a rate", { timeout:
   const queue = kafka.queue<number>('sms')
   await queue.setLimits({ concurrency: 3, rate: { jobs: 10, perMs: 3000 } })
   await queue.pause()
-  await queue.addMany(jobs(30))
+  // A backlog is paced, so only jobs that fit the rate reach the concurrency.
+  await queue.addMany(jobs(10))
 
   const args = ['-Xmx512m', ...quickJava(), '-cp', classPath, 'LimitedQueue', broker.bootstrapServers, '30']
   const running = runProcess('java', args, { timeoutMs: 120_000 })
@@ -32,6 +33,8 @@ test("Java's share consumers obey a pause, a concurrency and a rate", { timeout:
   await sleep(2000)
   const resumedMs = Date.now()
   await queue.resume()
+  await eventually(async () => assert.equal((await queue.counts()).waiting, 0), WAIT_MS)
+  await queue.addMany(jobs(30).slice(10))
   const { exitCode, stdout, stderr } = await running
   assert.equal(exitCode, 0, stderr)
 
