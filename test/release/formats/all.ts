@@ -51,10 +51,11 @@ import { producerGaps } from './storage/producer-gaps.ts'
 import { recordedDeclarations } from './storage/recorded-declarations.ts'
 import { savedRetention } from './storage/saved-retention.ts'
 import { startupFiles } from './storage/startup-files.ts'
-import { closeTimes } from './streams/close-times.ts'
+import { closeTimes, formerRetentions } from './streams/close-times.ts'
 import { coverage } from './streams/coverage.ts'
 import { heldRecords } from './streams/held-records.ts'
 import { joinLogs } from './streams/join-logs.ts'
+import { lateTombstones } from './streams/late-tombstones.ts'
 import { storedValues } from './streams/stored-values.ts'
 import { tableNotes } from './streams/table-notes.ts'
 import { tableTombstones } from './streams/table-tombstones.ts'
@@ -113,10 +114,12 @@ export const dataFormats = [
   coverage,
   watermarks,
   closeTimes,
+  formerRetentions,
   heldRecords,
   joinLogs,
   tableTombstones,
   tableNotes,
+  lateTombstones,
   storedValues,
   successors,
   producerEpochs,
