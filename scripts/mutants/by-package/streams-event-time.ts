@@ -64,6 +64,15 @@ export const streamsEventTimeMutants: readonly Mutant[] = [
     ...byTest('time-order.test.ts', 'each record of a sorted link is taken once, wherever its owners commit and stop')
   },
   {
+    name: 'event time: records stay held while the group has an older member',
+    file: 'packages/libraries/streams/src/processor/record-queues.ts',
+    edits: [['this.order?.due(this.#handOutTime)', 'this.order?.due(this.#shared.completeTime)']],
+    ...byTest(
+      'time-order.test.ts',
+      'in offset order, a sorted link hands out what it holds, and then commits no held range'
+    )
+  },
+  {
     name: 'event time: records run ahead of the punctuators',
     file: 'packages/libraries/streams/src/processor/task.ts',
     edits: [['this.#links.every((topic) => this.#canSort(topic))', 'false']],

@@ -55,6 +55,7 @@ async function rebalance(
             : new Map(topicPartitions.map(({ topic, partition }) => [`${topic}-${partition}`, end])),
         prepare: async (counts) =>
           planTopics(builder.build().builder, { applicationId: 'app', counts, additionalRetentionMs: 0 }),
+        hasCommittedHeldRange: async () => false,
         onAssignment() {}
       })
       assignor.requestsShutdown = requestsShutdown

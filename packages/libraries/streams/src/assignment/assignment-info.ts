@@ -28,6 +28,8 @@ export interface AssignmentInfo {
   readonly errorCode: number
   /** The wall clock time at which the member has to rejoin, ms; Infinity for never. */
   readonly nextRebalanceMs: number
+  /** True if all members can resume from a held range (older-members.ts). It follows the fields of Java's format. */
+  readonly allowsSorting?: boolean
 }
 
 /** The versions that introduced the topic dictionary, standby hosts, the next rebalance time and named topologies. */
@@ -35,6 +37,7 @@ const DICTIONARY = 5
 const STANDBY_HOSTS = 6
 const NEXT_REBALANCE = 7
 const NAMED_TOPOLOGIES = 10
+const ALLOWS_SORTING = 1
 
 class Writer {
   readonly #parts: Buffer[] = []
@@ -101,6 +104,7 @@ export function encodeAssignmentInfo(info: AssignmentInfo): Buffer {
   } else if (version >= 2) writeHosts(writer, partitionsByHost, writePartition)
   if (version >= 4) writer.int(info.errorCode)
   if (version >= NEXT_REBALANCE) writer.long(info.nextRebalanceMs)
+  if (info.allowsSorting) writer.int(ALLOWS_SORTING)
   return writer.bytes
 }
 
@@ -123,6 +127,10 @@ class Reader {
 
   constructor(bytes: Buffer) {
     this.#bytes = bytes
+  }
+
+  get hasMore(): boolean {
+    return this.#position < this.#bytes.length
   }
 
   int(): number {
@@ -175,7 +183,8 @@ export function decodeAssignmentInfo(bytes: Buffer): AssignmentInfo {
   const next = version >= NEXT_REBALANCE ? reader.long() : LONG_MAX
   const nextRebalanceMs = next >= LONG_MAX ? Number.POSITIVE_INFINITY : next
   const hosts = { partitionsByHost, standbyPartitionsByHost }
-  return { version, commonlySupportedVersion, activeTasks, standbyTasks, ...hosts, errorCode, nextRebalanceMs }
+  const info = { version, commonlySupportedVersion, activeTasks, standbyTasks, ...hosts, errorCode, nextRebalanceMs }
+  return reader.hasMore && reader.int() === ALLOWS_SORTING ? { ...info, allowsSorting: true } : info
 }
 
 function readHosts(reader: Reader, readPartition: () => TopicPartition): PartitionsByHost {

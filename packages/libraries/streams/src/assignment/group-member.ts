@@ -5,6 +5,7 @@
 import type { Uuid } from '@odradek/base'
 import { formatAddress, splitAddress } from '@odradek/base'
 import {
+  type CallOptions,
   type Consumer,
   type ConsumerOptions,
   KafkaError,
@@ -20,6 +21,7 @@ import { listEndOffsets } from '../restore/restorer.ts'
 import type { TasksHost } from '../thread/thread-tasks.ts'
 import { AssignmentError, type AssignmentInfo } from './assignment-info.ts'
 import { groupTopology } from './group-topology.ts'
+import { HELD_RANGES_TAG, hasCommittedHeldRange, OlderMemberWatch } from './older-members.ts'
 import { StreamsAssignor } from './streams-assignor.ts'
 import type { TaskSources } from './task-sources.ts'
 import type { TopicsPlan } from './topics-plan.ts'
@@ -62,6 +64,8 @@ type MemberOptions = Pick<ConsumerOptions, 'groupProtocol' | 'partitionAssignmen
 export interface GroupMember {
   /** The options for the thread's consumer. */
   readonly options: MemberOptions
+  /** True while the group has a member that cannot resume from a held range. */
+  hasOlderMember(options: CallOptions): Promise<boolean>
   /** Requests the shutdown of all instances of the application. The consumer leaves the group afterwards. */
   shutDownApplication(consumer: Consumer): Promise<void>
 }
@@ -82,6 +86,7 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
     const application = new GroupApplication(host, events)
     return {
       options: { streamsApplication: application },
+      hasOlderMember: (options) => application.olderMembers.isFound(options),
       async shutDownApplication() {
         // The member's last heartbeat carries the shutdown request.
         application.wantsShutdown = true
@@ -89,6 +94,7 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
     }
   }
   let assignmentCount = 0
+  let allowsSorting = false
   const assignor = new StreamsAssignor({
     processId: host.processId,
     sources: host.sources,
@@ -98,6 +104,7 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
       listEndOffsets(host.admin, topicPartitions, { timeoutMs: END_OFFSETS_TIMEOUT_MS }),
     taskOffsetSums: events.taskOffsetSums,
     wantedSessionMs: events.wantedSessionMs,
+    hasCommittedHeldRange: (inputs) => hasCommittedHeldRange(host, inputs),
     prepare: (counts) => host.prepare(counts),
     onAssignment(info) {
       host.onAssignment(info)
@@ -105,6 +112,10 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
       if (++assignmentCount === 1 && info.errorCode === AssignmentError.INCOMPLETE_SOURCE_TOPIC_METADATA)
         return events.onAssignmentDetails({ standbys: new Set(), isReady: false, nextRebalanceMs: 0 })
       requireTasks(info)
+      allowsSorting = info.allowsSorting === true
+      // A restarted static member may itself have been the last older member.
+      const isStatic = Boolean(host.options.consumers.main.groupInstanceId)
+      const mayBeOutdated = assignmentCount === 1 && isStatic && host.sources.hasLinks && !allowsSorting
       // A leader with another topology may number its tasks differently.
       const standbys = [...info.standbyTasks].filter(([id, inputs]) =>
         inputs.every((input) => host.sources.taskFor(input) === id)
@@ -112,12 +123,13 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
       events.onAssignmentDetails({
         standbys: new Set(standbys.map(([id]) => id)),
         isReady: true,
-        nextRebalanceMs: info.nextRebalanceMs
+        nextRebalanceMs: mayBeOutdated ? 0 : info.nextRebalanceMs
       })
     }
   })
   return {
     options: { groupProtocol: 'classic', partitionAssignmentStrategy: [assignor] },
+    hasOlderMember: async () => !allowsSorting,
     async shutDownApplication(consumer) {
       assignor.requestsShutdown = true
       const { clock } = host.world
@@ -181,6 +193,7 @@ class GroupApplication implements StreamsApplication {
   readonly endpoint: StreamsEndpoint | undefined
   readonly clientTags: StreamsApplication['clientTags']
   readonly reconnectTimeoutMs: number | undefined
+  readonly olderMembers: OlderMemberWatch
   wantsShutdown = false
   readonly #host: MemberHost
   readonly #events: MemberEvents
@@ -190,7 +203,8 @@ class GroupApplication implements StreamsApplication {
   constructor(host: MemberHost, events: MemberEvents) {
     const { options, topology, processId } = host
     this.processId = processId
-    this.clientTags = options.clientTags
+    this.clientTags = { ...options.clientTags, ...(host.sources.hasLinks && { [HELD_RANGES_TAG]: '1' }) }
+    this.olderMembers = new OlderMemberWatch(host)
     this.reconnectTimeoutMs = options.reconnectTimeoutMs
     this.topology = groupTopology(topology, options)
     this.endpoint = parseEndpoint(options.settings['application.server'])
@@ -199,6 +213,7 @@ class GroupApplication implements StreamsApplication {
   }
 
   onTasks({ standby, warmup, isReady }: StreamsTasks): void {
+    this.olderMembers.invalidate()
     const ids = [...standby, ...warmup].flatMap(({ subtopologyId, partitions }) =>
       partitions.map((partition): TaskId => `${Number(subtopologyId)}_${partition}`)
     )

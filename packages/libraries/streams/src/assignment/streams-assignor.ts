@@ -23,6 +23,7 @@ import {
   encodeAssignmentInfo,
   type PartitionsByHost
 } from './assignment-info.ts'
+import { HELD_RANGES_TAG } from './older-members.ts'
 import {
   decodeSubscriptionInfo,
   encodeSubscriptionInfo,
@@ -46,6 +47,7 @@ export interface AssignorHost {
   /** The sum of the changelog offsets of each task that has local state. */
   taskOffsetSums(): ReadonlyMap<TaskId, number>
   wantedSessionMs?(): number
+  hasCommittedHeldRange(inputs: readonly TopicPartition[]): Promise<boolean>
   /** Creates internal topics that do not exist, and returns the tasks. */
   prepare(counts: ReadonlyMap<string, number>): Promise<TopicsPlan>
   onAssignment(info: AssignmentInfo): void
@@ -57,6 +59,9 @@ interface Member extends AssignableMember {
   /** True if the member's tasks read the same topics as the leader's tasks. */
   readonly isCompatible: boolean
 }
+
+/** How long older members wait before the leader looks for held ranges again. */
+const HELD_PROBE_MS = 2000
 
 export class StreamsAssignor implements ConsumerAssignor {
   readonly name = 'stream'
@@ -79,7 +84,9 @@ export class StreamsAssignor implements ConsumerAssignor {
   }
 
   userData(): Buffer {
-    const { processId, options } = this.#host
+    const { processId, options, sources } = this.#host
+    const clientTags = new Map([...Object.entries(options.clientTags), [SOURCES_TAG, sources.fingerprint]])
+    if (sources.hasLinks) clientTags.set(HELD_RANGES_TAG, '1')
     this.#joins = (this.#joins + 1) & 0x7f
     return encodeSubscriptionInfo({
       version: LATEST_VERSION,
@@ -89,7 +96,7 @@ export class StreamsAssignor implements ConsumerAssignor {
       taskOffsetSums: this.#host.taskOffsetSums(),
       uniqueField: this.#joins,
       errorCode: this.requestsShutdown ? AssignmentError.SHUTDOWN_REQUESTED : AssignmentError.NONE,
-      clientTags: new Map([...Object.entries(options.clientTags), [SOURCES_TAG, this.#host.sources.fingerprint]])
+      clientTags
     })
   }
 
@@ -123,7 +130,9 @@ export class StreamsAssignor implements ConsumerAssignor {
           processId: info.processId,
           info,
           rack: rackId ?? undefined,
-          clientTags: new Map([...info.clientTags].filter(([name]) => name !== SOURCES_TAG)),
+          clientTags: new Map(
+            [...info.clientTags].filter(([name]) => name !== SOURCES_TAG && name !== HELD_RANGES_TAG)
+          ),
           isCompatible: this.#host.sources.agreesWith(info.clientTags.get(SOURCES_TAG), topics),
           partitions: new Set(owned),
           owned: new Set(tasks),
@@ -132,13 +141,17 @@ export class StreamsAssignor implements ConsumerAssignor {
       })
 
     const compatible = known.filter(({ isCompatible }) => isCompatible)
-    const placement = await this.#placeTasks(compatible, plan, partitions)
-    if (compatible.length === known.length) return encodeAssignments(known, placement, plan)
+    // Older members get no task until the others have processed the records that they hold.
+    const hasOlderMember = this.#host.sources.hasLinks && !compatible.every(readsHeldRanges)
+    const mustDrain = hasOlderMember && (await this.#host.hasCommittedHeldRange([...plan.tasks.values()].flat()))
+    const eligible = mustDrain ? compatible.filter(readsHeldRanges) : compatible
+    const placement = await this.#placeTasks(eligible, plan, partitions)
+    if (eligible.length === known.length) return encodeAssignments(known, placement, plan)
 
     // A static member that restarts with the leader's version triggers no rebalance, so one is scheduled.
     const { world, options } = this.#host
-    const probeMs = Math.round(world.clock.now()) + options.settings['probing.rebalance.interval.ms']
-    return encodeAssignments(known, { ...placement, probeMs }, plan)
+    const waitMs = mustDrain ? HELD_PROBE_MS : options.settings['probing.rebalance.interval.ms']
+    return encodeAssignments(known, { ...placement, probeMs: Math.round(world.clock.now()) + waitMs }, plan)
   }
 
   #warnOfAddresses(infos: readonly SubscriptionInfo[]): void {
@@ -243,6 +256,10 @@ export class StreamsAssignor implements ConsumerAssignor {
   }
 }
 
+function readsHeldRanges({ info }: Member): boolean {
+  return info.clientTags.has(HELD_RANGES_TAG)
+}
+
 function decodeSubscription(member: string, userData: Buffer | null): SubscriptionInfo {
   if (userData === null) throw new DecodeError(`the member ${member} of the group is not a streams application`)
   return decodeSubscriptionInfo(userData)
@@ -280,6 +297,7 @@ function encodeAssignments(
 ): Map<string, MemberAssignment> {
   const version = Math.min(LATEST_VERSION, ...members.map(({ info }) => info.version))
   const commonlySupportedVersion = Math.min(LATEST_VERSION, ...members.map(({ info }) => info.latestSupportedVersion))
+  const allowsSorting = members.every(readsHeldRanges)
   const hosts = {
     partitionsByHost: partitionsByHost(members, active, plan),
     standbyPartitionsByHost: partitionsByHost(members, standby, plan)
@@ -315,7 +333,8 @@ function encodeAssignments(
         ),
         ...hosts,
         errorCode: AssignmentError.NONE,
-        nextRebalanceMs: member === members[0] ? probeMs : Number.POSITIVE_INFINITY
+        nextRebalanceMs: member === members[0] ? probeMs : Number.POSITIVE_INFINITY,
+        allowsSorting
       }
       const partitions = topicPartitions.map(({ topic, partition }) => ({ topic, partition }))
       return [member.id, { partitions, userData: encodeAssignmentInfo(info) }]

@@ -9,6 +9,7 @@ import { qualifiedTopicName } from '../processor/task.ts'
 import type { TaskId } from '../processor/task-id.ts'
 import { matches, type TopologyBuilder } from '../topology/topology-builder.ts'
 import { fingerprint } from '../upgrade/description.ts'
+import { findLinks, readSubtopologies } from '../watermarks/pipelines.ts'
 import { formatTaskId } from './subscription-info.ts'
 import type { TopicsPlan } from './topics-plan.ts'
 
@@ -19,6 +20,8 @@ export const SOURCES_TAG = 'odradek.sources'
 
 export class TaskSources {
   readonly fingerprint: string
+  /** True if a subtopology reads what another one writes. */
+  readonly hasLinks: boolean
   readonly #groups: readonly { id: number; topics: string[]; patterns: RegExp[] }[]
   readonly #named: ReadonlySet<string>
 
@@ -31,6 +34,7 @@ export class TaskSources {
         .map((name) => qualifiedTopicName(topology, applicationId, name))
       return { id, topics: topics.sort(), patterns: sources.flatMap(({ pattern }) => pattern ?? []) }
     })
+    this.hasLinks = findLinks(readSubtopologies(topology, applicationId)).length > 0
     this.#named = new Set(this.#groups.flatMap(({ topics }) => topics))
     this.fingerprint = fingerprint(this.#groups.map(({ id, topics, patterns }) => [id, topics, patterns.map(String)]))
   }

@@ -47,6 +47,8 @@ interface Shared {
   readonly queuedMax: number
   /** The time up to which sorted links hand out their records; Infinity if the task sorts none. */
   completeTime: number
+  /** True if sorted links hand out the records that they hold, and hold no further ones. */
+  isInOffsetOrder?: boolean
   /** True if the task has input beside its sorted links, and all of it feeds tables. */
   hasOnlyTables?: boolean
 }
@@ -114,7 +116,7 @@ class PartitionQueue {
   /** Reads the next record that can be used. */
   advance(): void {
     while (this.head === undefined) {
-      const due = this.order?.due(this.#shared.completeTime)
+      const due = this.order?.due(this.#handOutTime)
       if (due !== undefined) {
         this.head = this.#read(due)
         if (this.head === undefined) this.order?.remove(due)
@@ -148,6 +150,10 @@ class PartitionQueue {
     return ahead.time !== undefined
   }
 
+  get #handOutTime(): number {
+    return this.#shared.isInOffsetOrder ? Number.POSITIVE_INFINITY : this.#shared.completeTime
+  }
+
   #shift(): RawRecord {
     const record = this.#records[this.#taken++]
     if (this.#ahead !== undefined && --this.#ahead.count <= 0) this.#ahead = undefined
@@ -160,8 +166,8 @@ class PartitionQueue {
   }
 
   #offer(record: RawRecord): void {
-    const { completeTime, future } = this.#shared
-    if (!this.order?.keep(record, completeTime, future.isFuture(record.timestamp))) this.head = this.#read(record)
+    const { future } = this.#shared
+    if (!this.order?.keep(record, this.#handOutTime, future.isFuture(record.timestamp))) this.head = this.#read(record)
     if (this.head === undefined) this.#pass(record)
   }
 
@@ -333,6 +339,13 @@ export class RecordQueues {
     for (const queue of this.#all()) {
       if (queue.order === undefined && links.includes(queue.topic)) this.#sort(queue)
     }
+  }
+
+  /** Suspends the sorting, so that commits have no held range. Stream time still waits for `release`. */
+  setOffsetOrder(isInOffsetOrder: boolean): void {
+    if (isInOffsetOrder === (this.#shared.isInOffsetOrder ?? false)) return
+    this.#shared.isInOffsetOrder = isInOffsetOrder
+    this.release(-1)
   }
 
   get isSorting(): boolean {

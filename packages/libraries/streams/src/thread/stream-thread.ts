@@ -447,10 +447,18 @@ export class StreamThread {
     this.#tombstones.check()
     const accepted = taken.filter(([topicPartition]) => !this.#tombstones.isHeld(topicPartition))
     await this.#losses.check()
+    await this.#chooseOrder()
     for (const [topicPartition, own] of accepted) await this.#take(topicPartition, own)
 
     this.metrics.pollRecords.record(records.count)
     this.metrics.poll.record(this.#now() - begin)
+  }
+
+  async #chooseOrder(): Promise<void> {
+    const sorting = this.#tasks.running().filter(({ task }) => task.queues.isSorting)
+    if (sorting.length === 0) return
+    const hasOlderMember = await this.#member.hasOlderMember({ signal: this.#abandoning.signal })
+    for (const { task } of sorting) task.queues.setOffsetOrder(hasOlderMember)
   }
 
   async #take({ topic, partition }: TopicPartition, records: readonly RawRecord[]): Promise<void> {

@@ -103,3 +103,24 @@ test('time follows producers that are all ahead, but not one clock among records
     15_000
   )
 })
+
+test('in offset order, a sorted link hands out what it holds, and then commits no held range', () => {
+  const queues = createQueues(() => 100)
+  queues.sortLinks(['link'], 10)
+  for (const [offset, time] of [30, 5, 20].entries()) queues.add(toRecord(time, offset))
+  assert.deepEqual(takeAll(queues), [5])
+  assert.equal([...queues.progress()][0].held?.from, 0)
+
+  queues.setOffsetOrder(true)
+  for (const [at, time] of [50, 40].entries()) queues.add(toRecord(time, 3 + at))
+  assert.deepEqual([queues.take()?.raw.offset, queues.take()?.raw.offset, queues.take()?.raw.offset], [2, 0, 3])
+  assert.deepEqual([...queues.progress()], [{ topic: 'link', partition: 0, offset: 4, partitionTime: 50 }])
+  assert.deepEqual(takeAll(queues), [40])
+  assert.equal(queues.sortedTime, 10)
+
+  queues.setOffsetOrder(false)
+  for (const [at, time] of [70, 60].entries()) queues.add(toRecord(time, 5 + at))
+  assert.deepEqual(takeAll(queues), [])
+  queues.release(70)
+  assert.deepEqual(takeAll(queues), [60, 70])
+})

@@ -1,0 +1,49 @@
+// A task that sorts its links commits the offset of its first held record, and the metadata lists the later records that
+// are done (watermarks/time-order.ts). An *older member*, of release 0.12 or in Java, ignores that list and would repeat
+// them. Tasks therefore take their records in offset order while the group has one.
+import { topicPartitionKey } from '@odradek/base'
+import type { CallOptions, TopicPartition } from '@odradek/client'
+import { decodeCommit } from '../thread/offset-metadata.ts'
+import type { TasksHost } from '../thread/thread-tasks.ts'
+
+/** The client tag of a member that can resume from a held range. It is sent only for a topology with links. */
+export const HELD_RANGES_TAG = 'odradek.held-ranges'
+/** How often a member of a streams group looks for older members, between changes of its own tasks. */
+const CHECK_MS = 5000
+
+export async function hasCommittedHeldRange(
+  { admin, options }: TasksHost,
+  inputs: readonly TopicPartition[]
+): Promise<boolean> {
+  const groupId = options.settings['application.id']
+  const found = (await admin.listConsumerGroupOffsets([groupId])).get(groupId)
+  return inputs.some(
+    (input) => decodeCommit(found?.offsets.get(topicPartitionKey(input)) ?? undefined).held !== undefined
+  )
+}
+
+/** A streams group has no leader that sees all members, so each member asks the coordinator. */
+export class OlderMemberWatch {
+  readonly #host: TasksHost
+  #nextCheckMs = 0
+  #isFound = false
+
+  constructor(host: TasksHost) {
+    this.#host = host
+  }
+
+  invalidate(): void {
+    this.#nextCheckMs = 0
+  }
+
+  async isFound(options: CallOptions): Promise<boolean> {
+    const { admin, world } = this.#host
+    if (world.clock.monotonicMs() < this.#nextCheckMs) return this.#isFound
+
+    const groupId = this.#host.options.settings['application.id']
+    const group = (await admin.describeStreamsGroups([groupId], options)).get(groupId)
+    this.#isFound = group?.members.some(({ clientTags }) => !(HELD_RANGES_TAG in clientTags)) ?? false
+    this.#nextCheckMs = world.clock.monotonicMs() + CHECK_MS
+    return this.#isFound
+  }
+}
