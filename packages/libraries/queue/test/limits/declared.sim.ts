@@ -8,6 +8,7 @@ const config = {
   'offsets.topic.num.partitions': 1,
   'share.coordinator.state.topic.num.partitions': 1
 }
+// A backlog of five jobs is paced, so one starts at once and the next in half an hour.
 const limits = { rate: { jobs: 2, perMs: 3_600_000 } }
 
 for (const first of ['producer', 'worker']) {
@@ -22,7 +23,7 @@ for (const first of ['producer', 'worker']) {
       const add = () => open().addMany(Array(5).fill({ value: 0 }))
       for (const start of first === 'worker' ? [work, add] : [add, work]) await start()
       await cluster.sleep(2000)
-      assert.equal(runs, 2)
+      assert.equal(runs, 1)
 
       const rate = { ...limits.rate, jobs: 1 }
       await open().setLimits({ rate })
@@ -59,18 +60,20 @@ test("a worker limits a producer's queue, and a restart keeps an operator's remo
       const { concurrency, rate } = await queue.limits()
       return { runs, concurrency, rate }
     }
-    assert.deepEqual(await work(), { runs: 2, concurrency: 7, rate: limits.rate })
+    assert.deepEqual(await work(), { runs: 1, concurrency: 7, rate: limits.rate })
 
     // The second removal must not delete the record of the first.
     await queue.setLimits({ rate: null })
     await queue.setLimits({ concurrency: null, rate: null })
     assert.deepEqual(await work(), { runs: 5, concurrency: null, rate: null })
 
-    // The two starts under the first rate are still in the window.
+    // The start under the first rate is still in the window, so three further jobs fit.
     const rate = { ...limits.rate, jobs: 4 }
     await kafka.queue('sms', { limits: { rate } }).setUp()
-    await queue.addMany(Array(5).fill({ value: 0 }))
-    assert.deepEqual(await work(), { runs: 7, concurrency: null, rate })
+    await queue.addMany(Array(3).fill({ value: 0 }))
+    assert.deepEqual(await work(), { runs: 8, concurrency: null, rate })
+    await queue.add(0)
+    assert.equal((await work()).runs, 8)
   }))
 
 test("a queue that a producer has created without limits gets a worker's", () =>
@@ -79,7 +82,7 @@ test("a queue that a producer has created without limits gets a worker's", () =>
     await kafka.queue('sms').addMany(Array(5).fill({ value: 0 }))
     let runs = 0
     await Promise.race([kafka.queue('sms', { limits }).work(() => void runs++), cluster.sleep(8000)])
-    assert.equal(runs, 2)
+    assert.equal(runs, 1)
   }))
 
 test('a queue with several partitions gets the limits that it can have, and its worker warns about the others', () =>
