@@ -3,6 +3,16 @@ import type { Mutant } from '../mutant.ts'
 
 export const connectPostgresMutants: readonly Mutant[] = [
   {
+    name: 'postgres sink: an upsert keeps a cleared field',
+    breaks: 'a copy equals its source, or the task stops',
+    file: 'packages/plugins/connect-postgres/src/sink/sink-statements.ts',
+    edits: [["typeof index === 'string'", 'false']],
+    killedBy: {
+      file: 'packages/plugins/connect-postgres/test/sink.test.ts',
+      title: 'a record that omits a column with a value stops the sink, even if it tolerates errors'
+    }
+  },
+  {
     name: 'sink: an upsert sink ignores deletes by default',
     breaks: 'a copy equals its source, or the task stops',
     file: 'packages/plugins/connect-postgres/src/sink/sink-rows.ts',

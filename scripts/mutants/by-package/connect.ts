@@ -3,6 +3,16 @@ import type { Mutant } from '../mutant.ts'
 
 export const connectMutants: readonly Mutant[] = [
   {
+    name: 'connect: a transform turns a null into its default',
+    breaks: 'a copy equals its source, or the task stops',
+    file: 'packages/services/connect/src/transforms/transform.ts',
+    edits: [["context.keepsNulls ? 'required' : 'all'", "'all'"]],
+    killedBy: {
+      file: 'packages/services/connect/test/worker/transform-nulls.test.ts',
+      title: "no transform of a built-in connector turns a null into its default, and a plug-in's keep Java's meaning"
+    }
+  },
+  {
     name: 'connect formats: a connector with earlier offsets counts as new',
     breaks: 'an upgrade changes no key or column type of an existing connector',
     file: 'packages/services/connect/src/herder/formats.ts',

@@ -3,6 +3,16 @@ import type { Mutant } from '../mutant.ts'
 
 export const icebergMutants: readonly Mutant[] = [
   {
+    name: 'iceberg: a tombstone without a route is skipped',
+    breaks: 'a copy equals its source, or the task stops',
+    file: 'packages/plugins/iceberg/src/changes.ts',
+    edits: [['isEnvelopeField || changeTopics.has(record.topic)', 'true']],
+    killedBy: {
+      file: 'packages/plugins/iceberg/test/settings.test.ts',
+      title: 'a tombstone without a route is rejected, unless it repeats a change event'
+    }
+  },
+  {
     name: 'iceberg: a field without a column vanishes',
     breaks: 'a copy equals its source, or the task stops',
     file: 'packages/plugins/iceberg/src/columns/features.ts',

@@ -240,9 +240,8 @@ test('a row with an omitted value is updated if it exists, and is never inserted
   for (const [mode, value, exists, statements] of cases) {
     const server = new FakeTarget(t)
     server.intercept = (text) => exists && text.startsWith('UPDATE') && [['1']]
-    await (await server.openSink({ ...UPSERTS, 'insert.mode': mode, 'truncate.enabled': 'true' })).write([
-      { key: 1, value }
-    ])
+    const settings = { ...UPSERTS, 'insert.mode': mode, 'truncate.enabled': 'true', 'absent.fields': 'keep' }
+    await (await server.openSink(settings)).write([{ key: 1, value }])
     assert.deepEqual(server.matching(/"t"/), statements)
   }
 })
@@ -258,7 +257,11 @@ test('a record without a usable key, name or field is refused with its reason', 
     [{}, { value: {} }, /no field to write/],
     [{ 'table.name.format': `\${source.table}` }, { value: { id: 1 } }, /uses source.table/],
     [{ ...TOLERANT, 'topics.to.tables.mapping': 'u:t' }, { value: { id: 1 } }, /no table for the topic t/],
-    [{ ...TOLERANT, ...UPSERTS }, { key: '!42P10', value: {} }, /needs a primary key or a unique index on "id"/]
+    [
+      { ...TOLERANT, ...UPSERTS },
+      { key: '!42P10', value: { note: 'a' } },
+      /needs a primary key or a unique index on "id"/
+    ]
   ]
   for (const name of ['', 'a\0', 'é'.repeat(32)])
     cases.push([EVOLVES, { value: { [name]: 1 } }, /is not a valid PostgreSQL name/])
@@ -427,9 +430,17 @@ test('no offset advances while an update waits for its row, and a quiet topic en
   assert.deepEqual(heldFrom(), [undefined, undefined])
 })
 
-test('a column without a field gets one warning, unless a setting decides', async (t) => {
+test('a record that omits a column with a value stops the sink, even if it tolerates errors', async (t) => {
+  const server = new FakeTarget(t)
+  server.intercept = (text) => text.includes('num_nonnulls') && [['0']]
+  const { write } = await server.openSink({ ...TOLERANT, ...UPSERTS })
+  await assert.rejects(write([{ key: 1, value: {} }]), /"note".*absent.fields=clear/)
+  assert.deepEqual(server.matching(/^INSERT/), [])
+})
+
+test('a column without a field gets one warning with absent.fields=warn', async (t) => {
   for (const [settings, count] of [
-    [{}, 1],
+    [{ 'absent.fields': 'warn' }, 1],
     [{ 'absent.fields': 'keep' }, 0]
   ] as const) {
     const { write, warnings } = await new FakeTarget(t).openSink({ ...UPSERTS, ...settings })

@@ -79,15 +79,21 @@ export function createRouter(
   const isEnvelopeField = /^source\.(name|db|schema|table)$/.test(field)
   const find = (root: ConnectValue): ConnectValue =>
     path.reduce((value: ConnectValue, name) => (isObject(value) ? ownField(value, name) : null), root)
+  const changeTopics = new Set<string>()
   return (record, change) => {
+    if (change.isChange) changeTopics.add(record.topic)
     const found = find(record.value) ?? find(change.value)
+    if (found === null && record.value === null) {
+      if (isEnvelopeField || changeTopics.has(record.topic)) return []
+      throw new DataError(
+        `Field ${field} is not in the key of this tombstone, so its table is unknown. To apply such deletes, add the field to the keys, or write the topic to one table without a route field. To keep the rows, drop tombstones with the transform Filter and the predicate RecordIsTombstone`
+      )
+    }
     if (found === null) {
       // Route patterns are a filter that the user chose. Dynamic routing has none, so every row needs a table.
-      const mayBeSkipped = record.value === null || (change.action === 'write' && routes.length > 0)
-      if (!mayBeSkipped)
+      if (change.action !== 'write' || routes.length === 0)
         throw new DataError(`Field ${field} has no value, so the table of this ${change.action} is unknown`)
-      if (record.value === null && isEnvelopeField) return []
-      warnOnce(`${record.value === null ? 'tombstones' : 'records'} without the field ${field} go to no table`)
+      warnOnce(`records without the field ${field} go to no table`)
       return []
     }
     const route = isObject(found) ? '{}' : String(found)

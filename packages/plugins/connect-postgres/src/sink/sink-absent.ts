@@ -9,6 +9,14 @@ export interface ClearableColumn {
   readonly name: string
   readonly isGenerated: boolean
   readonly hasDefault?: boolean
+  readonly isRequired?: boolean
+}
+
+export interface AbsentColumns {
+  /** They become null in the existing row. */
+  readonly cleared?: readonly string[]
+  /** The task stops if the existing row has a value in one of them. */
+  readonly undecided?: readonly string[]
 }
 
 interface Write {
@@ -19,31 +27,39 @@ interface Write {
   readonly columns: ReadonlyMap<string, ClearableColumn>
 }
 
-/**
- * The columns of the existing row that become null. A patch clears none, since its omitted value may be under a former
- * name.
- */
-export function findCleared(
+/** A patch has none, since its omitted value may be under a former name. */
+export function findAbsent(
   { topic, row, table, columns }: Write,
   { absentFields, keyMode, hasField }: SinkSettings,
   warn: (message: string) => void
-): string[] {
+): AbsentColumns {
   const isWholeRow = row.action === 'upsert' && !row.isChange && keyMode !== 'kafka'
-  if (!isWholeRow || absentFields === 'keep') return []
+  if (!isWholeRow || absentFields === 'keep') return {}
 
   const cells = [...row.key, ...row.others]
-  if (cells.length === columns.size && cells.every(({ name }) => columns.has(name))) return []
+  if (cells.length === columns.size && cells.every(({ name }) => columns.has(name))) return {}
 
   const present = new Set(cells.map(({ name }) => name))
   const absent = [...columns.values()]
     .filter(({ name, isGenerated, hasDefault }) => !present.has(name) && !isGenerated && !hasDefault)
     .map(({ name }) => name)
     .filter((name) => hasField(topic, name))
-  if (absentFields === 'clear') return absent
+  if (absentFields === 'clear') return { cleared: absent }
+  if (absentFields === undefined) {
+    // A source that describes its columns omits no null. PostgreSQL itself rejects a row without a required column.
+    return row.isDescribed || row.isStaged ? {} : { undecided: absent.filter((name) => !columns.get(name)?.isRequired) }
+  }
 
   for (const name of absent)
     warn(
       `a record of ${topic} has no field for the column ${quoteName(name)} of ${table}, which keeps its earlier value. Set absent.fields=clear if a missing field means null, or absent.fields=keep`
     )
-  return []
+  return {}
+}
+
+/** Not a DataError, because skipping the record would make the choice. */
+export function undecidedError(topic: string, table: string, column: string): Error {
+  return new Error(
+    `a record of ${topic} has no field for the column ${quoteName(column)}, which has a value in its row of ${table}. If a missing field means null, set absent.fields=clear. If it means unchanged, set absent.fields=keep. If the column is not from the topic, add it to field.exclude.list`
+  )
 }

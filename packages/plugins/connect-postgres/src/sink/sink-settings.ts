@@ -103,8 +103,8 @@ const sinkSettings = defineSettings(
       doc: 'Whether tombstones and deletes remove rows. If unset, an upsert sink stops at the first one.'
     },
     'absent.fields': {
-      ...setting.oneOf(['warn', 'keep', 'clear'], 'warn'),
-      doc: 'What an upsert does to a column if the record has no field for it. With keep, the value is unchanged; warn also logs a warning; clear sets the column to null.'
+      ...setting.oneOf(['warn', 'keep', 'clear']),
+      doc: 'What an upsert does to a column if the record has no field for it. With keep, the value is unchanged; warn also logs a warning; clear sets the column to null. If unset, PostgresSink stops when the row has a value there, and the other classes warn.'
     },
     'truncate.enabled': {
       ...setting.boolean(),
@@ -225,7 +225,7 @@ export function readSinkSettings(given: Settings, { isStored = false }: Settings
     prefersLowerCase:
       dialect === 'debezium' && !read.isGiven('quote.sql.identifiers') && !flag(given, 'quote.identifiers', false),
     canDelete,
-    absentFields: read.get('absent.fields'),
+    absentFields: read.get('absent.fields') ?? (dialect === 'odradek' ? undefined : 'warn'),
     canTruncate: read.get('truncate.enabled') === true,
     followsColumns: read.get(FOLLOW_COLUMNS_SETTING) === true,
     /** Whether the table has one row for each key of the source. */

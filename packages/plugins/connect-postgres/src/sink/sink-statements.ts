@@ -2,6 +2,7 @@
 // order.
 
 import { type Database, parameters, quoteName, quoteNames, SqlError, type Text } from '../database.ts'
+import { undecidedError } from './sink-absent.ts'
 import { keepOneRow } from './sink-heuristics.ts'
 import { isSameList } from './sink-reduction.ts'
 import type { FittedRow } from './sink-tables.ts'
@@ -37,7 +38,8 @@ const hasSameShape = (a: FittedRow, b: FittedRow): boolean =>
   a.table === b.table &&
   isSameList(a.key, b.key) &&
   isSameList(a.others, b.others) &&
-  isSameList(a.cleared, b.cleared)
+  isSameList(a.cleared, b.cleared) &&
+  isSameList(a.undecided, b.undecided)
 
 /** False for a patch that omits a value and finds no row. It writes nothing. */
 export async function execute(database: Database, run: readonly FittedRow[]): Promise<boolean> {
@@ -45,6 +47,7 @@ export async function execute(database: Database, run: readonly FittedRow[]): Pr
   const values: Text[] = []
   for (const row of run) values.push(...row.values)
   if (action === 'patch' && widerKey !== undefined) await keepOneRow(database, run[0], widerKey)
+  if (run[0].undecided?.length) await checkUndecided(database, run)
 
   // An upsert checks NOT NULL before it finds the existing row, so a patch begins as an update.
   if (action === 'update' || action === 'patch') {
@@ -65,6 +68,21 @@ export async function execute(database: Database, run: readonly FittedRow[]): Pr
     )
   })
   return true
+}
+
+/** Throws if a row has a value that its record neither replaces nor is known to keep. */
+async function checkUndecided(database: Database, run: readonly FittedRow[]): Promise<void> {
+  const [{ record, table, key, undecided = [] }] = run
+  const filled = `CASE ${undecided.map((name, i) => `WHEN num_nonnulls(${quoteName(name)}) = 1 THEN ${i}`).join(' ')} END`
+  for (let start = 0; start < run.length; start += DELETES_MAX) {
+    const rows = run.slice(start, start + DELETES_MAX)
+    const tuples = rows.map((_, i) => `(${parameters(key.length, i * key.length)})`)
+    const [[index] = []] = await database.query(
+      `SELECT min(${filled}) FROM ${table} WHERE (${quoteNames(key)}) IN (${tuples})`,
+      rows.flatMap(({ values }) => values.slice(0, key.length))
+    )
+    if (typeof index === 'string') throw undecidedError(record.topic, table, undecided[Number(index)])
+  }
 }
 
 const toNulls = (columns: readonly string[]): string[] => columns.map((name) => `${quoteName(name)} = NULL`)

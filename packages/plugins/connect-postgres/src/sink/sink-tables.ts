@@ -5,7 +5,7 @@ import type { Schema, SinkRecord } from '@odradek/connect'
 import { DataError, RetriableError } from '@odradek/connect'
 import { type Database, quoteLiteral, quoteName, quoteNames, type Text } from '../database.ts'
 import { isCanonicalKey } from './canonical-keys.ts'
-import { findCleared } from './sink-absent.ts'
+import { type AbsentColumns, findAbsent } from './sink-absent.ts'
 import {
   type Columns,
   describeTable,
@@ -30,7 +30,7 @@ import type { Cell, Row } from './sink-rows.ts'
 import type { SinkSettings } from './sink-settings.ts'
 import { inCalendar, inZone, sqlColumnType, type Target, toSqlText } from './sink-types.ts'
 
-export interface FittedRow extends Pick<Row, 'action' | 'isStaged'> {
+export interface FittedRow extends Pick<Row, 'action' | 'isStaged'>, AbsentColumns {
   /** The quoted name. */
   readonly table: string
   readonly record: SinkRecord
@@ -38,8 +38,6 @@ export interface FittedRow extends Pick<Row, 'action' | 'isStaged'> {
   readonly others: readonly string[]
   /** The values of `key`, then those of `others`. */
   readonly values: readonly Text[]
-  /** The columns that become null in an existing row. */
-  readonly cleared?: readonly string[]
   /** A column whose value only an existing row can give. */
   readonly omitted?: string | undefined
   /** The table's primary key, where `key` is only a part of it. */
@@ -127,9 +125,11 @@ export class SinkTables {
     if (values.length === 0 && action !== 'truncate') throw new DataError('the record has no field to write')
 
     const write = columns && { topic: record.topic, row, table, columns }
+    const { cleared, undecided } = write === undefined ? {} : findAbsent(write, this.#settings, this.#warn)
     return {
       record,
-      cleared: write === undefined ? [] : findCleared(write, this.#settings, this.#warn),
+      cleared,
+      undecided,
       omitted: row.omitted?.find(({ name }) => !columns?.get(name)?.isGenerated)?.name,
       action: action === 'upsert' && widerKey !== undefined ? 'patch' : action,
       table,

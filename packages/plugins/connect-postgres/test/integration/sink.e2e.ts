@@ -316,12 +316,24 @@ managedTest('an upsert clears the fields that its record lacks only on request',
   await write({ coupon: 'X', n: 1 })
   await database.sql("ALTER TABLE topic ADD remark text; UPDATE topic SET remark = 'mine'")
 
-  await write({ n: 2 })
+  await assert.rejects(write({ n: 2 }, { 'errors.tolerance': 'all' }), /"coupon".*absent.fields=clear.*fields=keep/)
+  await assert.rejects(write({ coupon: 'X', n: 2 }), /"remark".*field.exclude.list/)
+  assert.deepEqual(await read(), ['X|1|mine'])
+  await write({ coupon: 'X', n: 5 }, { 'field.exclude.list': 'remark' })
+  await write({ n: 6 }, { 'connector.class': 'io.debezium.connector.jdbc.JdbcSinkConnector' })
+  await write({ n: 2 }, { 'absent.fields': 'keep' })
   assert.deepEqual(await read(), ['X|2|mine'])
   await write({ n: 3 }, { 'absent.fields': 'clear', 'field.exclude.list': 'remark' })
   assert.deepEqual(await read(), ['|3|mine'])
   await write({ coupon: 'Y' }, { 'absent.fields': 'clear' })
   assert.deepEqual(await read(), ['Y||'])
+
+  // An omitted field needs no choice while its column is null, but does after a value in the same batch.
+  const orders = Array.from({ length: 1200 }, (_, i) => ({ key: 2 + (i % 600), value: { n: i } }))
+  await writeAll({ ...settings, 'batch.size': '1000' }, orders)
+  const cleared = [{ n: 1, coupon: 'Z' }, { n: 2 }].map((value) => ({ key: 601, value: value as ConnectValue }))
+  await assert.rejects(writeAll(settings, cleared), /"coupon"/)
+  assert.deepEqual(await database.sql('SELECT count(*), count(coupon) FROM topic'), ['601|1'])
 })
 
 managedTest(

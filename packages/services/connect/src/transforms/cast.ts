@@ -12,14 +12,14 @@ import { describeKind, isLong, isObject, objectFromEntries } from '../data/value
 import { ConfigError } from '../settings.ts'
 import { transformSettings } from './settings.ts'
 import type { Content, TransformFactory } from './transform.ts'
-import { markedField, memoizeSchema, onPart, requireFields, valueOrDefault } from './transform.ts'
+import { chooseDefaulted, markedField, memoizeSchema, onPart, requireFields, valueOrDefault } from './transform.ts'
 
 const PURPOSE = 'cast types'
 const INPUTS = ['INT8', 'INT16', 'INT32', 'INT64', 'FLOAT32', 'FLOAT64', 'BOOLEAN', 'STRING', 'BYTES']
 const OUTPUTS = ['INT8', 'INT16', 'INT32', 'INT64', 'FLOAT32', 'FLOAT64', 'BOOLEAN', 'STRING'] as const
 type Output = (typeof OUTPUTS)[number]
 
-export const cast: TransformFactory = (settings, part) => {
+export const cast: TransformFactory = (settings, part, context) => {
   const types = new Map<string, Output>()
   let whole: Output | undefined
   for (const item of transformSettings.Cast.get(settings, 'spec')) {
@@ -31,7 +31,7 @@ export const cast: TransformFactory = (settings, part) => {
   }
   if (whole !== undefined && types.size > 0)
     throw new ConfigError('A type without a field name casts the entire value, so it must be the only entry of spec')
-  const usesDefaults = transformSettings.Cast.get(settings, 'replace.null.with.default')
+  const defaulted = chooseDefaulted(context, transformSettings.Cast.get(settings, 'replace.null.with.default'))
 
   const castSchema = (schema: Schema, type: Output): Schema => {
     const { optional, default: byDefault } = schema
@@ -68,7 +68,7 @@ export const cast: TransformFactory = (settings, part) => {
     }
     const entries = (schema.fields ?? []).map((field): [string, ConnectValue] => {
       const type = types.get(field.name)
-      const item = valueOrDefault(field.schema, fields[field.name], usesDefaults)
+      const item = valueOrDefault(field.schema, fields[field.name], defaulted)
       return [field.name, type === undefined ? item : convert(field.schema, item, type)]
     })
     return { schema: castFields(schema), value: objectFromEntries(entries) }

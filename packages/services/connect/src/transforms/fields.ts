@@ -15,6 +15,7 @@ import { fieldPath } from './field-path.ts'
 import { transformSettings } from './settings.ts'
 import type { TransformFactory } from './transform.ts'
 import {
+  chooseDefaulted,
   markedField,
   memoizeSchema,
   onPart,
@@ -25,10 +26,10 @@ import {
   withContent
 } from './transform.ts'
 
-export const extractField: TransformFactory = (settings, part) => {
+export const extractField: TransformFactory = (settings, part, context) => {
   const name = transformSettings.ExtractField.get(settings, 'field')
   const path = fieldPath(name, transformSettings.ExtractField.get(settings, 'field.syntax.version'))
-  const usesDefaults = transformSettings.ExtractField.get(settings, 'replace.null.with.default')
+  const defaulted = chooseDefaulted(context, transformSettings.ExtractField.get(settings, 'replace.null.with.default'))
   return onPart(part, (content) => {
     let schema = content.schema
     let value: ConnectValue = requireFields(content, 'field extraction')
@@ -37,7 +38,7 @@ export const extractField: TransformFactory = (settings, part) => {
       if (content.schema !== null && field === undefined) throw new IllegalArgumentError(`Unknown field: ${name}`)
       const inner: ConnectValue = isObject(value) ? ownField(value, step) : null
       schema = field?.schema ?? (isObject(value) ? markAt(value, step, inner) : null)
-      value = field === undefined ? inner : valueOrDefault(field.schema, inner, usesDefaults)
+      value = field === undefined ? inner : valueOrDefault(field.schema, inner, defaulted)
     }
     return { schema, value }
   })
@@ -112,10 +113,10 @@ export const insertField: TransformFactory = (settings, part) => {
   })
 }
 
-export const maskField: TransformFactory = (settings, part) => {
+export const maskField: TransformFactory = (settings, part, context) => {
   const names = new Set(transformSettings.MaskField.get(settings, 'fields'))
   const replacement = transformSettings.MaskField.get(settings, 'replacement') || undefined
-  const usesDefaults = transformSettings.MaskField.get(settings, 'replace.null.with.default')
+  const defaulted = chooseDefaulted(context, transformSettings.MaskField.get(settings, 'replace.null.with.default'))
   return (record) => {
     const content = recordContent(record, part)
     const { schema } = content
@@ -127,7 +128,7 @@ export const maskField: TransformFactory = (settings, part) => {
         ? [...markedEntries(fields), ...missing.map((name): [string, ConnectValue] => [name, null])]
         : (schema.fields ?? []).map((field): [string, ConnectValue] => [
             field.name,
-            valueOrDefault(field.schema, fields[field.name], usesDefaults)
+            valueOrDefault(field.schema, fields[field.name], defaulted)
           ])
     const value = markedObject(
       entries.map(([name, item, given]): MarkedEntry => {
@@ -168,7 +169,7 @@ function masked(schema: Schema | null, value: ConnectValue, replacement: string 
   throw new DataError(`Cannot mask value of type: ${describeKind(value)}`)
 }
 
-export const replaceField: TransformFactory = (settings, part) => {
+export const replaceField: TransformFactory = (settings, part, context) => {
   // `blacklist` and `whitelist` are the former names, which Kafka 3 accepted.
   const exclude = new Set(transformSettings.ReplaceField.get(settings, 'exclude' in settings ? 'exclude' : 'blacklist'))
   const include = new Set(transformSettings.ReplaceField.get(settings, 'include' in settings ? 'include' : 'whitelist'))
@@ -184,7 +185,7 @@ export const replaceField: TransformFactory = (settings, part) => {
       return [from, to]
     })
   )
-  const usesDefaults = transformSettings.ReplaceField.get(settings, 'replace.null.with.default')
+  const defaulted = chooseDefaulted(context, transformSettings.ReplaceField.get(settings, 'replace.null.with.default'))
   const isKept = (name: string): boolean => !exclude.has(name) && (include.size === 0 || include.has(name))
   const renamed = (name: string): string => renames.get(name) ?? name
   const change = memoizeSchema((schema) => ({
@@ -200,7 +201,7 @@ export const replaceField: TransformFactory = (settings, part) => {
     const entries = names.filter(isKept).map((name): MarkedEntry => {
       const field = schema === null ? undefined : findField(schema, name)
       if (field === undefined) return markedField(fields, name, renamed(name))
-      return [renamed(name), valueOrDefault(field.schema, fields[name], usesDefaults)]
+      return [renamed(name), valueOrDefault(field.schema, fields[name], defaulted)]
     })
     return { schema: schema && change(schema), value: markedObject(entries) }
   })
@@ -213,6 +214,7 @@ export const valueToKey: TransformFactory = (settings) => {
     'field.syntax.version': syntax,
     'replace.null.with.default': usesDefaults
   } = transformSettings.ValueToKey.read(settings)
+  const defaulted = usesDefaults ? 'all' : 'none'
   const paths = names.map((name) => fieldPath(name, syntax))
   const keySchema = memoizeSchema((schema) => ({
     type: 'STRUCT',
@@ -229,8 +231,7 @@ export const valueToKey: TransformFactory = (settings) => {
       const parent = findParent({ schema, fields }, paths[i], name)
       if (parent.schema === null) return markedField(parent.fields ?? {}, last, name)
       const fieldSchema = stepSchema(parent.schema, last, name)
-      if (parent.fields !== null)
-        return [name, valueOrDefault(fieldSchema, ownField(parent.fields, last), usesDefaults)]
+      if (parent.fields !== null) return [name, valueOrDefault(fieldSchema, ownField(parent.fields, last), defaulted)]
       if (!fieldSchema.optional)
         throw new DataError(`Invalid value: null used for required field: "${name}", schema type: ${fieldSchema.type}`)
       return [name, null]

@@ -7,15 +7,23 @@ import type { ConnectHeader } from '../record.ts'
 import { ConfigError } from '../settings.ts'
 import { transformSettings } from './settings.ts'
 import type { TransformFactory } from './transform.ts'
-import { memoizeSchema, ownField, recordContent, requireFields, valueOrDefault, withContent } from './transform.ts'
+import {
+  chooseDefaulted,
+  memoizeSchema,
+  ownField,
+  recordContent,
+  requireFields,
+  valueOrDefault,
+  withContent
+} from './transform.ts'
 
-export const headerFrom: TransformFactory = (settings, part) => {
+export const headerFrom: TransformFactory = (settings, part, context) => {
   const names = transformSettings.HeaderFrom.get(settings, 'fields')
   const headers = transformSettings.HeaderFrom.get(settings, 'headers')
   if (names.length !== headers.length)
     throw new ConfigError("'fields' config must have the same number of elements as 'headers' config.")
   const operation = transformSettings.HeaderFrom.get(settings, 'operation')
-  const usesDefaults = transformSettings.HeaderFrom.get(settings, 'replace.null.with.default')
+  const defaulted = chooseDefaulted(context, transformSettings.HeaderFrom.get(settings, 'replace.null.with.default'))
   const isMoved = (name: string): boolean => operation === 'move' && names.includes(name)
   const without = memoizeSchema((schema) => ({
     ...schema,
@@ -33,7 +41,7 @@ export const headerFrom: TransformFactory = (settings, part) => {
       return {
         name: headers[i],
         schema: field?.schema ?? markAt(fields, name, value),
-        value: field === undefined ? value : valueOrDefault(field.schema, value, usesDefaults)
+        value: field === undefined ? value : valueOrDefault(field.schema, value, defaulted)
       }
     })
     const value = markedObject(markedEntries(fields).filter(([name]) => !isMoved(name)))

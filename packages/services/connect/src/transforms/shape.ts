@@ -9,10 +9,19 @@ import { isObject, objectFromEntries } from '../data/value.ts'
 import { ConfigError } from '../settings.ts'
 import { transformSettings } from './settings.ts'
 import type { TransformFactory } from './transform.ts'
-import { memoizeSchema, onPart, recordContent, requireFields, valueOrDefault, withContent } from './transform.ts'
+import {
+  chooseDefaulted,
+  memoizeSchema,
+  onPart,
+  recordContent,
+  requireFields,
+  valueOrDefault,
+  withContent
+} from './transform.ts'
 
-export const flatten: TransformFactory = (settings, part) => {
+export const flatten: TransformFactory = (settings, part, context) => {
   const delimiter = transformSettings.Flatten.get(settings, 'delimiter')
+  const defaulted = chooseDefaulted(context)
   const flattenFields = (schema: Schema, prefix: string, isOptional: boolean, outer: readonly Field[] = []): Field[] =>
     (schema.fields ?? []).flatMap((field): Field[] => {
       if (outer.includes(field)) throw recursionError('Flatten')
@@ -28,7 +37,9 @@ export const flatten: TransformFactory = (settings, part) => {
   }))
   const flattenStruct = (schema: Schema, value: ConnectObject | null, prefix: string): [string, ConnectValue][] =>
     (schema.fields ?? []).flatMap((field): [string, ConnectValue][] => {
-      const item = valueOrDefault(field.schema, value?.[field.name], true)
+      // The fields of a null struct are all optional in the flat schema.
+      const isKeptNull = value === null && defaulted !== 'all'
+      const item = isKeptNull ? null : valueOrDefault(field.schema, value?.[field.name], defaulted)
       const name = prefix + field.name
       return field.schema.type === 'STRUCT'
         ? flattenStruct(field.schema, item as ConnectObject | null, name + delimiter)

@@ -19,7 +19,7 @@ import { describeKind, integer, isLong, objectFromEntries } from '../data/value.
 import { ConfigError } from '../settings.ts'
 import { type TIMESTAMP_TARGETS, transformSettings } from './settings.ts'
 import type { TransformFactory } from './transform.ts'
-import { markedField, memoizeSchema, onPart, requireFields, valueOrDefault } from './transform.ts'
+import { chooseDefaulted, markedField, memoizeSchema, onPart, requireFields, valueOrDefault } from './transform.ts'
 
 const DAY_MS = 86_400_000
 /** Nanoseconds of each unit of `unix.precision`. */
@@ -33,7 +33,10 @@ export const timestampConverter: TransformFactory = (settings, part, context) =>
   const format = pattern.trim() === '' ? undefined : dateFormat(pattern, 'format')
   const unit = PRECISIONS[transformSettings.TimestampConverter.get(settings, 'unix.precision')]
   const name = transformSettings.TimestampConverter.get(settings, 'field')
-  const usesDefaults = transformSettings.TimestampConverter.get(settings, 'replace.null.with.default')
+  const defaulted = chooseDefaulted(
+    context,
+    transformSettings.TimestampConverter.get(settings, 'replace.null.with.default')
+  )
 
   const toDate = (given: Schema | null, value: ConnectValue): Date => {
     const schema = withoutMark(given)
@@ -86,7 +89,7 @@ export const timestampConverter: TransformFactory = (settings, part, context) =>
     }
     const field = findField(schema, name)
     if (field === undefined) return content
-    const converted = convert(field.schema, valueOrDefault(field.schema, fields[name], usesDefaults))
+    const converted = convert(field.schema, valueOrDefault(field.schema, fields[name], defaulted))
     return { schema: changeField(schema), value: objectFromEntries([...Object.entries(fields), [name, converted]]) }
   })
 }

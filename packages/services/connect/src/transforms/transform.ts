@@ -17,6 +17,8 @@ export interface TransformContext {
   now(): number
   /** Writes to the worker's log. */
   warn?(message: string): void
+  /** A null in an optional field is not replaced with the field's default. */
+  readonly keepsNulls?: boolean
 }
 
 export type CreateTransform = (settings: Settings, context: TransformContext) => Transform
@@ -80,7 +82,16 @@ export function memoizeSchema(make: (schema: Schema) => Schema): (schema: Schema
   }
 }
 
-/** Implements `replace.null.with.default`. */
-export function valueOrDefault(schema: Schema, value: ConnectValue | undefined, usesDefaults: boolean): ConnectValue {
-  return value ?? (usesDefaults ? (schema.default ?? null) : null)
+/** The fields in which a null is replaced with the default. */
+export type Defaulted = 'all' | 'required' | 'none'
+
+/** `usesDefaults` is the transform's `replace.null.with.default`, if it has that setting. */
+export function chooseDefaulted(context: Pick<TransformContext, 'keepsNulls'> = {}, usesDefaults = true): Defaulted {
+  if (!usesDefaults) return 'none'
+  return context.keepsNulls ? 'required' : 'all'
+}
+
+export function valueOrDefault(schema: Schema, value: ConnectValue | undefined, defaulted: Defaulted): ConnectValue {
+  const usesDefault = defaulted === 'all' || (defaulted === 'required' && !schema.optional)
+  return value ?? (usesDefault ? (schema.default ?? null) : null)
 }

@@ -2,7 +2,7 @@
 
 import { closest } from '@odradek/base'
 import type { World } from '@odradek/world'
-import type { SettingsOrigin } from '../connector.ts'
+import type { Connector, SettingsOrigin } from '../connector.ts'
 import type { Part, PartContext } from '../parts.ts'
 import type { Plugins } from '../plugins.ts'
 import type { ConnectRecord } from '../record.ts'
@@ -18,6 +18,9 @@ const JAVA_CLASS = /^(?:org\.apache\.kafka|io\.debezium|io\.confluent)\./
  * Apache Kafka added these settings to most plug-ins. They are accepted on the others, where they would have no effect.
  */
 const ACCEPTED = ['plugin.version', 'replace.null.with.default']
+const READS_KEY_FROM_VALUE = /\.(?:ValueToKey|EventRouter|PartitionRouting)$/
+
+type StageContext = Pick<PartContext, 'keepsNulls' | 'warn'>
 
 export interface PartHost {
   readonly world: World
@@ -30,15 +33,46 @@ export interface Stage {
   readonly apply: Transform
 }
 
-export function transformChain(host: PartHost, settings: Settings): Stage[] {
-  return parseAliases(settings, 'transforms').map((name) => {
-    const stage = createStage(host, settings, name)
-    const own = withPrefix(settings, `transforms.${name}.`)
-    if (own.predicate === undefined) return stage
-    const asked = createPredicate(host, settings, own.predicate.trim())
-    const wanted = !flag(own, 'negate', false)
-    return { type: stage.type, apply: (record) => (asked(record) === wanted ? stage.apply(record) : record) }
+/**
+ * The transforms of a built-in connector keep the nulls of a value, as its converters do. Keys and partitions never depend
+ * on that, because an existing topic has the ones that Java's transforms compute.
+ */
+export function transformChain(host: PartHost, settings: Settings, connector?: Connector): Stage[] {
+  const names = parseAliases(settings, 'transforms')
+  const keepsNulls = connector?.isBuiltIn === true
+  const stages = names.map((name) => createConditionalStage(host, settings, name, { keepsNulls }))
+  const last = stages.findLastIndex(({ type }) => READS_KEY_FROM_VALUE.test(type))
+  if (!keepsNulls || last < 1) return stages
+
+  const asInJava = names.slice(0, last + 1).map((name) => createConditionalStage(host, settings, name, { warn() {} }))
+  return withKeysOf(asInJava, stages)
+}
+
+/** `keyStages` run beside the first stages, and replace the key and partition that those have computed. */
+function withKeysOf(keyStages: readonly Stage[], stages: readonly Stage[]): Stage[] {
+  // A chain is synchronous, so it has one record at a time.
+  let keyed: ConnectRecord | null = null
+  return stages.map((stage, i) => {
+    if (i >= keyStages.length) return stage
+
+    const apply: Transform = (record) => {
+      const input = i === 0 ? record : keyed
+      keyed = input && keyStages[i].apply(input)
+      const result = stage.apply(record)
+      if (result === null || keyed === null || i < keyStages.length - 1) return result
+      return { ...result, key: keyed.key, keySchema: keyed.keySchema, partition: keyed.partition }
+    }
+    return { type: stage.type, apply }
   })
+}
+
+function createConditionalStage(host: PartHost, settings: Settings, name: string, context: StageContext): Stage {
+  const stage = createStage(host, settings, name, context)
+  const own = withPrefix(settings, `transforms.${name}.`)
+  if (own.predicate === undefined) return stage
+  const asked = createPredicate(host, settings, own.predicate.trim())
+  const wanted = !flag(own, 'negate', false)
+  return { type: stage.type, apply: (record) => (asked(record) === wanted ? stage.apply(record) : record) }
 }
 
 export function parseAliases(settings: Settings, setting: 'transforms' | 'predicates'): string[] {
@@ -49,7 +83,7 @@ export function parseAliases(settings: Settings, setting: 'transforms' | 'predic
 }
 
 /** A transform without its predicate. */
-export function createStage(host: PartHost, settings: Settings, name: string): Stage {
+export function createStage(host: PartHost, settings: Settings, name: string, context: StageContext = {}): Stage {
   const type = required(settings, `transforms.${name}.type`)
   const own = withPrefix(settings, `transforms.${name}.`)
   if (own.predicate !== undefined && !list(settings.predicates).includes(own.predicate.trim()))
@@ -59,7 +93,9 @@ export function createStage(host: PartHost, settings: Settings, name: string): S
       problem: 'there is no such predicate in the setting predicates'
     })
   const part = host.plugins.part('transformation', type, `transforms.${name}.type`)
-  return { type: part.name, apply: part.create(own, partContext(host)) }
+  const keepsNulls =
+    context.keepsNulls === true && !part.name.endsWith('$Key') && own['replace.null.with.default'] === undefined
+  return { type: part.name, apply: part.create(own, { ...partContext(host), ...context, keepsNulls }) }
 }
 
 export function createPredicate(host: PartHost, settings: Settings, name: string): Predicate {

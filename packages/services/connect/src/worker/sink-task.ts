@@ -208,8 +208,10 @@ export class SinkTask implements RunningTask {
   }
 
   #createConversion(converters: ConverterSet): SinkConversion {
-    return new SinkConversion(converters, transformChain(this.#host, this.#settings), (topic, key, value) =>
-      this.#keyed?.losses.see(topic, key, value)
+    return new SinkConversion(
+      converters,
+      transformChain(this.#host, this.#settings, this.#connector),
+      (topic, key, value) => this.#keyed?.losses.see(topic, key, value)
     )
   }
 

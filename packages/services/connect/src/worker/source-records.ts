@@ -98,7 +98,7 @@ export class SourceRecords {
     this.#settings = settings
     this.barrier = new KeyBarrier(host.world)
     this.#converters = taskConverters(host, settings, connector)
-    this.#stages = transformChain(host, settings)
+    this.#stages = transformChain(host, settings, connector)
     this.failures = new Failures(host.world, taskName(id), settings)
     this.#warn = (message) => host.world.logger.log('WARN', LOGGER, `${taskName(id)}: ${message}`)
   }

@@ -5,7 +5,14 @@ import { isChangeEvent } from '../../data/change-event.ts'
 import { DataError, findField, type Schema, type SchemaAndValue } from '../../data/schema.ts'
 import { type ConnectObject, type ConnectValue, isObject, objectFromEntries } from '../../data/value.ts'
 import { ConfigError, type Settings, withDefaults } from '../../settings.ts'
-import { ownField, type Transform, type TransformContext } from '../transform.ts'
+import {
+  chooseDefaulted,
+  type Defaulted,
+  ownField,
+  type Transform,
+  type TransformContext,
+  valueOrDefault
+} from '../transform.ts'
 import { type Expansion, expandJson } from './expand-json.ts'
 import { renamer } from './renamer.ts'
 import { outboxSettings } from './settings.ts'
@@ -31,11 +38,12 @@ class Row {
     return Object.hasOwn(this.#fields, name)
   }
 
-  get(name: string): SchemaAndValue {
+  get(name: string, defaulted: Defaulted = 'all'): SchemaAndValue {
     if (!this.has(name))
       throw new DataError(`the outbox has no column ${name}; it has ${Object.keys(this.#fields).join(', ')}`)
     const schema = (this.schema && findField(this.schema, name)?.schema) ?? null
-    return { schema, value: ownField(this.#fields, name) ?? schema?.default ?? null }
+    const value = ownField(this.#fields, name)
+    return { schema, value: schema === null ? value : valueOrDefault(schema, value, defaulted) }
   }
 }
 
@@ -54,6 +62,8 @@ export function eventRouter(settings: Settings, context?: TransformContext): Tra
     regex: 'route.topic.regex',
     replacement: 'route.topic.replacement'
   })
+  // The columns that choose the topic, key and partition always use their defaults.
+  const defaulted = chooseDefaulted(context)
   const placements = readPlacements(settings)
   const expansion = readExpansion(settings)
   const skipsMissing =
@@ -72,11 +82,11 @@ export function eventRouter(settings: Settings, context?: TransformContext): Tra
     const placed = (wanted: string) =>
       placements
         .filter(({ target, field }) => target === wanted && (!skipsMissing || row.has(field)))
-        .map(({ field, name }) => ({ name, ...row.get(field) }))
+        .map(({ field, name }) => ({ name, ...row.get(field, wanted === 'partition' ? 'all' : defaulted) }))
     const kind = row.get(columns.route).value
     if (typeof kind !== 'string')
       throw new DataError(`the column ${columns.route} holds the topic name, and must be a string`)
-    const text = row.get(columns.payload)
+    const text = row.get(columns.payload, defaulted)
     const payload =
       (expansion && typeof text.value === 'string' && expandJson(text.value, columns.payload, expansion)) || text
     const version = columns.version ? Number(row.get(columns.version).value) : undefined
@@ -95,7 +105,7 @@ export function eventRouter(settings: Settings, context?: TransformContext): Tra
       valueSchema: content.schema,
       value: content.value,
       timestamp: (columns.timestamp ? toMs(row.get(columns.timestamp)) : undefined) ?? Number(event.ts_ms),
-      headers: [...record.headers, { name: 'id', ...row.get(columns.id) }, ...placed('header')]
+      headers: [...record.headers, { name: 'id', ...row.get(columns.id, defaulted) }, ...placed('header')]
     }
   }
 }

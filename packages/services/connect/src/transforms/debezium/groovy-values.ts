@@ -4,7 +4,7 @@
 import { Decimal } from '../../data/decimal.ts'
 import { DataError, findField, type Schema } from '../../data/schema.ts'
 import { type ConnectValue, describeKind, isObject } from '../../data/value.ts'
-import { type Content, ownField, valueOrDefault } from '../transform.ts'
+import { type Content, type Defaulted, ownField, valueOrDefault } from '../transform.ts'
 
 export const plain = (value: ConnectValue): Content => ({ schema: null, value })
 
@@ -71,14 +71,19 @@ export function concatenate(left: Content, right: Content): Content {
   return typeof left.value === 'string' ? plain(left.value + toText(right)) : fail('add', left, right)
 }
 
+/** The fields that are read from it inherit `defaulted`. */
+export interface Readable extends Content {
+  readonly defaulted?: Defaulted
+}
+
 /** Reading an unknown field of a struct is an error, whereas a missing map key yields null. */
-export function readField(content: Content, name: string): Content {
-  const { schema, value } = content
+export function readField(content: Readable, name: string): Readable {
+  const { schema, value, defaulted = 'all' } = content
   if (!isObject(value)) return fail(`read ${name} of`, content)
-  if (schema?.type !== 'STRUCT') return { schema: schema?.values ?? null, value: ownField(value, name) }
+  if (schema?.type !== 'STRUCT') return { schema: schema?.values ?? null, value: ownField(value, name), defaulted }
   const field: Schema | undefined = findField(schema, name)?.schema
   if (field === undefined) throw new DataError(`${name} is not a valid field name`)
-  return { schema: field, value: valueOrDefault(field, ownField(value, name), true) }
+  return { schema: field, value: valueOrDefault(field, ownField(value, name), defaulted), defaulted }
 }
 
 function text(content: Content): string {

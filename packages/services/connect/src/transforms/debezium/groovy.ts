@@ -6,7 +6,7 @@ import { Decimal } from '../../data/decimal.ts'
 import { integer, objectFromEntries } from '../../data/value.ts'
 import type { ConnectRecord } from '../../record.ts'
 import { ConfigError } from '../../settings.ts'
-import { type Content, recordContent } from '../transform.ts'
+import { type Content, type Defaulted, recordContent } from '../transform.ts'
 import {
   compare,
   concatenate,
@@ -62,19 +62,22 @@ const NAMES: Readonly<Record<string, Expression>> = {
 }
 
 /** Throws a ConfigError for `setting` if the expression is not supported. */
-export function compileGroovy(text: string, setting: string): Expression {
+export function compileGroovy(text: string, setting: string, defaulted: Defaulted = 'all'): Expression {
   const refuse = (why: string): never => {
     throw ConfigError.forSetting({ setting, value: text.slice(0, 200), problem: why })
   }
   if (text.length > LENGTH_MAX) refuse(`An expression has at most ${LENGTH_MAX} characters`)
-  return new Parser(text.match(TOKEN) ?? [], refuse).whole()
+  return new Parser(text.match(TOKEN) ?? [], refuse, defaulted).whole()
 }
 
 class Parser {
   readonly #tokens: string[]
   readonly #refuse: (why: string) => never
+  /** For the record's value. */
+  readonly #defaulted: Defaulted
 
-  constructor(tokens: string[], refuse: (why: string) => never) {
+  constructor(tokens: string[], refuse: (why: string) => never, defaulted: Defaulted) {
+    this.#defaulted = defaulted
     this.#tokens = tokens
     this.#refuse = refuse
   }
@@ -162,6 +165,7 @@ class Parser {
       return (record) => plain(items.map((item) => item(record).value))
     }
     const token = this.#tokens.shift() ?? this.#unsupported()
+    if (token === 'value') return (record) => ({ ...NAMES.value(record), defaulted: this.#defaulted })
     if (Object.hasOwn(NAMES, token)) return NAMES[token]
     // A number with a leading zero is octal.
     const number = /^-?(?:0|[1-9]\d*)(?:\.\d+)?$/.test(token) ? Decimal.parse(token) : undefined

@@ -8,11 +8,13 @@ import type { ConnectHeader, ConnectRecord } from '../../record.ts'
 import { ConfigError, type Settings } from '../../settings.ts'
 import {
   type Content,
+  chooseDefaulted,
   memoizeSchema,
   ownField,
   recordContent,
   type Transform,
   type TransformContext,
+  valueOrDefault,
   withContent
 } from '../transform.ts'
 import { newStateSettings } from './settings.ts'
@@ -40,7 +42,7 @@ export function extractNewRecordState(settings: Settings, context?: TransformCon
   const routeField = newStateSettings.get(settings, 'route.by.field')
   const dropFields = fieldDropper(settings)
   const isRewriting = onDelete === 'rewrite'
-  const usesDefaults = isRewriting && newStateSettings.get(settings, 'replace.null.with.default')
+  const defaulted = chooseDefaulted(context, isRewriting && newStateSettings.get(settings, 'replace.null.with.default'))
   const flatSchema = memoizeSchema((envelope) => {
     const row = findField(envelope, 'after')?.schema
     const added = fields.flatMap((addition) => {
@@ -75,10 +77,11 @@ export function extractNewRecordState(settings: Settings, context?: TransformCon
     const routed = { ...record, topic, headers: [...record.headers, ...added] }
     const rowSchema = (envelope && findField(envelope, 'after')?.schema) ?? null
     if (isDelete && !isRewriting) return dropFields({ ...routed, valueSchema: null, value: null })
-    const defaults = usesDefaults ? (rowSchema?.fields ?? []).filter(({ name }) => ownField(row, name) === null) : []
+    const nulls =
+      defaulted === 'none' ? [] : (rowSchema?.fields ?? []).filter(({ name }) => ownField(row, name) === null)
     const value = {
       ...row,
-      ...objectFromEntries(defaults.map(({ name, schema }) => [name, schema.default ?? null])),
+      ...objectFromEntries(nulls.map(({ name, schema }) => [name, valueOrDefault(schema, null, defaulted)])),
       ...(isRewriting && { [DELETED.name]: String(isDelete) }),
       ...objectFromEntries(fields.filter(exists).map((addition) => [addition.name, addedValue(addition, event)]))
     }

@@ -32,7 +32,7 @@ export function partitionRouting(settings: Settings): Transform {
 function structField({ schema, value }: Content, name: string): Content {
   const field = schema === null ? undefined : findField(schema, name)
   if (field === undefined || !isObject(value)) return { schema: null, value: null }
-  return { schema: field.schema, value: valueOrDefault(field.schema, ownField(value, name), true) }
+  return { schema: field.schema, value: valueOrDefault(field.schema, ownField(value, name), 'all') }
 }
 
 const longHash = (bits: bigint): number => Number(BigInt.asIntN(32, bits ^ (bits >> 32n)))

@@ -6,7 +6,7 @@ import { localTime } from '../../data/local-time.ts'
 import { findField, type Schema, TIMESTAMP } from '../../data/schema.ts'
 import { type ConnectValue, integer, isObject } from '../../data/value.ts'
 import { ConfigError, type Settings } from '../../settings.ts'
-import { ownField, type Transform, type TransformContext, valueOrDefault } from '../transform.ts'
+import { chooseDefaulted, ownField, type Transform, type TransformContext, valueOrDefault } from '../transform.ts'
 import { timezoneSettings } from './settings.ts'
 
 const DAY_MS = 86_400_000
@@ -25,7 +25,9 @@ interface Rule {
   readonly field: string | undefined
 }
 
-export function timezoneConverter(settings: Settings, { now }: TransformContext): Transform {
+export function timezoneConverter(settings: Settings, context: TransformContext): Transform {
+  const { now } = context
+  const defaulted = chooseDefaulted(context)
   const toLocalMs = localTime(
     { 'converted.timezone': timezoneSettings.get(settings, 'converted.timezone') },
     'converted.timezone'
@@ -42,7 +44,7 @@ export function timezoneConverter(settings: Settings, { now }: TransformContext)
       if (!isObject(row)) continue
       const copy = { ...row }
       for (const { name, schema } of findField(valueSchema, part)?.schema.fields ?? []) {
-        const given = valueOrDefault(schema, ownField(row, name), true)
+        const given = valueOrDefault(schema, ownField(row, name), defaulted)
         const time = given !== null && isSelected(part, name) ? convert(schema, given, offsetAt, now) : undefined
         if (time !== undefined) copy[name] = time
       }
