@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.ts'
 
 export const mirrorMutants: readonly Mutant[] = [
   {
+    name: 'mirror: a copy is not compressed',
+    breaks: 'a copy keeps about as many records as its source',
+    file: 'packages/services/mirror/src/source.ts',
+    edits: [['compressesRecords: true', 'compressesRecords: false']],
+    killedBy: { file: 'packages/services/mirror/test/compression.sim.ts', title: 'the copy of a Connect worker' }
+  },
+  {
     name: 'missing entries: an offset sync of a deleted copy applies to its successor',
     breaks: 'a translated offset skips no record',
     file: 'packages/services/mirror/src/copies/sync-check.ts',

@@ -158,6 +158,8 @@ export interface SourceConnector extends Plugin {
    * restarts.
    */
   isExactlyOnce?(settings: Settings): boolean
+  /** Unless the user has set `compression.type`, each batch that gzip makes smaller is compressed with it. */
+  readonly compressesRecords?: boolean
   /**
    * True if the connector supports `transaction.boundary=connector`, by committing and aborting through
    * `context.transaction`.

@@ -44,6 +44,8 @@ export function mirrorSource(world: World, version: string): SourceConnector {
     aliases: ['MirrorSourceConnector', 'MirrorSource'],
     version,
     check: checkPair,
+    // An uncompressed copy would reach its source's retention.bytes sooner. Every client can read gzip.
+    compressesRecords: true,
     // Records of aborted transactions would be copied otherwise.
     isExactlyOnce: (settings) => findIsolationLevel(settings) !== 'read_uncommitted',
     checkOffsets(_, offsets) {

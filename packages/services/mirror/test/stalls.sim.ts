@@ -113,7 +113,7 @@ scenario('a rejected record stalls its task, even if no record follows it', asyn
     flow.east.admin.incrementalAlterConfigs([
       { type: 'TOPIC', name: 'west.orders', ops: [{ name: 'max.message.bytes', value }] }
     ])
-  await limit('500')
+  await limit('80')
   await flow.west.kafka.producer().send('orders', { partition: 0, value: 'x'.repeat(1000), timestamp: TIMESTAMP })
   await expectHigh(flow, maker, [COPIES])
   await limit('5000')

@@ -21,6 +21,8 @@ export interface BatchOptions {
   compression?: CompressionType
   /** Level of gzip, lz4 or zstd. Default: that of the codec. */
   compressionLevel?: number
+  /** Leaves the batch uncompressed if compression does not make it smaller. */
+  compressesOnlyIfSmaller?: boolean
   /** Makes the batch of type LogAppendTime with this maximum timestamp. The records keep their timestamps. */
   logAppendTimeMs?: number
   producerId?: number | bigint
@@ -137,18 +139,21 @@ export class RecordBatchBuilder {
     this.#isClosed = true
     const options = this.#options
     const compression = options.compression ?? 'none'
-    let batch: Buffer
-    if (compression === 'none') {
-      batch = this.#buffer.subarray(0, this.#position)
-      // A batch may stay in memory for long (tail cache), so its buffer must not be much larger than its bytes.
-      if (this.#buffer.length > 4096 && this.#position < this.#buffer.length * 0.75) batch = Buffer.from(batch)
-    } else {
-      batch = compress(compression, this.#buffer.subarray(RECORD_BATCH_OVERHEAD, this.#position), {
+    if (compression !== 'none') {
+      const compressed = compress(compression, this.#buffer.subarray(RECORD_BATCH_OVERHEAD, this.#position), {
         level: options.compressionLevel,
         reserve: RECORD_BATCH_OVERHEAD
       })
+      if (!options.compressesOnlyIfSmaller || compressed.length < this.#position) {
+        this.#writeHeader(compressed, compression, overrides)
+        return compressed
+      }
     }
-    this.#writeHeader(batch, compression, overrides)
+
+    let batch = this.#buffer.subarray(0, this.#position)
+    // A batch may stay in memory for long (tail cache), so its buffer must not be much larger than its bytes.
+    if (this.#buffer.length > 4096 && this.#position < this.#buffer.length * 0.75) batch = Buffer.from(batch)
+    this.#writeHeader(batch, 'none', overrides)
     return batch
   }
 

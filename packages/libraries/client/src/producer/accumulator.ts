@@ -73,6 +73,10 @@ export class Accumulator {
     if (compression !== this.#options.compression) this.#options = { ...this.#options, compression }
   }
 
+  compressOnlyIfSmaller(): void {
+    this.#options = { ...this.#options, compressesOnlyIfSmaller: true }
+  }
+
   /** Makes the next records of the queue share a batch, if they fit into one. */
   keepTogether(queue: PartitionQueue, part: CallPart): void {
     if (part.isIndivisible) this.#indivisible.set(queue, part)

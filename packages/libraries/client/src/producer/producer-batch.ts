@@ -27,6 +27,7 @@ import type { RecordMetadata, SendCallback } from './types.ts'
 export interface BatchSettings {
   readonly compression: CompressionType
   readonly compressionLevel: number | undefined
+  readonly compressesOnlyIfSmaller?: boolean
   readonly isTransactional: boolean
 }
 
@@ -108,8 +109,8 @@ export class ProducerBatch {
     this.queue = queue
     this.createdMs = createdMs
     this.settings = settings
-    const { compression, compressionLevel, isTransactional } = settings
-    this.#options = { compression, compressionLevel, isTransactional }
+    const { compression, compressionLevel, compressesOnlyIfSmaller = false, isTransactional } = settings
+    this.#options = { compression, compressionLevel, compressesOnlyIfSmaller, isTransactional }
     this.#builder = new RecordBatchBuilder(this.#options, initialBytes)
   }
 

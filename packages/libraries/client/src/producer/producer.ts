@@ -44,7 +44,7 @@ import { ProducerMetrics } from './producer-metrics.ts'
 import { findSendWaits } from './send-waits.ts'
 import { Sender } from './sender.ts'
 import { checkInterceptors, checkPartitioner, defaultBatching, producerConfig, stickyPartitioning } from './settings.ts'
-import { IDEMPOTENCE_IS_OPTIONAL, SENDS_COPIES, SHARING, type Sharing } from './sharing.ts'
+import { COMPRESS_ONLY_IF_SMALLER, IDEMPOTENCE_IS_OPTIONAL, SENDS_COPIES, SHARING, type Sharing } from './sharing.ts'
 import { TopicLoader } from './topic-loader.ts'
 import { type TopicState, TopicTable } from './topic-table.ts'
 import { TransactionControl } from './transaction-control.ts'
@@ -490,6 +490,11 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       }
     }
     return this.#runner?.refuseWrite() ?? this.#control?.join(start) ?? start()
+  }
+
+  /** @internal */
+  [COMPRESS_ONLY_IF_SMALLER](): void {
+    this.#accumulator.compressOnlyIfSmaller()
   }
 
   /** @internal Prepares the batches for valid records that the caller sends next (call-plan.ts). */

@@ -34,5 +34,8 @@ export function forCopies<P extends object>(producer: P): P {
   return Object.assign(producer, { [SENDS_COPIES]: true })
 }
 
+/** The key of a producer's method. After a call, a batch that its codec would enlarge is sent uncompressed. */
+export const COMPRESS_ONLY_IF_SMALLER = Symbol.for('odradek.compressOnlyIfSmaller')
+
 /** The key of a producer's property. If it is true, the producer drops idempotence when it is refused its first id. */
 export const IDEMPOTENCE_IS_OPTIONAL = Symbol.for('odradek.idempotenceIsOptional')

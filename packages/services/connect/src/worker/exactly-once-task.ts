@@ -5,7 +5,6 @@
 // periodically (interval), or when the connector requests it (connector).
 
 import type { Producer, SendCallback } from '@odradek/client'
-import { forCopies } from '@odradek/client/internal'
 import { unlessAborted } from '@odradek/world'
 import type { DeliveredPlace, SourceConnector, SourceContext, SourceRecord, SourceTransaction } from '../connector.ts'
 import type { ConnectObject } from '../data/value.ts'
@@ -21,7 +20,7 @@ import { Refusals } from './refusals.ts'
 import { isExpiry } from './renewed-task.ts'
 import { committedObjects, type Outgoing, recordOffsets, type SourceOffset, SourceRecords } from './source-records.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
-import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
+import { createSourceProducer, Gate, taskName } from './task.ts'
 import { SourceTopicCreator } from './topic-creation.ts'
 import { createTopicLookups } from './topic-lookups.ts'
 import { sleep } from './waiting.ts'
@@ -99,16 +98,8 @@ export class ExactlyOnceTask implements RunningTask {
 
     this.#records = new SourceRecords(host, id, settings, connector)
     this.#topics = new SourceTopicCreator(host, settings)
-    this.#producer = forCopies(
-      host.kafka.producer({
-        'client.id': `connector-producer-${taskName(id)}`,
-        ...SOURCE_BATCHING,
-        'max.block.ms': Number.MAX_SAFE_INTEGER,
-        ...clientSettings(host.worker, settings, 'producer'),
-        'enable.idempotence': true,
-        'transactional.id': exactlyOnce.transactionalId
-      })
-    )
+    const fixed = { 'enable.idempotence': true, 'transactional.id': exactlyOnce.transactionalId }
+    this.#producer = createSourceProducer(host, { id, connector, settings }, { fixed })
 
     this.#calls = new PluginCalls(this.#producer, host.world, id)
     this.ended = this.#run()

@@ -6,7 +6,6 @@
 import { SerialQueue } from '@odradek/base'
 import type { Producer, SendCallback } from '@odradek/client'
 import { KafkaError } from '@odradek/client'
-import { forCopies } from '@odradek/client/internal'
 import { endsWithin } from '@odradek/world'
 import type { DeliveredPlace, SourceConnector, SourceContext, SourceRecord } from '../connector.ts'
 import { DataError } from '../data/schema.ts'
@@ -21,7 +20,7 @@ import { readSource } from './read-source.ts'
 import { Refusals } from './refusals.ts'
 import { committedObjects, type Outgoing, recordOffsets, type SourceOffset, SourceRecords } from './source-records.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
-import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
+import { createSourceProducer, Gate, taskName } from './task.ts'
 import { SourceTopicCreator } from './topic-creation.ts'
 import { createTopicLookups } from './topic-lookups.ts'
 
@@ -88,16 +87,9 @@ export class SourceTask implements RunningTask {
     this.#settings = settings
     this.#records = new SourceRecords(host, id, settings, connector)
     this.#topics = new SourceTopicCreator(host, settings)
-    this.#producer = forCopies(
-      host.kafka.producer({
-        'client.id': `connector-producer-${taskName(id)}`,
-        ...SOURCE_BATCHING,
-        // A source waits for the brokers indefinitely.
-        'delivery.timeout.ms': 2147483647,
-        'max.block.ms': Number.MAX_SAFE_INTEGER,
-        ...clientSettings(host.worker, settings, 'producer')
-      })
-    )
+    // A source waits for the brokers indefinitely.
+    const defaults = { 'delivery.timeout.ms': 2147483647 }
+    this.#producer = createSourceProducer(host, { id, connector, settings }, { defaults })
     this.#calls = new PluginCalls(this.#producer, host.world, id)
     this.ended = this.#run()
   }

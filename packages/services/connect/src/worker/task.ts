@@ -1,8 +1,10 @@
 // Code shared by all tasks: naming, pausing, stopping and client settings.
 
-import type { Admin, Kafka } from '@odradek/client'
+import type { Admin, Kafka, Producer, ProducerOptions } from '@odradek/client'
+import { COMPRESS_ONLY_IF_SMALLER, forCopies } from '@odradek/client/internal'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import { endsWithin, unlessAborted, type World } from '@odradek/world'
+import type { SourceConnector } from '../connector.ts'
 import type { Metric } from '../metrics/task-metrics.ts'
 import type { TaskOffsets } from '../offsets/offset-store.ts'
 import type { Plugins } from '../plugins.ts'
@@ -11,7 +13,7 @@ import { workerNumber } from '../worker-settings.ts'
 
 const LOGGER = 'org.apache.kafka.connect.runtime.Worker'
 /** Sources yield large batches. With the producer's default of 16 KiB, request overhead would dominate. */
-export const SOURCE_BATCHING = { 'batch.size': 64 * 1024, 'linger.ms': 5 }
+const SOURCE_BATCHING = { 'batch.size': 64 * 1024, 'linger.ms': 5 }
 export const CLIENTS = {
   producer: producerConfigDefinitions,
   consumer: consumerConfigDefinitions,
@@ -130,6 +132,28 @@ export function foreignClientSettings(settings: Settings): string[] {
     const [, kind, name] = /^(producer|consumer|admin)\.(?:override\.)?(?!listeners)(.*)$/s.exec(setting) ?? []
     return kind !== undefined && isUnknownClientSetting(kind as keyof typeof CLIENTS, name)
   })
+}
+
+/** The user's settings override `defaults`, but not `fixed`. */
+export function createSourceProducer(
+  host: Pick<TaskHost, 'kafka' | 'worker'>,
+  { id, connector, settings }: { id: TaskId; connector: SourceConnector; settings: Settings },
+  { defaults, fixed }: { defaults?: ProducerOptions; fixed?: ProducerOptions }
+): Producer {
+  const given = clientSettings(host.worker, settings, 'producer')
+  const usesGzip = connector.compressesRecords === true && given['compression.type'] === undefined
+  const producer = host.kafka.producer({
+    'client.id': `connector-producer-${taskName(id)}`,
+    ...SOURCE_BATCHING,
+    'max.block.ms': Number.MAX_SAFE_INTEGER,
+    ...(usesGzip && { 'compression.type': 'gzip' }),
+    ...defaults,
+    ...given,
+    ...fixed
+  })
+  // Otherwise a record that fits max.message.bytes uncompressed could be rejected.
+  if (usesGzip) producer[COMPRESS_ONLY_IF_SMALLER]()
+  return forCopies(producer)
 }
 
 /** The admin client for the topics and the group of a connector. */
