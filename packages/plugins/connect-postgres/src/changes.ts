@@ -22,7 +22,7 @@ import { canBeUnlogged } from './tables/inspect.ts'
 import { applyDescription, applyPartitionChange, applyTableName, withUsedPartition } from './tables/logged.ts'
 import { Drift, hasEquivalentType, type TableShape } from './tables/shape.ts'
 import { qualifiedName } from './tables/state.ts'
-import { findState, withCarrier, withOwed, withStagedDeletes } from './tables/transitions.ts'
+import { findState, oweRepeat, withCarrier, withOwed, withStagedDeletes } from './tables/transitions.ts'
 import { omitsTruncate } from './topics.ts'
 
 const VISIBILITY_CHECKS_MAX = 100
@@ -309,7 +309,7 @@ export class Changes {
 
   /** For keys that cannot be reread because their columns have changed. Only a new snapshot repairs them. */
   #oweSnapshot({ id, schema, name }: Relation): [] {
-    this.position = withOwed(this.position, Drift.VALUES, id)
+    this.position = withOwed(this.position, Drift.VALUES, id, oweRepeat)
     if (!this.#session.settings.resnapshots)
       this.#session.warn(
         `rows of ${schema}.${name} may have shared their keys, so consumers may lack some. For a new snapshot, restart the source with unlogged.changes=snapshot`
@@ -437,7 +437,7 @@ export class Changes {
   async #truncation({ envelopes: { relation } }: Table): Promise<Change[]> {
     const { settings, warn } = this.#session
     if (await omitsTruncate(this.#session, relation)) {
-      this.position = withOwed(this.position, Drift.ROWS, relation.id)
+      this.position = withOwed(this.position, Drift.ROWS, relation.id, oweRepeat)
       return []
     }
     if (settings.skipped.has('t')) {
@@ -448,7 +448,7 @@ export class Changes {
     }
     // Sinks treat any truncate in a loading generation as its opening truncate, so that generation must not complete.
     if (findState(this.position, relation)?.generation?.isComplete === false)
-      this.position = withOwed(this.position, Drift.VALUES, relation.id)
+      this.position = withOwed(this.position, Drift.VALUES, relation.id, oweRepeat)
     return this.#isFullyCopied(relation) || this.position.partial?.tableId === relation.id || this.#hasStrayRows
       ? [{ op: 't' }]
       : []

@@ -10,6 +10,8 @@ import {
   generationHeader,
   isObject,
   objectFromEntries,
+  type Repeat,
+  repeatHeader,
   requestedHeader,
   type Schema,
   type SourceRecord
@@ -55,6 +57,7 @@ export class Envelopes {
   readonly #revealed: number | undefined
   #headers: readonly ConnectHeader[]
   #state: TableState | undefined
+  #repeat: ConnectHeader | undefined
 
   static async create(
     session: Session,
@@ -126,7 +129,12 @@ export class Envelopes {
   }
 
   get headers(): readonly ConnectHeader[] {
-    return this.#headers
+    return this.#repeat === undefined ? this.#headers : [...this.#headers, this.#repeat]
+  }
+
+  /** Says whether later records only repeat published rows. */
+  setRepeat(repeat: Repeat | undefined): void {
+    this.#repeat = repeat && repeatHeader(repeat)
   }
 
   /** Gives later records the generation and the column numbers of this state. */
@@ -180,7 +188,7 @@ export class Envelopes {
       value.ts_us = nowMs * 1000
       value.ts_ns = BigInt(nowMs) * 1_000_000n
     }
-    const headers = isDebezium && otherRow !== undefined ? this.#keyChangeHeaders(op, otherRow) : this.#headers
+    const headers = isDebezium && otherRow !== undefined ? this.#keyChangeHeaders(op, otherRow) : this.headers
     const record = {
       topic: this.#topic,
       hasJavaText: isDebezium,

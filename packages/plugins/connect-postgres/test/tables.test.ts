@@ -8,9 +8,9 @@ import { patchChunk } from '../src/snapshots/chunk.ts'
 import type { OpenTable } from '../src/snapshots/table-reading.ts'
 import { parseVisibility } from '../src/snapshots/watermark.ts'
 import { identifyColumns } from '../src/tables/identify.ts'
-import { type ColumnShape, decideChange, type TableShape } from '../src/tables/shape.ts'
+import { type ColumnShape, Drift, decideChange, type TableShape } from '../src/tables/shape.ts'
 import type { TableState } from '../src/tables/state.ts'
-import { advanceShape, toShape } from '../src/tables/transitions.ts'
+import { advanceShape, findRepeat, owe, startGeneration, toShape } from '../src/tables/transitions.ts'
 
 /** A hyphen stands for a dropped column. `last` overrides properties of the last column. */
 function createShape(text: string, last: Partial<ColumnShape> = {}, table: Partial<TableShape> = {}): TableShape {
@@ -155,4 +155,34 @@ test('an excluded column stays excluded under a new name', () => {
     shape.columns.map(({ isExcluded }) => isExcluded),
     [false, true]
   )
+})
+
+test('a snapshot is marked as a repeat only if the topic has had all rows', () => {
+  const settings = partial<Parameters<typeof advanceShape>[2]>({ resendsRows: true })
+  const start = partial<TableState>({
+    shape: createShape('id a', {}, partition({})),
+    version: 1,
+    formerNames: [],
+    owed: Drift.NONE,
+    describesColumns: true,
+    generation: { id: 7, isComplete: true }
+  })
+  const migrate = (state: TableState, table = partition({}), last: Partial<ColumnShape> = { initial: '1' }) =>
+    advanceShape(state, createShape('id a b', last, table), settings)
+  const findMark = (state: TableState, reload: 'automatic' | 'manual' = 'automatic') => {
+    assert.notEqual(state.owed, Drift.NONE)
+    const loading = startGeneration({ ...state, owed: Drift.NONE }, 100)
+    return findRepeat(loading, { tableId: 1, isIncremental: false, reload })?.publishedIn
+  }
+  const attached = { partitions: [PARTITION, { id: 6, file: 6, hasBroughtRows: true }] }
+
+  assert.equal(findMark(migrate(start)), 7)
+  assert.equal(findMark(migrate(start, partition({ file: 6 }), {})), 7, 'a rewrite of all partitions')
+  assert.equal(findMark(migrate(start), 'manual'), undefined)
+  assert.equal(findMark(migrate(start, attached)), undefined)
+  assert.equal(findMark(migrate(start, { ...partition({}), mark: '2' })), undefined, 'published again')
+  assert.equal(findMark(migrate(owe(start, Drift.ROWS, undefined))), undefined, 'a lost slot before')
+  assert.equal(findMark(owe(migrate(start), Drift.ROWS, undefined)), undefined, 'a lost slot afterwards')
+  assert.equal(findMark(migrate(startGeneration(start, 50))), undefined, 'an interrupted first snapshot')
+  assert.equal(findMark(migrate({ ...start, generation: undefined })), undefined, 'no snapshot so far')
 })

@@ -58,11 +58,13 @@ export function defineSink(
     check,
     open,
     keyedCopy,
+    appending,
     writesText = false
   }: {
     writesText?: boolean
     check(settings: Settings, origin: SettingsOrigin): unknown
     keyedCopy?: SinkConnector['keyedCopy']
+    appending: NonNullable<SinkConnector['appending']>
     open(context: SinkContext): Sink | Promise<Sink>
   }
 ): SinkConnector {
@@ -76,6 +78,7 @@ export function defineSink(
     writesText,
     tasks: equalTasks,
     keyedCopy: (given) => keyedCopy?.(withDefaults(sinkClass, given)),
+    appending: (given, topic) => appending(withDefaults(sinkClass, given), topic),
     check: (given, { isStored = false } = {}) => {
       refuseUnsupported(sinkClass, given, { isStored })
       check(withDefaults(sinkClass, given), { isStored })

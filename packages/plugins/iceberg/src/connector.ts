@@ -12,6 +12,7 @@ export function icebergSink(world: World, version: string): SinkConnector {
       checkInstalled({ ...PARQUET_WRITER, neededBy: 'The Iceberg sink' }, origin)
       checkInstalled(PARQUET_READER, origin)
     },
+    appending: (settings) => (flag(settings, 'iceberg.tables.upsert-mode-enabled', false) ? undefined : {}),
     open: async (context) => (await import('./sink.ts')).openSink(world, context)
   })
 

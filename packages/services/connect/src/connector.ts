@@ -330,6 +330,12 @@ export interface KeyedCopy {
   readonly missingForSwap?: string | undefined
 }
 
+/** Describes a sink that adds each record to its target, so that a row which arrives twice counts twice. */
+export interface Appending {
+  /** True if a truncate event empties the target. */
+  readonly appliesTruncates?: boolean
+}
+
 export interface SinkConnector extends Plugin {
   readonly type: 'sink'
   /** For a built-in sink: true if it passes numbers on as text, so that none has to fit the type of a column. */
@@ -341,6 +347,11 @@ export interface SinkConnector extends Plugin {
   typedTable?(settings: Settings): { readonly hasKeysInValue: boolean } | undefined
   /** Returns undefined unless these settings make the connector an upsert sink. */
   keyedCopy?(settings: Settings): KeyedCopy | undefined
+  /**
+   * Returns undefined unless the sink appends the records of this topic. The worker then omits the rows that
+   * `PostgresSource` sends again after a migration, provided that the sink has received them before.
+   */
+  appending?(settings: Settings, topic: string): Appending | undefined
   open(context: SinkContext): Sink | Promise<Sink>
 }
 

@@ -68,13 +68,16 @@ export {
   generationHeader,
   isAbandoned,
   isRequested,
+  type Repeat,
   readGeneration,
   readShape,
+  repeatHeader,
   requestedHeader,
   type Shape,
   type ShapeColumn
 } from './keyed/generations/headers.ts'
 export { findRecoveryOffsets, type LossNote, surveyTopic } from './keyed/generations/recovery.ts'
+export { skipsRepeat } from './keyed/generations/repeats.ts'
 export { diffShapes, restrictShape, type ShapeChange } from './keyed/generations/shapes.ts'
 export { type Checkpoint, type Loss, LossWatch, readTombstoneMs, recreatedTopicLoss } from './keyed/loss-watch.ts'
 export {

@@ -34,7 +34,6 @@ test("a sink's offsets are whole numbers, and their client is closed after a fai
   const admin = {
     close,
     [Symbol.asyncDispose]: close,
-    alterConsumerGroupOffsets: fail('alter'),
     deleteConsumerGroupOffsets: fail('delete'),
     listConsumerGroupOffsets: fail('list')
   }
@@ -50,7 +49,7 @@ test("a sink's offsets are whole numbers, and their client is closed after a fai
     await assert.rejects(alter(0, wrong), { status: 400 })
     await assert.rejects(alter(wrong, 0), { status: 400 })
   }
-  await assert.rejects(alter('0', '7'), /alter/)
+  await assert.rejects(alter('0', '7'), /list/)
   await assert.rejects(alter(0), /delete/)
   await assert.rejects(listSinkOffsets(host, {}), /list/)
   assert.equal(close.mock.callCount(), 3)

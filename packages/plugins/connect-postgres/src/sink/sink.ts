@@ -65,6 +65,10 @@ export function postgresSink(world: World, version: string): SinkConnector {
       const missingForSwap = canDelete && !canTruncate ? 'truncate.enabled=true' : undefined
       return isKeyed ? { appliesTombstones: canDelete, missingForSwap, emptying: 'empty its table' } : undefined
     },
+    appending(settings) {
+      const { mode, keyMode, canTruncate } = readSinkSettings(settings, { isStored: true })
+      return mode === 'insert' || keyMode === 'kafka' ? { appliesTruncates: canTruncate } : undefined
+    },
     open: async (context) => new TableSink({ world, driver: await loadDriver() }, context)
   }
 }

@@ -25,9 +25,11 @@ import {
   completeGeneration,
   completesWithTruncate,
   findReload,
+  findRepeat,
   findState,
   startGeneration,
   withCarrier,
+  withPublished,
   withState
 } from '../tables/transitions.ts'
 import {
@@ -197,6 +199,7 @@ export class Snapshot {
       const table = { ...planned, request }
       guard.losesProgress = table.key.length === 0
       const envelopes = await createEnvelopes(this.#session, position, table)
+      envelopes.setRepeat(findRepeat(findState(position, table), request))
       if (!isSignalled) position = yield* this.#open(table, envelopes, position)
       context.log(`the snapshot of ${qualifiedName(table)} ${position.partial === undefined ? 'begins' : 'continues'}`)
       const tail = yield* request === undefined
@@ -248,7 +251,8 @@ export class Snapshot {
   *#complete(table: SortedTable, envelopes: Envelopes, tail: Batch): Generator<Batch, Batch> {
     const { settings } = this.#session
     const state = findState(tail.position, table)
-    if (state?.generation?.isComplete !== false) return tail
+    if (state?.generation?.isComplete !== false)
+      return { ...tail, position: withPublished(settings, tail.position, table) }
 
     yield { records: tail.records.slice(0, -1), position: tail.position, isBarrier: true }
     const position = completeGeneration(tail.position, table)

@@ -17,7 +17,15 @@ import type { Origin } from '../record-source.ts'
 import type { Session } from '../session.ts'
 import { Drift, decideChange } from '../tables/shape.ts'
 import { listTables, qualifiedName, type Registry } from '../tables/state.ts'
-import { completeGeneration, completesWithTruncate, findState, toShape, withCarrier } from '../tables/transitions.ts'
+import {
+  completeGeneration,
+  completesWithTruncate,
+  findRepeat,
+  findState,
+  toShape,
+  withCarrier,
+  withPublished
+} from '../tables/transitions.ts'
 import { omitsTruncate } from '../topics.ts'
 import { describeLock, EarlierWriters, reportWait, WAIT_REPORT_MS } from './blockers.ts'
 import { type Chunk, patchChunk, readChunk } from './chunk.ts'
@@ -211,6 +219,7 @@ export class IncrementalSnapshots {
     const { table, envelopes, rows, isFirst, next } = chunk
     const state = findState(start, table)
     envelopes.setState(state)
+    envelopes.setRepeat(findRepeat(state, request))
     if (request.truncates && !request.hasTruncated) {
       if (await omitsTruncate(this.#session, table))
         return this.#replace(start, request, { ...request, truncates: false })
@@ -226,7 +235,11 @@ export class IncrementalSnapshots {
     let position = this.#replace(start, request, next && { ...request, cursor: next })
     let records = this.#toRecords(start, request, chunk)
     const needsTruncate = request.carries === 'completion' && rows.size === 0 && !settings.skipped.has('t')
-    if (needsTruncate && !(await omitsTruncate(this.#session, table))) records = this.#truncate(chunk, start)
+    if (needsTruncate && !(await omitsTruncate(this.#session, table))) {
+      envelopes.setRepeat(undefined)
+      records = this.#truncate(chunk, start)
+    }
+    if (next === undefined && request.reload !== undefined) position = withPublished(settings, position, table)
     if (next === undefined && request.reload !== undefined && state?.generation?.isComplete === false) {
       // A sink without a stored generation stages only if it sees a loading record.
       const isOnlyRecord = isFirst && records.length === 1 && !request.truncates && request.reload !== 'first'
@@ -236,6 +249,7 @@ export class IncrementalSnapshots {
       yield { records: isOnlyRecord ? records : records.slice(0, -1), position: beforeLast, isBarrier: true }
       position = completeGeneration(position, table)
       envelopes.setState(findState(position, table))
+      if (isOnlyRecord) envelopes.setRepeat({ publishedIn: state.generation.id, replacesTable: false })
       records = records.slice(-1).map((record) => ({ ...record, headers: envelopes.headers }))
       const needsCarrier = !isFirst || hasChanges || completesWithTruncate(settings, state, request)
       if (records.length === 0 && needsCarrier) position = withCarrier(position, table.id, 'completion')

@@ -10,7 +10,16 @@ import { identifyColumns } from './identify.ts'
 import { isRestricted, restrictedNames, withRestrictions } from './restrictions.ts'
 import { type ColumnShape, Drift, decideChange, findColumn, type TableShape } from './shape.ts'
 import { listTables, qualifiedName, TABLES_MAX, type TableState } from './state.ts'
-import { advanceShape, findState, owe, startGeneration, toShape, usesGenerations, withState } from './transitions.ts'
+import {
+  advanceShape,
+  findState,
+  owe,
+  oweRepeat,
+  startGeneration,
+  toShape,
+  usesGenerations,
+  withState
+} from './transitions.ts'
 
 const UNIDENTIFIED = 'has changes whose columns cannot be identified'
 
@@ -79,7 +88,7 @@ export function applyDescription(source: Source, start: Position, description: D
   let next = state
   if (shape !== undefined && !isOlder) next = advanceShape(state, shape, settings)
   else if (state.shape.id !== relation.id) next = owe(state, Drift.ROWS, 'was replaced by another table')
-  else next = owe(state, Drift.VALUES, UNIDENTIFIED)
+  else next = oweRepeat(state, Drift.VALUES, UNIDENTIFIED)
 
   // These records do not fit the visible table. Their generation never completes: the next poll starts another.
   const isMisfit = isOlder || decision === undefined || decision.kind === 'generation'

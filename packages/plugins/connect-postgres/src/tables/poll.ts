@@ -23,6 +23,7 @@ import {
   findReload,
   findState,
   owe,
+  oweRepeat,
   startGeneration,
   toShape,
   usesGenerations,
@@ -235,6 +236,7 @@ function updateState(settings: SourceSettings, position: Position, table: TableF
   // A rewrite that has changed a column already has its snapshot.
   if (table.isRewritten && state.cause === undefined)
     state = owe(state, Drift.ROWS, 'was rewritten, possibly while it was unlogged')
+  else if (table.isRewritten) state = { ...state, publishedIn: undefined }
   if (earlier.isGone) state = owe(state, Drift.ROWS, 'was not captured for a while')
   if (topic !== earlier.topic) state = owe(state, Drift.ROWS, 'has a different topic')
   // A topic that was restored from a backup may have rows that no longer exist.
@@ -250,7 +252,7 @@ function updateState(settings: SourceSettings, position: Position, table: TableF
     (name) => !table.columns.some((column) => column.isGenerated && column.name === name)
   )
   if (formerNames.length === state.formerNames.length) return state
-  return owe({ ...state, formerNames }, Drift.ROWS, 'has a generated column with a former name')
+  return oweRepeat({ ...state, formerNames }, Drift.ROWS, 'has a generated column with a former name')
 }
 
 /** Stores the state, and turns an owed or requested snapshot into a request if the settings allow it. */
@@ -304,6 +306,7 @@ function schedule(
   context.log(isRequested ? `a new snapshot of ${name} was requested` : `${event}, so a new snapshot follows`)
   const truncates = drift === Drift.ROWS || (isRequested && needsOpeningTruncate(state, table))
   state = { ...state, owed: Drift.NONE, cause: undefined, describesColumns: isManaged }
+  if (isManual) state = { ...state, publishedIn: undefined }
   const hasGeneration = isManaged || (isManual && !isShared)
   state = hasGeneration ? startGeneration(state, world.clock.now()) : { ...state, generation: undefined }
   const request: SnapshotRequest = {

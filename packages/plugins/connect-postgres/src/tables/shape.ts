@@ -92,6 +92,19 @@ export function decideChange({ from, to }: { from: TableShape; to: TableShape })
   return added.length === 0 ? { kind: 'nothing' } : { kind: 'in-place', drift: Drift.NONE, cause: 'has a new column' }
 }
 
+/** Whether the table may have gained or lost rows without the log, as opposed to a change of its columns alone. */
+export function mayHaveUnloggedRows({ from, to }: { from: TableShape; to: TableShape }): boolean {
+  // ALTER TABLE rewrites all partitions together.
+  const known = new Map(from.partitions.map((partition) => [partition.id, partition]))
+  const isRewritten =
+    to.columns.some(({ number, alteredBy }) => alteredBy !== findColumn(from, number)?.alteredBy) &&
+    to.partitions.every(({ id, file }) => file !== (known.get(id)?.file ?? id))
+  const partitions = isRewritten ? to.partitions.map((one) => ({ ...one, hasKeptRows: true })) : to.partitions
+
+  const { columns, key, file, lastColumn } = from
+  return decideChange({ from, to: { ...to, columns, key, file, lastColumn, partitions } }).kind !== 'nothing'
+}
+
 /** Without a record key, consumers can still upsert by a unique index. */
 export const rowIdentity = ({ key, unique = [] }: TableShape): readonly number[] => (key.length > 0 ? key : unique)
 

@@ -24,6 +24,11 @@ export interface TableState {
   readonly generation?: { readonly id: number; readonly isComplete: boolean } | undefined
   /** Whether a user has requested the loading generation, and no truncate record precedes its rows. */
   readonly isRequested?: boolean | undefined
+  /**
+   * Present while every row of the table has been published: the id of the last complete generation, or 0 without
+   * generations. Read it with `findPublished`.
+   */
+  readonly publishedIn?: number | undefined
   /** Whether rows were removed since the last complete generation. Sinks show that only after the next one. */
   readonly hasStagedDeletes?: boolean | undefined
   /** Whether records have the columns header. */

@@ -1,12 +1,13 @@
 // The transitions of a table's state. All functions are pure, and return the same position if nothing changes.
 
 import { isDeepStrictEqual } from 'node:util'
+import type { Repeat } from '@odradek/connect'
 import { recordKey } from '../columns/record-key.ts'
 import type { Position, SnapshotRequest } from '../position.ts'
 import type { SourceSettings } from '../source-settings.ts'
 import type { TableFacts } from './facts.ts'
 import { restrictedNames } from './restrictions.ts'
-import { Drift, decideChange, findColumn, findRowDrift, type TableShape } from './shape.ts'
+import { Drift, decideChange, findColumn, findRowDrift, mayHaveUnloggedRows, type TableShape } from './shape.ts'
 import { EMPTY_REGISTRY, listTables, qualifiedName, type TableState } from './state.ts'
 
 const FORMER_NAMES_MAX = 100
@@ -73,6 +74,28 @@ export function completeGeneration(position: Position, table: { schema: string; 
   })
 }
 
+/** Notes that a snapshot without a generation has published the whole table. */
+export function withPublished(
+  { resnapshots }: SourceSettings,
+  position: Position,
+  table: { schema: string; name: string }
+): Position {
+  const state = findState(position, table)
+  if (!resnapshots || state?.owed !== Drift.NONE || state.generation !== undefined) return position
+  return withState(position, qualifiedName(table), { ...state, publishedIn: 0 })
+}
+
+/** Undefined if the table may have rows that were never published. */
+const findPublished = ({ generation, owed, publishedIn }: TableState): number | undefined =>
+  generation?.isComplete && owed === Drift.NONE ? generation.id : publishedIn
+
+/** Undefined unless the request only sends rows again that the topic has had, and no user has asked for them. */
+export function findRepeat(state: TableState | undefined, request: SnapshotRequest | undefined): Repeat | undefined {
+  const publishedIn = state && findPublished(state)
+  if (publishedIn === undefined || !(request?.reload === 'automatic' || request?.carries)) return undefined
+  return { publishedIn, replacesTable: request.truncates === true }
+}
+
 export function withStagedDeletes(position: Position, table: { schema: string; name: string }): Position {
   const state = findState(position, table)
   if (state?.generation?.isComplete !== false || state.hasStagedDeletes) return position
@@ -90,14 +113,21 @@ export function completesWithTruncate(settings: SourceSettings, state: TableStat
 export const owe = (state: TableState, drift: Drift, cause: string | undefined): TableState => ({
   ...state,
   owed: drift > state.owed ? drift : state.owed,
-  cause: state.cause ?? cause
+  cause: state.cause ?? cause,
+  publishedIn: undefined
+})
+
+/** Like `owe`, for an event that cannot have added rows to the table. */
+export const oweRepeat = (state: TableState, drift: Drift, cause: string | undefined): TableState => ({
+  ...owe(state, drift, cause),
+  publishedIn: findPublished(state)
 })
 
 /** Applies to all tables if `tableId` is absent. */
-export function withOwed(start: Position, drift: Drift, tableId?: number): Position {
+export function withOwed(start: Position, drift: Drift, tableId?: number, apply = owe): Position {
   return listTables(start.registry)
     .filter(([, { shape }]) => shape.id === (tableId ?? shape.id))
-    .reduce((position, [name, state]) => withState(position, name, owe(state, drift, undefined)), start)
+    .reduce((position, [name, state]) => withState(position, name, apply(state, drift, undefined)), start)
 }
 
 /** Moves the state to a later shape. A change that sinks cannot apply in place becomes an owed snapshot. */
@@ -115,19 +145,20 @@ export function advanceShape(state: TableState, to: TableShape, { resendsRows }:
   const isInUse = (name: string): boolean => columns.some((column) => column.name === name)
   const formerNames = [...state.formerNames, ...lostNames].filter((name) => !isInUse(name)).slice(-FORMER_NAMES_MAX)
   const next = { ...state, shape, formerNames, version: state.version + 1 }
+  const oweRows = mayHaveUnloggedRows({ from, to }) ? owe : oweRepeat
   if (state.describesColumns && !resendsRows)
-    return decision.kind === 'in-place' ? next : owe(next, decision.drift || Drift.ROWS, decision.cause)
+    return decision.kind === 'in-place' ? next : oweRows(next, decision.drift || Drift.ROWS, decision.cause)
 
   const drift = resendsRows ? findRowDrift({ from, to }) : decision.drift
-  if (drift !== Drift.NONE) return owe(next, drift, decision.cause)
-  if (state.owed !== Drift.NONE && String(from.key) !== String(to.key)) return owe(next, Drift.ROWS, decision.cause)
-  if (state.formerNames.some(isInUse)) return owe(next, Drift.VALUES, 'has a new column with a former name')
+  if (drift !== Drift.NONE) return oweRows(next, drift, decision.cause)
+  if (state.owed !== Drift.NONE && String(from.key) !== String(to.key)) return oweRows(next, Drift.ROWS, decision.cause)
+  if (state.formerNames.some(isInUse)) return oweRows(next, Drift.VALUES, 'has a new column with a former name')
   if (decision.kind === 'in-place' || (decision.drift === Drift.NONE && !state.describesColumns)) return next
 
   // Only the key or a type differs. Rows without a key cannot be resent without a truncate, so the headers end instead.
   const hasKeys = from.key.length > 0 && to.key.length > 0
-  if (hasKeys || state.generation?.isComplete === false) return owe(next, Drift.VALUES, decision.cause)
-  return { ...next, describesColumns: false, generation: undefined }
+  if (hasKeys || state.generation?.isComplete === false) return oweRows(next, Drift.VALUES, decision.cause)
+  return { ...next, describesColumns: false, generation: undefined, publishedIn: findPublished(state) }
 }
 
 /** Schedules one repeated row, which brings the current headers of a quiet table to the sinks. */

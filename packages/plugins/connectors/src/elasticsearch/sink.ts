@@ -41,6 +41,10 @@ export function elasticsearchSinks(world: World, version: string): SinkConnector
         const copy = { appliesTombstones: onNull === 'delete', emptying: 'empty its index', ignoresGenerations: true }
         return needsOrder ? copy : undefined
       },
+      appending: (settings, topic) => {
+        const { idStrategy, dataStream } = readOptions(settings, sinkClass)
+        return idStrategy(topic) === 'record.key' && dataStream === undefined ? undefined : {}
+      },
       open: async (context) => {
         const options = readOptions(context.settings, sinkClass)
         const servers = new Servers(world, options, await loadHttpsOptions(world, options.ssl, options))

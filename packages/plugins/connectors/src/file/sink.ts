@@ -31,6 +31,7 @@ export function fileSink(world: World, version: string, streams?: StandardStream
     version,
     settings: sinkSettings.descriptions,
     writesText: true,
+    appending: () => ({}),
     open: async ({ settings, log, valueConverter = '' }) => {
       const format = REGISTRY_CONVERTER.test(valueConverter) ? javaText : formatValue
       const path = sinkSettings.get(settings, 'file')

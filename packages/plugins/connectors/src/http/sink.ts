@@ -30,6 +30,7 @@ export function httpSinks(world: World, version: string): SinkConnector[] {
   const plain = [ownClass, aivenClass].map((sinkClass) =>
     defineSink(sinkClass, version, {
       writesText: true,
+      appending: () => ({}),
       check: (settings) => [readOptions(settings), new Retries(world.clock, settings)],
       open: async (context) => {
         const { settings } = context
@@ -46,6 +47,8 @@ export function httpSinks(world: World, version: string): SinkConnector[] {
   )
   const confluent = defineSink(confluentClass, version, {
     writesText: true,
+    // PUT and PATCH change the resource at their URL, so a repeated row adds nothing.
+    appending: (settings) => (readConfluentOptions(settings).method === 'POST' ? {} : undefined),
     check: (settings) => [readConfluentOptions(settings), new Retries(world.clock, settings)],
     open: async (context) => {
       const options = readConfluentOptions(context.settings)

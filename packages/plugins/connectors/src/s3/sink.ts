@@ -37,6 +37,7 @@ const formats = {
 export function s3Sinks(world: World, version: string): SinkConnector[] {
   return [ownClass, confluentClass, aivenClass].map((sinkClass) =>
     defineSink(sinkClass, version, {
+      appending: () => ({}),
       check: (given, origin) => {
         const { settings, createLayout, hasParquet } = readPlan(sinkClass, given)
         if (hasParquet) checkInstalled(PARQUET_WRITER, origin)

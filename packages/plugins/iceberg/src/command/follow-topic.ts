@@ -1,7 +1,7 @@
 // Runs the sink for one topic and one table without a worker, or shows the columns that the table would get.
 
 import { copyReason, errorText, OdradekError, type ReasonOptions, topicPartitionKey } from '@odradek/base'
-import { ConfigError, hasOwnTimestamp, RetriableError, type Settings } from '@odradek/connect'
+import { ConfigError, hasOwnTimestamp, RetriableError, type Settings, skipsRepeat } from '@odradek/connect'
 import { Retries } from '@odradek/connectors/shared'
 import { sleep, type World } from '@odradek/world'
 import { type Advise, newTableReason } from '../columns/rules.ts'
@@ -173,7 +173,7 @@ async function follow(world: World, run: Run, options: FollowOptions): Promise<v
 
   while (!signal.aborted) {
     try {
-      await sink.write(await reader.read())
+      await sink.write(withoutRepeats(run, await reader.read()))
       await sink.tick()
       resetAfterProgress()
       if (isReadable || !(await reader.isAtEnd()) || (!stopsAtEnd && !reader.hasSeenRecords)) continue
@@ -211,6 +211,12 @@ async function follow(world: World, run: Run, options: FollowOptions): Promise<v
   await sink.flush({ isFinal: true })
   await badRecords.flush()
   if (!stopsAtEnd && sink.reloads.size === 0) await reader.storeCheckpoints()
+}
+
+function withoutRepeats({ sink, reader }: Run, records: readonly ReadRecord[]): readonly ReadRecord[] {
+  if (sink.environment.settings.upserts || records.length === 0) return records
+  const gapMs = reader.losses?.watch.skips(records[0].topic).lostAtMs ?? 0
+  return records.filter((record) => !skipsRepeat(record, { appending: {}, gapMs }))
 }
 
 async function rememberRules({ sink: { environment }, table }: Run): Promise<void> {

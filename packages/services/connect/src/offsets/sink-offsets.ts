@@ -1,12 +1,14 @@
 // The offsets of a sink are those of its consumer group.
 
+import { topicPartitionKey } from '@odradek/base'
 import type { Admin, OffsetAndMetadata, TopicPartition } from '@odradek/client'
 import { RestError } from '../plugins.ts'
 import type { Settings } from '../settings.ts'
 import { createAdmin, createAdminLike, type TaskHost } from '../worker/task.ts'
+import { parseGap, toFormatsMetadata } from './committed-formats.ts'
 import type { ConnectorOffset } from './offset-store.ts'
 
-type Host = Pick<TaskHost, 'kafka' | 'worker'>
+type Host = Pick<TaskHost, 'world' | 'kafka' | 'worker'>
 
 const sinkGroupId = ({ worker }: Host, settings: Settings): string =>
   settings['consumer.override.group.id'] ?? worker['consumer.group.id'] ?? `connect-${settings.name}`
@@ -60,9 +62,16 @@ export async function alterSinkOffsets(
   })
 
   await using admin = createAdmin(host, settings)
-  const set = positions.flatMap(({ topic, partition, offset }) =>
-    offset === undefined ? [] : [{ topic, partition, offset }]
-  )
+  const setsOffsets = positions.some(({ offset }) => offset !== undefined)
+  const committed = setsOffsets ? (await admin.listConsumerGroupOffsets([group])).get(group)?.offsets : undefined
+  const set = positions.flatMap(({ topic, partition, offset }) => {
+    if (offset === undefined) return []
+
+    // Only a later offset skips records.
+    const before = committed?.get(topicPartitionKey({ topic, partition }))
+    const gapMs = before && offset <= before.offset ? (parseGap(before.metadata) ?? 0) : host.world.clock.now()
+    return [{ topic, partition, offset, metadata: toFormatsMetadata({ gapMs }) }]
+  })
   const dropped = positions.filter(({ offset }) => offset === undefined)
   if (set.length > 0) await admin.alterConsumerGroupOffsets(group, set)
   if (dropped.length > 0) await admin.deleteConsumerGroupOffsets(group, dropped)

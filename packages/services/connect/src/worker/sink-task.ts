@@ -18,6 +18,7 @@ import { DeadLetters } from './dead-letters.ts'
 import { type Backoff, type FailedStage, Failures, type RawRecord } from './failures.ts'
 import { OpenTransactionWatch } from './open-transactions.ts'
 import { PluginCalls } from './plugin-calls.ts'
+import { RepeatFilter } from './repeat-filter.ts'
 import { rawRecordOf, SinkConversion } from './sink-conversion.ts'
 import { createSinkNotes } from './sink-notes.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
@@ -29,7 +30,7 @@ const POLL_MS = 500
 const PUT: FailedStage = { name: 'TASK_PUT', type: 'org.apache.kafka.connect.sink.SinkTask' }
 const LOGGER = 'org.apache.kafka.connect.runtime.WorkerSinkTask'
 
-type PartitionOffset = TopicPartition & { offset: number; topicId?: string | undefined }
+type PartitionOffset = TopicPartition & { offset: number; topicId?: string | undefined; metadata?: string }
 
 /** Whether two positions belong to different topics with the same name. Old brokers report no topic ids. */
 function isRecreated(earlier: Pick<PartitionOffset, 'topicId'>, later: Pick<PartitionOffset, 'topicId'>): boolean {
@@ -53,6 +54,8 @@ export class SinkTask implements RunningTask {
   readonly #consumer: Consumer
   /** Only for an upsert sink. */
   readonly #keyed: KeyedReading | undefined
+  /** Only for a sink that may append. */
+  readonly #repeats: RepeatFilter | undefined
   readonly #gate = new Gate()
   /** Undefined if the task does not wait for transactions. */
   readonly #transactions: OpenTransactionWatch | undefined
@@ -105,17 +108,32 @@ export class SinkTask implements RunningTask {
       'allow.auto.create.topics': true,
       ...(copy === undefined ? given : withWholeTopics(given, settings)),
       'enable.auto.commit': false,
-      onOffsetReset: copy && ((position) => this.#keyed?.losses.onReset(position))
+      onOffsetReset: (position) => {
+        this.#repeats?.onReset(position)
+        this.#keyed?.losses.onReset(position)
+        // An upsert sink reports the loss itself.
+        return copy !== undefined
+      }
     })
     this.#consumer[START_OFFSETS].framework = {
       // The committed offsets of an upsert sink state what its target has, so only a flush may write them.
       commitsAutomatically: copy === undefined,
       parseCount: parseFirstPartitions,
       formatMetadata: (count) => {
-        const formats = toCommittedFormats(settings, this.#sink)
-        return formats && toFormatsMetadata(formats, count)
+        // An appending sink gives its commits their metadata, so this is a start offset, which may skip records.
+        const gapMs = this.#repeats && count !== undefined ? host.world.clock.now() : undefined
+        return this.#formatMetadata(count, gapMs)
       }
     }
+    this.#repeats =
+      connector.appending &&
+      new RepeatFilter({
+        consumer: this.#consumer,
+        settings,
+        clock: host.world.clock,
+        signal: this.#abort.signal,
+        appending: (topic) => connector.appending?.(settings, topic)
+      })
     this.#keyed =
       copy &&
       new KeyedReading({
@@ -342,7 +360,11 @@ export class SinkTask implements RunningTask {
       for (const end of ends) this.#delivered.delete(topicPartitionKey(end))
     }
 
-    const isWritten = await this.#withRetries(() => this.#write(converted))
+    const repeats = this.#repeats
+    if (repeats !== undefined && !(await this.#withRetries(() => repeats.see(records)))) return
+    const wanted = repeats === undefined ? converted : converted.filter((record) => repeats.keeps(record))
+
+    const isWritten = await this.#withRetries(() => this.#write(wanted))
     if (!isWritten) return
     this.#sentCount += this.#written.length
 
@@ -492,9 +514,21 @@ export class SinkTask implements RunningTask {
     const offsets = flushed
       .filter((next) => isConsumed(next) && this.#delivered.has(topicPartitionKey(next)))
       .map((next) => ({ ...next, offset: this.#sink?.heldFrom?.(next) ?? next.offset }))
-      .map((next) => this.#keyed?.withMetadata(next) ?? next)
+      .map((next) => this.#keyed?.withMetadata(next) ?? this.#withGap(next))
     for (const { offset } of offsets) assert(Number.isSafeInteger(offset) && offset >= 0, 'heldFrom returns an offset')
     return offsets
+  }
+
+  #withGap(next: PartitionOffset): PartitionOffset {
+    if (this.#repeats === undefined) return next
+    const count = this.#consumer[START_OFFSETS].countToStore(next.topic)
+    const metadata = this.#formatMetadata(count, this.#repeats.gapMs(next) || undefined)
+    return metadata === undefined ? next : { ...next, metadata }
+  }
+
+  #formatMetadata(firstPartitions: number | undefined, gapMs: number | undefined): string | undefined {
+    const formats = toCommittedFormats(this.#settings, this.#sink)
+    return formats || this.#repeats ? toFormatsMetadata({ ...formats, firstPartitions, gapMs }) : undefined
   }
 
   async #commit(offsets: readonly PartitionOffset[]): Promise<void> {
@@ -535,6 +569,7 @@ export class SinkTask implements RunningTask {
 
   #revoke(partitions: readonly TopicPartition[]): void {
     this.#keyed?.revoke(partitions)
+    this.#repeats?.release(partitions)
     this.#release(partitions)
   }
 

@@ -4,7 +4,9 @@
 //   odradek.generation   loading:1767225600000 or complete:1767225600000
 //   odradek.columns      v2@16742:[[1,"id"],[3,"paid",INITIAL_VALUE]]
 //
-// Both values start with a letter, so that every header converter treats them as strings.
+// A row that is only sent again also has `odradek.repeated`: rows:1767225600000 or table:1767225600000.
+//
+// All values start with a letter, so that every header converter treats them as strings.
 
 import { JsonConverter } from '../../converters/json-converter.ts'
 import { DataError, type SchemaAndValue } from '../../data/schema.ts'
@@ -14,6 +16,7 @@ export const GENERATION_HEADER = 'odradek.generation'
 export const COLUMNS_HEADER = 'odradek.columns'
 const ABANDONED_HEADER = 'odradek.abandoned'
 const REQUESTED_HEADER = 'odradek.requested'
+const REPEATED_HEADER = 'odradek.repeated'
 const CACHED_SHAPES_MAX = 1000
 
 /** One snapshot of a table, and the changes during and after it. */
@@ -22,6 +25,14 @@ export interface Generation {
   readonly id: number
   /** Kafka had acknowledged all rows of the snapshot before this record was written. */
   readonly isComplete: boolean
+}
+
+/** Describes a row that the topic has had before. */
+export interface Repeat {
+  /** A complete generation that has the row, in its snapshot or as a later change. 0 in a topic without generations. */
+  readonly publishedIn: number
+  /** Whether the snapshot begins with a truncate, which has the same header. */
+  readonly replacesTable: boolean
 }
 
 export interface ShapeColumn {
@@ -74,6 +85,21 @@ export const requestedHeader = (): ConnectHeader => ({
 
 export const isRequested = ({ headers = [] }: WithHeaders): boolean =>
   headers.some((header) => (header.name ?? header.key) === REQUESTED_HEADER)
+
+export function repeatHeader({ publishedIn, replacesTable }: Repeat): ConnectHeader {
+  const value = `${replacesTable ? 'table' : 'rows'}:${publishedIn}`
+  return { name: REPEATED_HEADER, schema: { type: 'STRING' }, value }
+}
+
+/** Throws a DataError for a malformed header. */
+export function readRepeat(record: WithHeaders): Repeat | undefined {
+  const text = readText(record, REPEATED_HEADER)
+  if (text === undefined) return undefined
+
+  const [, kind, digits] = /^(rows|table):(\d+)$/.exec(text) ?? []
+  if (!Number.isSafeInteger(Number(digits))) throw malformed(REPEATED_HEADER)
+  return { publishedIn: Number(digits), replacesTable: kind === 'table' }
+}
 
 export function columnsHeader({ version, tableId, columns }: Shape): ConnectHeader {
   const entries = columns.map(({ number, name, initial }) => (initial ? [number, name, initial] : [number, name]))
