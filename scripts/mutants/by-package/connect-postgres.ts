@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.ts'
 
 export const connectPostgresMutants: readonly Mutant[] = [
   {
+    name: 'postgres repeats: rows that were never published are marked',
+    breaks: 'a sink skips only the repeated rows that it has received before',
+    file: 'packages/plugins/connect-postgres/src/tables/transitions.ts',
+    edits: [['mayHaveUnloggedRows({ from, to }) ? owe : oweRepeat', 'oweRepeat']],
+    killedBy: { file: 'packages/plugins/connect-postgres/test/tables.test.ts', title: 'marked as a repeat' }
+  },
+  {
     name: 'postgres sink: an upsert keeps a cleared field',
     breaks: 'a copy equals its source, or the task stops',
     file: 'packages/plugins/connect-postgres/src/sink/sink-statements.ts',

@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.ts'
 
 export const connectMutants: readonly Mutant[] = [
   {
+    name: 'connect repeats: a sink that has missed records skips them again',
+    breaks: 'a sink skips only the repeated rows that it has received before',
+    file: 'packages/services/connect/src/keyed/generations/repeats.ts',
+    edits: [['isTruncate || gapMs === 0 || repeat.publishedIn > gapMs', 'isTruncate || gapMs >= 0']],
+    killedBy: { file: 'packages/services/connect/test/worker/repeats.sim.ts', title: 'overtaken by retention' }
+  },
+  {
     name: 'connect: a transform turns a null into its default',
     breaks: 'a copy equals its source, or the task stops',
     file: 'packages/services/connect/src/transforms/transform.ts',
