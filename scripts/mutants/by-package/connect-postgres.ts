@@ -10,6 +10,16 @@ export const connectPostgresMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/plugins/connect-postgres/test/tables.test.ts', title: 'marked as a repeat' }
   },
   {
+    name: 'postgres source: a new table without a replica identity is omitted',
+    breaks: 'a copy equals its source, or the task stops',
+    file: 'packages/plugins/connect-postgres/src/tables/omissions.ts',
+    edits: [['if (!stopsForOmissions) return position', 'return position']],
+    killedBy: {
+      file: 'packages/plugins/connect-postgres/test/source-publication.sim.ts',
+      title: 'a source that keeps copies stops for a table that it omits, but not during a migration'
+    }
+  },
+  {
     name: 'postgres sink: an upsert keeps a cleared field',
     breaks: 'a copy equals its source, or the task stops',
     file: 'packages/plugins/connect-postgres/src/sink/sink-statements.ts',

@@ -7,7 +7,7 @@ import { ContentionError, SqlError } from './database.ts'
 import { heartbeatRecord } from './notices.ts'
 import type { Message } from './pgoutput.ts'
 import { type Batch, formatLsn, type Position, toOffset } from './position.ts'
-import { publishTables, reportMissingDeletes } from './publication.ts'
+import { publishTables } from './publication.ts'
 import { ReplicationStream } from './replication.ts'
 import { connect, type Session } from './session.ts'
 import type { SignalTopic } from './signal-topic.ts'
@@ -15,6 +15,7 @@ import { verifySlot } from './slot.ts'
 import type { Snapshot } from './snapshots/blocking.ts'
 import type { BlockingGate } from './snapshots/blocking-gate.ts'
 import { IncrementalSnapshots } from './snapshots/incremental.ts'
+import { findOmissions, type Omission } from './tables/omissions.ts'
 import { applyPoll, type CatalogPoll, readCatalog, scheduleNewTables } from './tables/poll.ts'
 import { withRestrictions } from './tables/restrictions.ts'
 import { qualifiedName } from './tables/state.ts'
@@ -164,14 +165,19 @@ export class Follower {
 
     const changes = this.#changes
     this.#chunks.needsPoll = false
+    let unpublished: Omission[] | undefined
     const poll = await database.withSettings({ lock_timeout: String(POLL_LOCK_TIMEOUT_MS) }, async () => {
-      await publishTables(session, false).catch(ignoreContention)
+      unpublished = await publishTables(session, false).catch(ignoreContention)
       return await readCatalog(session, changes.position).catch(ignoreContention)
     })
     this.#pollDueMs = world.clock.monotonicMs() + (poll === undefined ? POLL_RETRY_MS : settings.tablePollMs)
     if (poll === undefined) return
 
-    await reportMissingDeletes(session, poll.tables)
+    if (unpublished !== undefined) {
+      const omissions = [...unpublished, ...(await findOmissions(session, poll.tables))]
+      for (const { message, isLatent } of omissions) if (!isLatent) session.warn(message)
+      changes.position = session.omissions.onPoll(changes.position, omissions)
+    }
     changes.position = withRestrictions(settings, changes.position, poll.tables)
     this.#pending = { poll, readAt: changes.position }
   }

@@ -26,6 +26,8 @@ export interface Position {
   readonly registry?: Registry
   /** All transactions with a lower id had ended when a poll last confirmed the stored files of partitions. */
   readonly horizon?: string | undefined
+  /** The digests of the omissions that do not stop the source. Undefined until the source stops for others. */
+  readonly tolerated?: string | undefined
   /** The table fingerprints of release 0.5, until they are migrated to `registry`. */
   readonly versions?: string
 }
@@ -97,6 +99,7 @@ export function toOffset(position: Position): ConnectObject {
     ...(nextSignal !== undefined && { nextSignal }),
     ...(position.registry && { registry: encodeRegistry(position.registry) }),
     ...(position.horizon && { horizon: position.horizon }),
+    ...(position.tolerated !== undefined && { tolerated: position.tolerated }),
     ...(versions && { versions })
   }
 }
@@ -131,6 +134,7 @@ export function fromOffset(offset: ConnectObject): Position {
     ...(typeof nextSignal === 'string' && /^[\w.-]+:\d+$/.test(nextSignal) && { nextSignal }),
     ...(typeof offset.registry === 'string' && { registry: decodeRegistry(offset.registry) }),
     ...(typeof offset.horizon === 'string' && /^\d+$/.test(offset.horizon) && { horizon: offset.horizon }),
+    ...(typeof offset.tolerated === 'string' && { tolerated: offset.tolerated }),
     ...(typeof versions === 'string' && { versions })
   }
 }

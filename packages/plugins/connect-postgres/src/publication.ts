@@ -5,50 +5,43 @@ import { RetriableError } from '@odradek/connect'
 import { sqlName, TABLE_NAME, TABLES, type TableName } from './catalog.ts'
 import { quoteName, SqlError } from './database.ts'
 import type { Session } from './session.ts'
-import type { TableFacts } from './tables/facts.ts'
+import { type Omission, omittedTable } from './tables/omissions.ts'
 
 /** Another connector made the same change, or the table was dropped meanwhile. */
 const RACES = ['42710', '23505', '42P01']
-const IS_PUBLISHABLE = `c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND n.nspname NOT IN ('pg_catalog', 'information_schema')`
+const IS_USER_TABLE = `c.relkind IN ('r', 'p') AND n.nspname NOT IN ('pg_catalog', 'information_schema')`
+const IS_PUBLISHABLE = `${IS_USER_TABLE} AND c.relpersistence = 'p'`
 const HAS_IDENTITY = `(NOT EXISTS (
   SELECT FROM pg_class part WHERE part.oid = ANY (c.oid || ARRAY(SELECT relid::oid FROM pg_partition_tree(c.oid)))
     AND part.relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = part.oid AND indimmediate
       AND CASE part.relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END)))`
 
+interface UnpublishedTable extends TableName {
+  readonly hasIdentity: boolean
+  readonly isUnlogged: boolean
+  readonly isViaRoot: boolean
+  /** A unique index that can be its replica identity. */
+  readonly identityIndex: string | null
+}
+
 export async function hasPublication({ database, settings }: Session): Promise<boolean> {
   return (await database.query('SELECT 1 FROM pg_publication WHERE pubname = $1', [settings.publication])).length > 0
 }
 
-/** Warns once rows have been deleted. A standby does not count them. */
-export async function reportMissingDeletes(
-  { database, settings, warn }: Session,
-  tables: readonly TableFacts[]
-): Promise<void> {
-  const { publication, needsDeletes } = settings
-  if (!needsDeletes || tables[0]?.publishing?.operations.includes('delete') !== false) return
-
-  const ids = tables.flatMap((table) => [table, ...table.partitions].map(({ id }) => id))
-  const rows = await database.query(
-    'SELECT FROM unnest($1::oid[]) id WHERE pg_stat_get_tuples_deleted(id) > 0 OR pg_is_in_recovery() LIMIT 1',
-    [`{${ids.join()}}`]
-  )
-  if (rows.length > 0)
-    warn(
-      `the publication ${publication} does not publish deletes, so consumers keep deleted rows. Add delete to its publish option or, if this is intended, add d to skipped.operations`
-    )
-}
-
-export async function createPublication(session: Session): Promise<void> {
-  const { publication, publicationMode, isViaRoot } = session.settings
+/** Only a new connector gets generated columns, so that the topics of an existing one keep their fields. */
+export async function createPublication(session: Session, isNew: boolean): Promise<void> {
+  const { publication, publicationMode, isViaRoot, stopsForOmissions } = session.settings
   if (publicationMode === 'disabled')
     throw new Error(
       `the publication ${publication} does not exist: create it, or set publication.autocreate.mode=filtered`
     )
   const tables = publicationMode === 'all_tables' ? 'FOR ALL TABLES' : ''
   if (publicationMode === 'all_tables') await checkIdentities(session)
+  const generated =
+    isNew && stopsForOmissions && session.serverVersion >= 180_000 ? ', publish_generated_columns = stored' : ''
   await change(
     session,
-    `CREATE PUBLICATION ${quoteName(publication)} ${tables} WITH (publish_via_partition_root = ${isViaRoot})`
+    `CREATE PUBLICATION ${quoteName(publication)} ${tables} WITH (publish_via_partition_root = ${isViaRoot}${generated})`
   )
 }
 
@@ -88,50 +81,71 @@ export async function captureScope({ database, settings }: Session): Promise<str
   return id ? `${id}:${settings.filterHash}` : ''
 }
 
-/** A table that cannot be added is an error at the first start, and later only a warning. */
-export async function publishTables(session: Session, isFirstStart: boolean): Promise<void> {
+/** Returns the captured tables that it could not add. */
+export async function publishTables(session: Session, isFirstStart: boolean): Promise<Omission[]> {
   const { settings, warn } = session
-  if (settings.publicationMode !== 'filtered') return
+  const mayAdd = settings.publicationMode === 'filtered'
+  if (!mayAdd && !(settings.stopsForOmissions && settings.hasTableList)) return []
+
+  const omissions: Omission[] = []
   for (const table of (await unpublishedTables(session)).filter(settings.isCaptured)) {
-    const refusal = `the table ${table.schema}.${table.name} is not captured`
+    const statement = `ALTER PUBLICATION ${quoteName(settings.publication)} ADD TABLE ${sqlName(table)}`
+    const obstacle = findObstacle(table)
+    // An administrator's publication chooses among the tables that match a wildcard. It may have a table's partitions.
+    if (!mayAdd) {
+      const remedy = obstacle === undefined ? `Let an owner run ${statement}` : `${obstacle}. Then run ${statement}`
+      if (settings.isListedByName(table) && (table.isViaRoot || !table.isPartitioned))
+        omissions.push(omittedTable(settings, table, `it is not in the publication. ${remedy}`))
+      continue
+    }
     // The connector's own publications publish via the root. An administrator's choice of tables is only extended on
     // request.
     if (!table.isViaRoot && settings.isViaRoot && !settings.hasPublicationMode && !settings.hasTableList) {
-      warn(`${refusal}: set publication.autocreate.mode=filtered to add it to the publication ${settings.publication}`)
+      warn(
+        `the table ${table.schema}.${table.name} is not captured: set publication.autocreate.mode=filtered to add it to the publication ${settings.publication}`
+      )
       continue
     }
-    if (!table.hasIdentity) {
-      const remedy = table.identityIndex
-        ? `Give it a primary key, or run ALTER TABLE ${sqlName(table)} REPLICA IDENTITY USING INDEX ${quoteName(table.identityIndex)}`
-        : 'Give it a primary key or REPLICA IDENTITY FULL'
-      const message = `${refusal}: PostgreSQL would refuse its updates and deletes. ${remedy}`
-      if (isFirstStart && settings.hasTableList) throw new Error(message)
-      warn(message)
+    if (obstacle !== undefined) {
+      const omission = omittedTable(settings, table, obstacle)
+      const isRefused = isFirstStart && settings.hasTableList && !table.isUnlogged
+      if (isRefused && !settings.stopsForOmissions) throw new Error(omission.message)
+      omissions.push(omission)
       continue
     }
     try {
-      await change(session, `ALTER PUBLICATION ${quoteName(settings.publication)} ADD TABLE ${sqlName(table)}`)
+      await change(session, statement)
       const added = `the table ${table.schema}.${table.name} was added to the publication ${settings.publication}`
       if (isFirstStart || (settings.hasSnapshots && settings.isSnapshotted(table))) session.context.log(added)
       else warn(`${added}; its earlier changes are missing. A publication for all tables would have them`)
     } catch (error) {
       if (isFirstStart || !(error instanceof SqlError)) throw error
-      warn(`${refusal}: ${error.message}`)
+      omissions.push(omittedTable(settings, table, error.message))
     }
   }
+  return omissions
 }
 
-function unpublishedTables({
-  database,
-  settings
-}: Session): Promise<(TableName & { hasIdentity: boolean; isViaRoot: boolean; identityIndex: string | null })[]> {
+/** Why the table cannot be published, and the remedy. */
+function findObstacle(table: UnpublishedTable): string | undefined {
+  if (table.isUnlogged) return `PostgreSQL does not log its changes. Run ALTER TABLE ${sqlName(table)} SET LOGGED`
+  if (table.hasIdentity) return undefined
+
+  const problem = 'PostgreSQL would refuse its updates and deletes. Give it a primary key'
+  if (table.isPartitioned) return `${problem}, or set REPLICA IDENTITY FULL on it and on each partition`
+  const alter = `ALTER TABLE ${sqlName(table)} REPLICA IDENTITY`
+  if (table.identityIndex) return `${problem}, or run ${alter} USING INDEX ${quoteName(table.identityIndex)}`
+  return `${problem} or, if no sink needs a key, run ${alter} FULL`
+}
+
+function unpublishedTables({ database, settings }: Session): Promise<UnpublishedTable[]> {
   return database.objects(
-    `SELECT ${TABLE_NAME}, ${HAS_IDENTITY} AS "hasIdentity", pubviaroot AS "isViaRoot",
+    `SELECT ${TABLE_NAME}, ${HAS_IDENTITY} AS "hasIdentity", pubviaroot AS "isViaRoot", c.relpersistence = 'u' AS "isUnlogged",
        (SELECT min(i.relname::text) FROM pg_index JOIN pg_class i ON i.oid = indexrelid
         WHERE indrelid = c.oid AND c.relkind = 'r' AND indisunique AND indimmediate AND indisvalid AND indexprs IS NULL AND indpred IS NULL
           AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (indkey) AND NOT attnotnull)) AS "identityIndex"
      FROM ${TABLES} JOIN pg_publication p ON p.pubname = $1 AND NOT p.puballtables
-     WHERE ${IS_PUBLISHABLE} AND NOT (c.relispartition AND pubviaroot)
+     WHERE ${IS_USER_TABLE} AND c.relpersistence <> 't' AND NOT (c.relispartition AND pubviaroot)
        AND c.oid NOT IN (SELECT prrelid FROM pg_publication_rel WHERE prpubid = p.oid)
        AND (n.nspname, c.relname) NOT IN (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $1)`,
     [settings.publication]

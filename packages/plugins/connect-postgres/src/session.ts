@@ -5,6 +5,7 @@ import { type Access, Database, type ServerSettings, settingsStatement } from '.
 import type { UnreadableTables } from './snapshots/unreadable.ts'
 import type { SourceSettings } from './source-settings.ts'
 import type { LoggedWrites } from './tables/logged-writes.ts'
+import type { OmissionWatch } from './tables/omissions.ts'
 
 export interface Source extends Access {
   readonly settings: SourceSettings
@@ -17,6 +18,7 @@ export interface Source extends Access {
   readonly topicOwners: Map<string, string>
   readonly loggedWrites: LoggedWrites
   readonly unreadable: UnreadableTables
+  readonly omissions: OmissionWatch
   /** The last position that the worker has stored, or 0. */
   storedLsn(): bigint
   /** Logs each message once. */

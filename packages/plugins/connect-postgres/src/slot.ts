@@ -3,10 +3,13 @@
 // after the gap.
 
 import { type ConnectObject, RetriableError, sleep } from '@odradek/connect'
+import { capturedTables } from './catalog.ts'
 import { quoteName } from './database.ts'
 import { formatLsn, fromOffset, isDebeziumOffset, type Position, parseLsn } from './position.ts'
 import { createPublication, hasPublication, publishTables } from './publication.ts'
 import { connect, type Session, type Source, withReplication } from './session.ts'
+import { readFacts } from './tables/facts.ts'
+import { describeOmissions, findOmissions, type Omission } from './tables/omissions.ts'
 import { readCatalog } from './tables/poll.ts'
 import { Drift } from './tables/shape.ts'
 import { withOwed } from './tables/transitions.ts'
@@ -73,9 +76,12 @@ export async function findStart(session: Session, reached: Position | undefined)
       throw new Error(`${message}${upgradeAdvice}. For a new snapshot, set snapshot.mode=when_needed`)
     context.log(`${message}; a new snapshot follows`, 'WARN')
   }
+  const isNew = offset === undefined && known === undefined
   // The publication must be older than the slot, which reads the catalog as it was at each change.
-  if (!isPublished) await createPublication(session)
-  await publishTables(session, true)
+  if (!isPublished) await createPublication(session, isNew)
+  const unpublished = await publishTables(session, true)
+  if (isNew && settings.stopsForOmissions) await checkNothingOmitted(session, unpublished)
+  const tolerated = isNew && settings.stopsForOmissions ? '' : known?.tolerated
   if (known !== undefined && known.system !== server.system)
     known = rebindRestrictions(known, (await readCatalog(session, known)).tables)
   if (slot?.isLost) {
@@ -91,6 +97,7 @@ export async function findStart(session: Session, reached: Position | undefined)
     requests: [],
     ...(known?.nextSignal !== undefined && { nextSignal: known.nextSignal }),
     ...(known?.registry !== undefined && { registry: known.registry }),
+    ...(tolerated !== undefined && { tolerated }),
     lsn,
     changes: 0,
     tables: settings.hasSnapshots ? '' : undefined,
@@ -98,6 +105,13 @@ export async function findStart(session: Session, reached: Position | undefined)
   }
   // The gap may have had deletes.
   return { position: withOwed(position, Drift.ROWS), hasEarlierRecords: slot !== undefined && isPublished }
+}
+
+async function checkNothingOmitted(session: Session, unpublished: readonly Omission[]): Promise<void> {
+  const ids = (await capturedTables(session)).map(({ id }) => id)
+  const found = [...unpublished, ...(await findOmissions(session, await readFacts(session, ids)))]
+  const omissions = found.filter(({ isLatent }) => !isLatent)
+  if (omissions.length > 0) throw new Error(describeOmissions(omissions))
 }
 
 /**

@@ -71,6 +71,8 @@ export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRu
     resnapshots,
     /** Only a source that keeps its topics equal to their tables does. An archive may omit deletes on purpose. */
     needsDeletes: resnapshots && !list(skipped).includes('d') && !hasTransformThatDropsDeletes(settings),
+    /** An outbox and a connector with the defaults of Debezium or of an early release only report them. */
+    stopsForOmissions: resnapshots || isNewTableSource(settings),
     pausesUnreadableTables: read.get('unreadable.tables') === 'pause',
     /** Whether the topic must stay correct for consumers that ignore the headers. */
     resendsRows: read.get('unlogged.changes') === 'snapshot',
@@ -107,9 +109,13 @@ const isOwnClass = (settings: Settings): boolean =>
 
 /** An existing connector may feed an archive, which a snapshot would duplicate or empty. So may a stream of events. */
 function keepsCopiesByDefault(settings: Settings): boolean {
-  const isOutbox = list(settings.transforms ?? '').some((alias) => isEventRouter(settings[`transforms.${alias}.type`]))
   const hasOnlyChanges = /^(?:no_data|never)$/i.test(settings['snapshot.mode']?.trim() ?? '')
-  return isNewConnector(settings) && isOwnClass(settings) && !isOutbox && !hasOnlyChanges
+  return isNewTableSource(settings) && !hasOnlyChanges
+}
+
+function isNewTableSource(settings: Settings): boolean {
+  const isOutbox = list(settings.transforms ?? '').some((alias) => isEventRouter(settings[`transforms.${alias}.type`]))
+  return isNewConnector(settings) && isOwnClass(settings) && !isOutbox
 }
 
 const isEventRouter = (type = ''): boolean => /EventRouter$/.test(type.trim())
@@ -241,6 +247,11 @@ function readFilters(read: Reader) {
     },
     filterHash: hash('sha256', JSON.stringify(tableFilters)).slice(0, 12),
     hasTableList: tables.included.length > 0,
+    /** Whether the list has the table's name, and not only a wildcard that matches it. */
+    isListedByName: ({ schema, name }: Table) =>
+      tables.included.some(
+        ({ text }) => text.replace(/[\\[\]]/g, '').toLowerCase() === `${schema}.${name}`.toLowerCase()
+      ),
     /** Snapshots follow the order of the list of tables. */
     listIndex: ({ schema, name }: Table) => tables.included.findIndex(({ matches }) => matches(`${schema}.${name}`)),
     signalTable,

@@ -22,6 +22,7 @@ import { SOURCE_DEFINITIONS } from './source-definitions.ts'
 import { checkSourceSettings, readSourceSettings } from './source-settings.ts'
 import { AbandonedGenerations } from './tables/abandoned.ts'
 import { LoggedWrites } from './tables/logged-writes.ts'
+import { OmissionWatch } from './tables/omissions.ts'
 import { adoptTables, readCatalog } from './tables/poll.ts'
 import { listTables } from './tables/state.ts'
 import { claimTopic } from './topics.ts'
@@ -81,6 +82,7 @@ async function* read(world: World, version: string, context: SourceContext): Asy
     topicOwners: new Map<string, string>(),
     loggedWrites: new LoggedWrites(),
     unreadable: new UnreadableTables(world, context, settings),
+    omissions: new OmissionWatch(world, context, settings),
     warn
   }
   context.onMetrics?.(() => source.unreadable.metrics())

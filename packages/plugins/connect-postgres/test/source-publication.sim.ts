@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { refusal } from './fake-driver.ts'
 import { FakePrimary } from './fake-primary.ts'
 
+const COPIES = { 'unlogged.changes': 'snapshot', 'table.poll.interval.ms': '1000' }
 const DEBEZIUM = { 'record.format': 'debezium' }
 
 test('a table without a replica identity is published only on explicit request', async (t) => {
@@ -24,6 +25,20 @@ test('a table without a replica identity is published only on explicit request',
       assert.deepEqual(server.matching(/ALL TABLES|ADD TABLE|CREATE_REPLICATION_SLOT/), [])
     } else assert.deepEqual([task.events(), task.warnings.length], [outcome, 1])
   }
+})
+
+test('a source that keeps copies stops for a table that it omits, but not during a migration', async (t) => {
+  const server = new FakePrimary(t).create('a', [1])
+  const task = await server.start(COPIES)
+  server.create('b', [1]).tables.b.hasIdentity = false
+  await task.pass(2000)
+  server.tables.b.hasIdentity = true
+  await task.pass(5000)
+  assert.ok(task.events().includes('r b1 old'))
+
+  server.create('c').tables.c.hasIdentity = false
+  await task.pass(6000)
+  await assert.rejects(task.stop(), /table public.c is not captured.*add public.c to table.exclude.list/)
 })
 
 test("an administrator's publication is extended only on request, and only with captured tables", async (t) => {

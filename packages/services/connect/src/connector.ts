@@ -111,6 +111,8 @@ export interface SourceContext {
    * returns an invalid name, the scrape omits its metrics, and the task logs one warning.
    */
   onMetrics?(collect: () => readonly Metric[]): void
+  /** Describes the data that the source omits while it runs, or clears that. It becomes the `trace` of the task's status. */
+  reportOmissions?(description: string | undefined): void
   log(message: string, level?: 'INFO' | 'WARN'): void
   /**
    * True if records and offsets are committed in the same transaction, so that the topics have no records beyond the

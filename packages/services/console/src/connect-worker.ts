@@ -1,15 +1,4 @@
-// Manages connectors through the REST API of a Kafka Connect worker (Odradek or Apache Kafka).
-
-import { counted, errorText } from '@odradek/base'
-import {
-  BRIEFLY,
-  type Checkup,
-  type Clients,
-  examineCluster,
-  isSecret,
-  withoutLogin,
-  withoutSecrets
-} from '@odradek/operations'
+import { BRIEFLY, type Clients, isSecret, withoutLogin, withoutSecrets } from '@odradek/operations'
 import { HttpError } from './http.ts'
 
 export interface ConnectorTask {
@@ -44,7 +33,6 @@ export interface ConnectorSetting {
 }
 
 const TIMEOUT_MS = 15_000
-const EXAMPLES_MAX = 5
 const REQUESTS_AT_ONCE = 16
 const BODY_BYTES_MAX = 16 * 1024 * 1024
 
@@ -99,26 +87,6 @@ export async function listFailedConnectors(clients: Clients): Promise<string[]> 
     .filter(([, { status }]) => [status.connector, ...status.tasks].some(({ state }) => state === 'FAILED'))
     .map(([name]) => name)
     .sort()
-}
-
-/** The doctor's checkup, plus the connectors of the console's worker. */
-export async function examineWithConnectors(clients: Clients): Promise<Checkup> {
-  const [checkup, failed] = await Promise.all([
-    examineCluster(clients),
-    clients.connectUrl === undefined ? [] : listFailedConnectors(clients).catch((error) => errorText(error))
-  ])
-  if (typeof failed === 'string')
-    return { ...checkup, unknown: [...checkup.unknown, { part: 'connectors', why: failed }] }
-  if (failed.length === 0) return checkup
-
-  const finding = {
-    check: 'connectors-failed',
-    severity: 'error' as const,
-    what: `${counted(failed.length, 'connector')} or ${failed.length === 1 ? 'its' : 'their'} tasks failed`,
-    advice: "The connector's page shows the error. Remove its cause, and restart the connector.",
-    examples: failed.slice(0, EXAMPLES_MAX)
-  }
-  return { ...checkup, findings: [finding, ...checkup.findings] }
 }
 
 /** True for a running source whose worker lists no topic for it. RUNNING does not mean that it has found its input. */

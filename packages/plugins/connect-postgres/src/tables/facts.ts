@@ -13,6 +13,8 @@ export interface ColumnFacts extends Column {
   readonly isUnique: boolean
   /** As in `CatalogColumn`. */
   readonly isGenerated: boolean
+  /** Whether it is generated when it is read. No publication can have it. */
+  readonly isVirtual?: boolean
   /** False for a generated column, and for one outside the publication's column list. */
   readonly isLogged: boolean
   /** The constant default that ADD COLUMN gave to the existing rows. */
@@ -29,6 +31,7 @@ export interface TableFacts extends TableName, TableKeys, Findings {
   /** The id of its TOAST table, or 0. */
   readonly toast?: number | undefined
   readonly publishing?: Publishing | undefined
+  readonly hasColumnList?: boolean
   /** The highest column number ever used. */
   readonly lastColumn: number
   readonly columns: readonly ColumnFacts[]
@@ -79,9 +82,10 @@ const publishing = (schemaEntries: string): string => `json_build_object(
 /** A partitioned table stores initial values only in its partitions. JSON hides that `prattrs` needs version 15. */
 const facts = (schemaEntries: string): string => `
   SELECT ${TABLE_NAME}, ${TABLE_KEYS}, concat_ws(':', c.oid, r.oid) AS mark, c.relfilenode::int8 AS file, c.relnatts AS "lastColumn",
-    c.reltoastrelid::int8 AS toast, ${publishing(schemaEntries)} AS publishing,
+    c.reltoastrelid::int8 AS toast, ${publishing(schemaEntries)} AS publishing, to_jsonb(r) ->> 'prattrs' IS NOT NULL AS "hasColumnList",
     ARRAY(SELECT json_build_object('number', attnum, 'name', attname, 'typeId', atttypid::int8, 'modifier', atttypmod,
             'alteredBy', a.xmin::text, 'isGenerated', ${isGeneratedColumn('$2')}, 'labels', ${LABELS},
+            'isVirtual', attgenerated = 'v',
             'isLogged', NOT ${isGeneratedColumn('$2')} AND (to_jsonb(r) ->> 'prattrs' ~ ('[[:<:]]' || attnum || '[[:>:]]')) IS NOT FALSE,
             'initial', (SELECT array_to_string(m.attmissingval, '') FROM pg_attribute m
                         WHERE m.attrelid = ANY (c.oid || tree.ids) AND m.attname = a.attname AND m.atthasmissing LIMIT 1),

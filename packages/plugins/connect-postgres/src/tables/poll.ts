@@ -385,8 +385,6 @@ function reportHazards({ settings, warn }: Session, position: Position, table: T
     warn(`the table ${name} has an unlogged or foreign partition, whose changes PostgreSQL does not publish`)
   for (const column of table.columns) {
     const current = `${name}.${column.name}`
-    if (column.isGenerated && settings.hasColumn(current))
-      warn(`the log has no values of the generated column ${current}, so changes lack it`)
     const former = restrictedNames(position, table.id, column.number).find((one) => isRestricted(settings, one))
     if (former !== undefined && !isRestricted(settings, current))
       warn(

@@ -67,7 +67,7 @@ async function assertEqual(parts: Parts, message: string): Promise<void> {
 
 /** The source repeats these at each startup, for as long as their cause lasts. */
 function isStandingWarning(shop: Shop, text: string): boolean {
-  if (shop.label === 'unpublished' && /generated column|column "label"/.test(text)) return true
+  if (shop.label === 'unpublished' && /column "label"/.test(text)) return true
   const range = /has no changes of the table app.orders_(\d)/.exec(text)?.[1]
   return shop.partitions.get(Number(range)) === 'detached'
 }
@@ -178,7 +178,9 @@ async function step(parts: Parts): Promise<Activity> {
   if (failure !== undefined) {
     log.push(`  -> FAILED ${failure.message}`)
     assert.ok(
-      actions.some(({ removesPublication }) => removesPublication),
+      actions.some(({ removesPublication }) => removesPublication) ||
+        (/does not publish deletes|is not in the publication/.test(failure.message) &&
+          actions.some(({ affects }) => affects !== undefined)),
       `needless failure: ${failure.message}`
     )
     await recover(parts)

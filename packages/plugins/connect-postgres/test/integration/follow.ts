@@ -25,7 +25,9 @@ export async function follow(database: TestDatabase, settings: Record<string, st
       await database.sql(`INSERT INTO zz VALUES (${++lastId})`)
       while (!(await take()));
     }
-    offset = reader.offset
+    // Without this entry, the next reader tolerates the omissions that it finds, such as generated columns.
+    const { tolerated: _, ...rest } = reader.offset ?? {}
+    offset = rest
     return {
       records,
       warnings: reader.warnings.filter((text) => !/schema.exclude.list/.test(text)).join()

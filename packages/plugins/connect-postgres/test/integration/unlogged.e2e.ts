@@ -51,6 +51,7 @@ postgresTest(
 
 postgresTest('a table is copied again for changes within its types, and for those that hide', async (database) => {
   const after = await follow(database, COPIES)
+  await after('SELECT')
   await after(`CREATE TYPE e AS ENUM ('x'); CREATE DOMAIN d AS e; CREATE TYPE pair AS (a int, b int);
     CREATE TABLE t (id int PRIMARY KEY, ds d[], pair pair, twice int GENERATED ALWAYS AS (2 * id) STORED);
     INSERT INTO t VALUES (1, '{x}', '(1,2)')`)

@@ -84,7 +84,7 @@ for (const [cause, denial] of Object.entries(DENIALS)) {
 }
 
 postgresTest(
-  'a publication without deletes causes a warning once a topic that should equal its table keeps a deleted row',
+  'a publication without deletes stops a source once a topic that should equal its table would keep a deleted row',
   async (database) => {
     await database.sql(`${OPEN} WITH (publish = 'insert, update')`)
     const outbox = { transforms: 'outbox', 'transforms.outbox.type': 'io.debezium.transforms.outbox.EventRouter' }
@@ -99,7 +99,7 @@ postgresTest(
     assert.equal(await warnsWith(copies), false)
     await database.sql('DELETE FROM open WHERE id = 1')
     await database.shows("SELECT pg_stat_get_tuples_deleted('open'::regclass)", ['1'])
-    assert.equal(await warnsWith(copies), true)
+    await assert.rejects(warnsWith(copies), /does not publish deletes/)
     assert.equal(await warnsWith({}), false)
     assert.equal(await warnsWith({ ...copies, 'skipped.operations': 't,d' }), false)
     assert.equal(await warnsWith({ ...copies, ...outbox }), false)

@@ -26,6 +26,7 @@ export const spec: CommandSpec = {
       value: 'RANGES',
       help: 'permanently skip damaged records that have no intact copy, such as orders-0:100-199'
     },
+    connect: { value: 'URL', help: 'also check the connectors of this Connect worker' },
     ignore: {
       value: 'CHECK',
       isMany: true,
@@ -52,6 +53,8 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
   const form = chosen === 'json' || chosen === 'yaml' ? chosen : 'text'
   if (args.rest.length > 0 && (args.has('scrub') || args.has('give-up')))
     throw new OdradekError('USAGE', '--scrub and --give-up need a running cluster, and take no DIR')
+  if (!/^https?:\/\//i.test(args.text('connect') ?? 'http://'))
+    throw new OdradekError('USAGE', '--connect must be an http or https URL')
   const all = args.rest.length === 0 ? await runClusterCheckup(args, io) : await examineFolders(args.rest, io)
 
   const ignored = parseIgnoredChecks(args.texts('ignore'))
@@ -88,7 +91,7 @@ async function runClusterCheckup(args: Arguments, io: CommandIo): Promise<Checku
   )
   let found: Checkup = { findings: [], unknown: [] }
   await withKafka(args, io, async (kafka, settings, brokers) => {
-    const clients = clientsOf(kafka, settings, io.world)
+    const clients = { ...clientsOf(kafka, settings, io.world), connectUrl: args.text('connect') }
     const { admin } = clients
     await admin.describeCluster()
     const pause = () => sleep(POLL_MS)

@@ -13,7 +13,7 @@ import { stackTrace } from '../worker/failures.ts'
 import { type RunningTask, stopTaskGracefully, type TaskHost } from '../worker/task.ts'
 import { workerFlag } from '../worker-settings.ts'
 import type { OffsetTopics } from './source-offsets.ts'
-import type { StatusStore } from './status-store.ts'
+import type { Report, StatusStore } from './status-store.ts'
 import { CONNECTOR, type Unit, unitKey, type Work } from './work.ts'
 
 export interface LocalWorkOptions extends WorkerOptions {
@@ -33,6 +33,8 @@ interface Started {
   running: RunningTask | undefined
   /** Kept after the task has failed, for its metrics. */
   lastRun?: RunningTask | undefined
+  /** The last report of a running task. Its trace describes what the task omits. */
+  live?: Report
 }
 
 const LOGGER = 'org.apache.kafka.connect.runtime.Worker'
@@ -83,7 +85,7 @@ export class LocalWork {
   }
 
   startTask(unit: Unit, settings: Settings, connectorSettings: Settings, target: TargetState): void {
-    const { plugins, statuses } = this.#options
+    const { plugins, checks } = this.#options
     const started: Started = {
       unit,
       connector: plugins.find(connectorSettings['connector.class'] ?? ''),
@@ -93,11 +95,14 @@ export class LocalWork {
     this.#started.set(unitKey(unit), started)
 
     try {
-      const running = this.#run(unit, settings, connectorSettings)
+      const running = this.#run(unit, settings, connectorSettings, (omissions) => {
+        const trace = omissions && checks.conceal({ ...settings, ...connectorSettings }, omissions)
+        if (started.running !== undefined) this.#reportLive(started, { trace })
+      })
       started.running = running
       started.lastRun = running
       running.pause(target === 'PAUSED')
-      statuses.report(unit, { state: stateForTarget(target), version: started.connector?.version })
+      this.#reportLive(started, { state: stateForTarget(target) })
 
       void running.ended.then((error) => {
         if (started.running !== running) return
@@ -140,12 +145,13 @@ export class LocalWork {
   /** Pauses or resumes the connector and its tasks on this worker. */
   setTarget(name: string, target: TargetState): void {
     const { statuses } = this.#options
-    for (const { unit, connector, running } of this.#started.values()) {
+    for (const started of this.#started.values()) {
+      const { unit, connector, running } = started
       if (unit.connector !== name || connector === undefined) continue
       if (unit.task === CONNECTOR) statuses.report(unit, { state: target, version: connector.version })
       else if (running !== undefined) {
         running.pause(target === 'PAUSED')
-        statuses.report(unit, { state: stateForTarget(target), version: connector.version })
+        this.#reportLive(started, { state: stateForTarget(target) })
       }
     }
   }
@@ -169,13 +175,19 @@ export class LocalWork {
     })
   }
 
-  #run(unit: Unit, settings: Settings, connectorSettings: Settings): RunningTask {
+  #reportLive(started: Started, change: Partial<Report>): void {
+    started.live = { state: 'RUNNING', version: started.connector?.version, ...started.live, ...change }
+    this.#options.statuses.report(started.unit, started.live)
+  }
+
+  #run(unit: Unit, settings: Settings, connectorSettings: Settings, onOmissions: TaskHost['onOmissions']): RunningTask {
     const { checks, plugins, offsets, statuses, worker, exactlyOnce } = this.#options
     const connector = plugins.get(connectorSettings['connector.class'] ?? '')
     const host: TaskHost = {
       ...this.#options,
       ...checks.redactingContext(connectorSettings),
       offsets: offsets.of(connectorSettings),
+      onOmissions,
       resolve: (given) => checks.resolved(given),
       onTopic: !workerFlag(worker, 'topic.tracking.enable')
         ? () => undefined

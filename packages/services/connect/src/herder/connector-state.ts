@@ -22,6 +22,8 @@ interface Task {
   /** Kept after the task has failed, for its metrics. */
   lastRun?: RunningTask | undefined
   error: Error | undefined
+  /** What the running task omits. */
+  omissions?: string | undefined
 }
 
 /** Time limit for generating task configs, which blocks all other changes on a standalone worker. */
@@ -120,10 +122,17 @@ export class ConnectorState {
     const { connector, name } = this
     const taskId = { connector: name, task: id }
     task.error = undefined
+    task.omissions = undefined
+    const onOmissions = (description: string | undefined): void => {
+      task.omissions = description
+    }
     try {
       const settings = this.#resolve(task.settings)
       task.resolved = settings
-      const running = createTask(this.#host, { id: taskId, connector, settings, connectorSettings: this.settings })
+      const running = createTask(
+        { ...this.#host, onOmissions },
+        { id: taskId, connector, settings, connectorSettings: this.settings }
+      )
       task.running = running
       task.lastRun = running
       running.pause(this.target === 'PAUSED')

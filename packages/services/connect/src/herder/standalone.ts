@@ -80,16 +80,20 @@ export class StandaloneHerder implements Herder {
   connectorStatus(name: string): ConnectorStatus {
     const state = this.get(name, `No status found for connector ${name}`)
     const { connector, settings } = state
-    const toStateInfo = (of: StateInfo['state'], error: Error | undefined): StateInfo => ({
+    const toStateInfo = (of: StateInfo['state'], error: Error | undefined, omissions?: string): StateInfo => ({
       state: of,
       worker_id: this.options.workerId,
       version: connector.version,
+      ...(omissions === undefined ? {} : { trace: this.checks.conceal(settings, omissions) }),
       ...(error === undefined ? {} : { trace: this.checks.conceal(settings, stackTrace(error)) })
     })
     return {
       name,
       connector: toStateInfo(state.state, state.error),
-      tasks: state.tasks.map(({ error }, id) => ({ id, ...toStateInfo(state.taskState(id), error) })),
+      tasks: state.tasks.map(({ error, omissions }, id) => ({
+        id,
+        ...toStateInfo(state.taskState(id), error, omissions)
+      })),
       type: connector.type
     }
   }

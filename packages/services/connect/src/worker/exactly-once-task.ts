@@ -170,6 +170,7 @@ export class ExactlyOnceTask implements RunningTask {
       onRefused: (listener) => {
         this.#refusals.listener = this.#calls.guard('onRefused listener', listener)
       },
+      reportOmissions: (description) => this.#host.onOmissions?.(description),
       onMetrics: (collect) => {
         this.#records.collect = collect
       },

@@ -177,6 +177,7 @@ export class SourceTask implements RunningTask {
       onRefused: (listener) => {
         this.#refusals.listener = this.#calls.guard('onRefused listener', listener)
       },
+      reportOmissions: (description) => this.#host.onOmissions?.(description),
       onMetrics: (collect) => {
         this.#records.collect = collect
       },

@@ -38,6 +38,8 @@ export interface TaskHost {
   resolve(settings: Settings): Settings
   /** Reports that the task has produced to or consumed from the topic. */
   onTopic(id: TaskId, topic: string): void
+  /** Implements `SourceContext.reportOmissions`. */
+  onOmissions?(description: string | undefined): void
 }
 
 export interface RunningTask {

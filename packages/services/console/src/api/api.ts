@@ -43,8 +43,8 @@ import {
   skipRecord,
   wholeNumber
 } from '@odradek/operations'
+import { examineCluster } from '@odradek/operations/checkup'
 import { requireNoQueueGroups } from '@odradek/operations/queues'
-import { examineWithConnectors } from '../connect-worker.ts'
 import { HttpError, readFlag, readHeader } from '../http.ts'
 import { requireAsShown } from '../previews.ts'
 import type { Call } from '../router.ts'
@@ -154,7 +154,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     permission: 'broker: filtered',
     about: 'All detected problems, with advice; takes a few seconds',
     response: named('Checkup'),
-    run: async ({ clients }) => ({ body: await examineWithConnectors(clients) })
+    run: async ({ clients }) => ({ body: await examineCluster(clients) })
   },
   {
     method: 'GET',

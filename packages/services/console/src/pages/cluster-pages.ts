@@ -9,7 +9,8 @@ import {
   readSeries,
   timeOfLeader
 } from '@odradek/operations'
-import { examineWithConnectors, listFailedConnectors } from '../connect-worker.ts'
+import { examineCluster } from '@odradek/operations/checkup'
+import { listFailedConnectors } from '../connect-worker.ts'
 import { readFlag } from '../http.ts'
 import { withGroupGap } from '../list-gaps.ts'
 import type { Call, Route } from '../router.ts'
@@ -50,7 +51,7 @@ export const clusterRoutes: readonly Route<Page | Redirect>[] = [
     method: 'GET',
     path: '/checkup',
     permission: 'broker: filtered',
-    run: async ({ clients }) => checkupPage(await examineWithConnectors(clients))
+    run: async ({ clients }) => checkupPage(await examineCluster(clients))
   }
 ]
 

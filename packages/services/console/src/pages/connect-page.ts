@@ -260,7 +260,7 @@ async function statusPart(clients: Clients, connector: ConnectorRow, shown: stri
   const failed = tasks.filter((task) => task.state === 'FAILED').length
   return html`<div data-refresh="${rooted(address('connectors', name, 'status'))}${shown && `?${new URLSearchParams({ settings: shown })}`}"><h1>${name} ${asOf(clients.world.clock.now())}</h1>
 <p>${type} of the class ${short(className)}, ${stateTag(state)} ${failed > 0 && html`<span class="tag error">${counted(failed, 'task')} failed</span>`}</p>
-${(await isSilentSource(clients, connector)) && silenceNote(connector)}${trace && failure(trace)}${tasks.map((task) => task.trace && failure(task.trace, task.id))}
+${(await isSilentSource(clients, connector)) && silenceNote(connector)}${trace && failure(trace)}${tasks.map((task) => task.trace && (task.state === 'FAILED' ? failure(task.trace, task.id) : omissionNotes(task.trace)))}
 <div class="buttons">${buttons}</div>${table(['Task', 'State', 'Worker'], rows, 'The connector has no tasks.')}</div>`
 }
 
@@ -269,6 +269,9 @@ function silenceNote({ className, config }: ConnectorRow): Html {
   const check = hasFile ? html`that <code>${config.file}</code> exists on the worker` : 'its settings'
   return html`<p class="note warning">This source is running, but the worker reports no record from it yet. If you expect records, check ${check}, and read the worker's log.</p>`
 }
+
+const omissionNotes = (trace: string): Html[] =>
+  trace.split('\n').map((line) => html`<p class="note warning">${line}</p>`)
 
 /** Shows the root cause first. Only Odradek's workers identify the failed record. */
 function failure(trace: string, task?: number): Html {

@@ -44,10 +44,12 @@ const pluginPath = (name: string): string => `/connector-plugins/${encodeURIComp
 
 export class Worker {
   readonly #url: string
+  readonly #timeoutMs: number
   readonly #world: TaskClients['world']
   readonly #passwordsByPlugin = new Map<string, readonly string[]>()
 
-  constructor(url: string, world: TaskClients['world']) {
+  constructor(url: string, world: TaskClients['world'], timeoutMs = TIMEOUT_MS) {
+    this.#timeoutMs = timeoutMs
     this.#url = url.replace(/\/$/, '')
     this.#world = world
   }
@@ -165,7 +167,7 @@ export class Worker {
         method,
         headers: { accept: 'application/json', 'content-type': 'application/json' },
         body: body === undefined ? undefined : JSON.stringify(body),
-        timeoutMs: TIMEOUT_MS,
+        timeoutMs: this.#timeoutMs,
         bodyBytesMax: BODY_BYTES_MAX
       })
       .catch((error) => {

@@ -1,6 +1,7 @@
 // Checks an Odradek or Apache Kafka cluster, and returns all problems with advice. A healthy cluster has no findings.
 
 import type { PartitionInfo } from '@odradek/client'
+import { connectorFindings } from '../apply/connector-findings.ts'
 import type { Clients } from '../cluster/clients.ts'
 import { firstCause } from '../cluster/groups.ts'
 import { findGroupGap, findTopicGap, type ListGap } from '../cluster/whole-lists.ts'
@@ -87,6 +88,7 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
     certificates: (onUnchecked) => certificateFindings(clients, reachable, onUnchecked),
     services: (onUnchecked) => openServiceFindings(clients, reachable, onUnchecked),
     backups: async () => [...(await backupFindings(clients, reachable)), ...(await heldBackupFindings(clients))],
+    connectors: () => connectorFindings(clients),
     restores: () => restoreFindings(clients, topics),
     queues: () => pauseFindings(clients, topics),
     transactions: (onUnchecked) =>

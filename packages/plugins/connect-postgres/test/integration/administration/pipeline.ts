@@ -173,6 +173,7 @@ export class Pipeline implements AsyncDisposable {
       'topic.prefix': this.#database.name,
       'table.include.list': this.#shop.hasTopicPerPartition ? 'app.customers,app.orders_.' : 'app.customers,app.orders',
       'publication.autocreate.mode': 'disabled',
+      ...(this.#shop.label === 'unpublished' && { 'column.exclude.list': '.*[.]label' }),
       'skipped.operations': 'none',
       'unlogged.changes': this.#shop.unloggedChanges,
       'table.poll.interval.ms': String(POLL_INTERVAL_MS),

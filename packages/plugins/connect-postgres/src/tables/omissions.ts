@@ -1,0 +1,128 @@
+// What the settings select, but the log does not deliver: a table outside the publication, a generated column, or deletes.
+//
+// Every omission is reported in the task's status. A source that keeps copies also stops: a new one before it creates its
+// slot, and a running one after a few polls, because a migration may create a table and add its key later. A stopped source
+// retains WAL, so it tolerates what it already omitted before it had this rule. The offset lists those omissions.
+
+import type { SourceContext } from '@odradek/connect'
+import type { World } from '@odradek/world'
+import type { TableName } from '../catalog.ts'
+import { quoteName } from '../database.ts'
+import type { Position } from '../position.ts'
+import type { Session } from '../session.ts'
+import type { SourceSettings } from '../source-settings.ts'
+import type { TableFacts } from './facts.ts'
+import { digest } from './shape.ts'
+import { qualifiedName } from './state.ts'
+
+const GRACE_POLLS = 3
+const LISTED_MAX = 50
+const DIGEST_LENGTH = 8
+
+export interface Omission {
+  /** Its name and its numbers, so that it is recognized after a rename, and after it was dropped and created again. */
+  readonly ids: readonly string[]
+  /** What is omitted, and how to include or exclude it. */
+  readonly message: string
+  /** Whether nothing is missing yet. */
+  readonly isLatent?: boolean
+}
+
+/** A pattern that needs no escape in a properties file. */
+const toPattern = (name: string): string => name.replace(/[^\w.]/g, '.')
+
+export function omittedTable(settings: SourceSettings, table: TableName, problem: string): Omission {
+  const name = qualifiedName(table)
+  const exclusion = settings.hasTableList
+    ? 'remove it from table.include.list'
+    : `add ${toPattern(name)} to table.exclude.list`
+  return {
+    ids: [name, String(table.id)],
+    message: `the table ${name} is not captured: ${problem}. To omit the table, ${exclusion}`
+  }
+}
+
+/** The omissions of tables that are in the publication. */
+export async function findOmissions(session: Session, tables: readonly TableFacts[]): Promise<Omission[]> {
+  return [...tables.flatMap((table) => findOmittedColumns(session, table)), ...(await findDeletes(session, tables))]
+}
+
+function findOmittedColumns({ settings, serverVersion }: Session, table: TableFacts): Omission[] {
+  // An administrator has chosen the columns.
+  if (table.hasColumnList) return []
+
+  const { patterns, publication } = settings
+  return table.columns.flatMap(({ name: column, number, isGenerated, isVirtual }) => {
+    const name = `${qualifiedName(table)}.${column}`
+    if (!isGenerated || !settings.hasColumn(name)) return []
+
+    const inclusion =
+      serverVersion >= 180_000 && !isVirtual
+        ? `To copy it, run ALTER PUBLICATION ${quoteName(publication)} SET (publish_generated_columns = stored)`
+        : 'Only stored columns of PostgreSQL 18 or later can be copied, but a target table can compute its own'
+    const exclusion =
+      patterns.columns.length > patterns.excludedColumns.length
+        ? 'remove it from column.include.list'
+        : `add ${toPattern(name)} to column.exclude.list`
+    const message = `the log has no values of the generated column ${name}. ${inclusion}. To omit the column, ${exclusion}`
+    return { ids: [name, `${table.id}.${number}`], message }
+  })
+}
+
+/** Latent until rows have been deleted. A standby does not count them. */
+async function findDeletes({ database, settings }: Session, tables: readonly TableFacts[]): Promise<Omission[]> {
+  const { publication, needsDeletes } = settings
+  if (!needsDeletes || tables[0]?.publishing?.operations.includes('delete') !== false) return []
+
+  const ids = tables.flatMap((table) => [table, ...table.partitions].map(({ id }) => id))
+  const rows = await database.query(
+    'SELECT FROM unnest($1::oid[]) id WHERE pg_stat_get_tuples_deleted(id) > 0 OR pg_is_in_recovery() LIMIT 1',
+    [`{${ids.join()}}`]
+  )
+  const message = `the publication ${publication} does not publish deletes, so consumers keep deleted rows. Add delete to its publish option or, if this is intended, add d to skipped.operations`
+  return [{ ids: ['deletes'], message, isLatent: rows.length === 0 }]
+}
+
+export function describeOmissions(omissions: readonly Omission[]): string {
+  const lines = omissions.slice(0, LISTED_MAX).map(({ message }) => message)
+  if (omissions.length > LISTED_MAX) lines.push(`and ${omissions.length - LISTED_MAX} more`)
+  return lines.join('\n')
+}
+
+const toDigests = ({ ids }: Omission): string[] => ids.map((id) => digest(id, DIGEST_LENGTH))
+
+/** Shared by the sessions of a task. */
+export class OmissionWatch {
+  readonly #clock: World['clock']
+  readonly #context: SourceContext
+  readonly #settings: SourceSettings
+  /** By first id: when a poll first found the omission. */
+  #sinceMs = new Map<string, number>()
+  #status: string | undefined
+
+  constructor(world: World, context: SourceContext, settings: SourceSettings) {
+    this.#clock = world.clock
+    this.#context = context
+    this.#settings = settings
+  }
+
+  /** Throws if an omission has lasted too long. The first call for an offset without `tolerated` fills that in. */
+  onPoll(position: Position, found: readonly Omission[]): Position {
+    const omissions = found.filter(({ isLatent }) => !isLatent)
+    const status = describeOmissions(omissions) || undefined
+    if (status !== this.#status) this.#context.reportOmissions?.(status)
+    this.#status = status
+
+    const { stopsForOmissions, tablePollMs } = this.#settings
+    if (!stopsForOmissions) return position
+    if (position.tolerated === undefined) return { ...position, tolerated: found.flatMap(toDigests).join() }
+
+    const tolerated = new Set(position.tolerated.split(','))
+    const added = omissions.filter((omission) => !toDigests(omission).some((id) => tolerated.has(id)))
+    const nowMs = this.#clock.monotonicMs()
+    this.#sinceMs = new Map(added.map(({ ids: [id] }) => [id, this.#sinceMs.get(id) ?? nowMs]))
+    if (this.#sinceMs.values().some((sinceMs) => nowMs - sinceMs >= GRACE_POLLS * tablePollMs))
+      throw new Error(`${describeOmissions(added)}\nThen restart the task. Its slot retains WAL until then`)
+    return position
+  }
+}

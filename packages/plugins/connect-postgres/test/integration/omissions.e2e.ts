@@ -1,0 +1,153 @@
+// A source stops for what it would omit. Each test follows the advice of the error, and compares the target tables.
+import assert from 'node:assert/strict'
+import { examineCluster } from '@odradek/operations/checkup'
+import { clientsOf } from '@odradek/server/clients'
+import { createNodeWorld } from '@odradek/world/node'
+import { postgresTest, type TestDatabase } from '../../../../../test/support/postgres/server.ts'
+import { eventually, TestWorker } from '../../../../services/connect/test/support/test-worker.ts'
+import { guideSettings } from '../../../iceberg/test/integration/model/guide.ts'
+
+const TIMEOUT_MS = 30_000
+const LINKS = 'CREATE TABLE links (a int NOT NULL, b int NOT NULL, UNIQUE (a, b)); INSERT INTO links VALUES (1, 2)'
+const prices = (kind = 'STORED'): string => `CREATE TABLE prices (id int PRIMARY KEY, n int,
+  twice int GENERATED ALWAYS AS (2 * n) ${kind}); INSERT INTO prices VALUES (1, 5)`
+
+interface TaskStatus {
+  readonly state: string
+  readonly trace?: string
+}
+
+async function startCopy(database: TestDatabase, stack: AsyncDisposableStack, given: Record<string, string> = {}) {
+  await database.sql('CREATE SCHEMA copy')
+  const worker = stack.use(await TestWorker.start())
+  const request = async (method: string, path: string, body?: unknown) => {
+    const response = await worker.request(method, `/connectors${path}`, body)
+    assert.ok(response.status < 300, JSON.stringify(response.body))
+    return JSON.parse(JSON.stringify(response.body ?? null))
+  }
+  const settings: Record<string, string> = { ...database.source, 'table.poll.interval.ms': '100', ...given }
+  await request('PUT', '/source/config', settings)
+  const sink = { ...guideSettings('name=write-shop'), 'consumer.override.metadata.max.age.ms': '200' }
+  await request('PUT', '/write-shop/config', { ...sink, ...database.sink })
+
+  const status = async (): Promise<TaskStatus> => (await request('GET', '/source/status')).tasks[0]
+  const trace = (state: string, pattern: RegExp): Promise<string> =>
+    eventually(async () => {
+      const task = await status()
+      assert.equal(task.state, state, task.trace)
+      assert.match(task.trace ?? '', pattern)
+      return task.trace ?? ''
+    }, TIMEOUT_MS)
+
+  return {
+    request,
+    status,
+    trace,
+    /** Runs the statements of the advice. If a line has none, or `excludes` is set, it changes the setting. */
+    async follow(advice: string, { excludes = false } = {}): Promise<void> {
+      for (const line of advice.split('\n')) {
+        const statement = /[rR]un (ALTER .*?)\. To omit/.exec(line)?.[1]
+        const [, pattern, setting] = /add (\S+) to (\w+\.exclude\.list)/.exec(line) ?? []
+        if (statement !== undefined && !excludes) await database.sql(statement)
+        else if (setting !== undefined) settings[setting] = [settings[setting] ?? [], pattern].flat().join()
+      }
+      await request('PUT', '/source/config', settings)
+      await request('POST', '/source/tasks/0/restart')
+    },
+    has: (table: string, rows: string[]) =>
+      eventually(async () => assert.deepEqual(await database.sql(`TABLE copy.${table} ORDER BY 1`), rows), TIMEOUT_MS),
+    async findings(): Promise<string[]> {
+      const world = createNodeWorld()
+      const respond = async () => ({
+        status: 200,
+        body: Buffer.from(JSON.stringify(await request('GET', '?expand=status')))
+      })
+      const network = Object.assign(Object.create(world.network), { request: respond })
+      const clients = { ...clientsOf(worker.kafka, {}), connectUrl: 'http://worker', world: { ...world, network } }
+      const { findings } = await examineCluster(clients)
+      return findings.filter(({ check }) => check === 'connectors-omit-data').flatMap(({ examples }) => examples)
+    }
+  }
+}
+
+postgresTest(
+  'a source stops for each table or column that it would omit, and its advice gives a copy',
+  async (database) => {
+    await using stack = new AsyncDisposableStack()
+    await database.sql(
+      `${LINKS}; ${prices()}; CREATE UNLOGGED TABLE cache (id int PRIMARY KEY); INSERT INTO cache VALUES (7)`
+    )
+    const copy = await startCopy(database, stack)
+    const advice = await copy.trace('FAILED', /^(?=.*public.links)(?=.*public.cache)(?=.*public.prices.twice)/s)
+    assert.deepEqual(await database.sql(`SELECT 1 FROM pg_replication_slots WHERE slot_name = '${database.name}'`), [])
+    assert.deepEqual(await database.sql("SELECT relreplident FROM pg_class WHERE oid = 'links'::regclass"), ['d'])
+
+    await copy.follow(advice)
+    await copy.has('links', ['1|2'])
+    await copy.has('cache', ['7'])
+    await copy.has('prices', ['1|5'])
+
+    await database.sql('CREATE TABLE "scratch (2)" AS SELECT 1 AS n; UPDATE links SET b = 3')
+    await copy.follow(await copy.trace('FAILED', /scratch/), { excludes: true })
+    await database.sql(LINKS.replaceAll('links', 'later'))
+    await copy.follow(await copy.trace('FAILED', /^(?!.*scratch).*public.later/s))
+    await copy.has('links', ['1|3'])
+    await copy.has('later', ['1|2'])
+    assert.equal((await copy.status()).trace, undefined)
+  }
+)
+
+postgresTest('a source reports what it omitted before it had the rule, and stops only for more', async (database) => {
+  await using stack = new AsyncDisposableStack()
+  await database.sql(`${LINKS}; ${prices()}`)
+  // An early release's connector stores no list of omissions.
+  const copy = await startCopy(database, stack, { 'odradek.formats': '0.11' })
+  await copy.has('prices', ['1|5'])
+  await copy.request('PUT', '/source/config', {
+    ...(await copy.request('GET', '/source/config')),
+    'unlogged.changes': 'snapshot'
+  })
+  await copy.trace('RUNNING', /public.links.*public.prices.twice/s)
+
+  await database.sql(`DROP TABLE links; ${LINKS}; ALTER TABLE prices RENAME twice TO doubled`)
+  const advice = await copy.trace('RUNNING', /public.links.*public.prices.doubled/s)
+  assert.deepEqual(
+    await copy.findings(),
+    advice.split('\n').map((line) => `source: ${line}`)
+  )
+
+  await database.sql('CREATE TABLE more (n int)')
+  await copy.trace('FAILED', /^(?!.*public.(links|prices)).*public.more/s)
+  await database.sql('ALTER TABLE more ADD PRIMARY KEY (n)')
+  await copy.follow(advice)
+  await copy.has('links', ['1|2'])
+  assert.deepEqual(await copy.findings(), [])
+})
+
+postgresTest("a source stops for a listed table that an administrator's publication lacks", async (database) => {
+  await using stack = new AsyncDisposableStack()
+  await database.sql(`CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY); INSERT INTO a VALUES (1);
+    CREATE PUBLICATION dbz_publication`)
+  const listed = { 'publication.autocreate.mode': 'disabled', 'table.include.list': 'public[.]a,public.b.*' }
+  const copy = await startCopy(database, stack, listed)
+  await copy.follow(await copy.trace('FAILED', /^(?!.*public.b).*public.a is not captured/s))
+  await copy.has('a', ['1'])
+})
+
+postgresTest(
+  'a new source copies stored generated columns, and stops for a virtual one',
+  async (database) => {
+    await using stack = new AsyncDisposableStack()
+    await database.sql(`${prices()}; ${prices('VIRTUAL').replaceAll('prices', 'computed')}`)
+    const copy = await startCopy(database, stack)
+    await copy.follow(await copy.trace('FAILED', /^(?!.*public.prices).*public.computed.twice/s))
+    await copy.has('prices', ['1|5|10'])
+    await copy.has('computed', ['1|5'])
+
+    await database.sql('ALTER PUBLICATION dbz_publication SET (publish_generated_columns = none)')
+    await copy.follow(await copy.trace('FAILED', /public.prices.twice/))
+    await database.sql('UPDATE prices SET n = 6')
+    await copy.has('prices', ['1|6|12'])
+  },
+  [{ version: 18 }]
+)
