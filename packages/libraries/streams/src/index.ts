@@ -82,6 +82,7 @@ export type {
   StreamsSensor
 } from './processor/custom-metrics.ts'
 export type { Joiner } from './processor/joins/stream-join.ts'
+export type { GlobalJoiner } from './processor/joins/stream-table-join.ts'
 export type { FailedRecord } from './processor/record.ts'
 export { type FixedKeyRecord, type RecordContext, StreamRecord } from './processor/record.ts'
 export { currentSignal } from './processor/stream-functions.ts'
@@ -104,6 +105,13 @@ export {
   type TimestampExtractor,
   type TopicNameExtractor
 } from './processor/types.ts'
+export {
+  type ReadOnlyRecord,
+  TimestampedKeyWithHeadersQuery,
+  TimestampedRangeWithHeadersQuery,
+  TimestampedWindowKeyWithHeadersQuery,
+  TimestampedWindowRangeWithHeadersQuery
+} from './queries/header-queries.ts'
 export type { ReadStoreOptions } from './queries/local-state.ts'
 export {
   type FailureReason,

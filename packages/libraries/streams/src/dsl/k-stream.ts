@@ -6,7 +6,7 @@ import { withDurations } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import { requireSynchronous, topologyInvalid } from '../errors.ts'
 import type { Joiner } from '../processor/joins/stream-join.ts'
-import { joinWithTable } from '../processor/joins/stream-table-join.ts'
+import { type GlobalJoiner, joinWithTable } from '../processor/joins/stream-table-join.ts'
 import {
   branchStream,
   filterStream,
@@ -269,7 +269,8 @@ export class KStream<K, V> {
 
   /**
    * An inner join. With a stream, it joins records with the same key within the join window. With a table, it looks up
-   * the table's value at the time of the record. With a global table, it looks up the key that `keyOf` returns.
+   * the table's value at the time of the record. With a global table, it looks up the key that `keyOf` returns,
+   * and passes that key to the joiner as its fourth argument.
    */
   join<VOther, VOut, Then = never>(
     other: KStream<K, VOther>,
@@ -284,8 +285,8 @@ export class KStream<K, V> {
   ): KStream<K, VOut>
   join<KOther, VOther, VOut, Then = never>(
     table: GlobalKTable<KOther, VOther>,
-    sharedKeySerde: (key: K, value: V) => KOther | null,
-    joiner: Joiner<V, VOther, Sync<VOut, Then>, K>,
+    keyOf: (key: K, value: V) => KOther | null,
+    joiner: GlobalJoiner<V, VOther, Sync<VOut, Then>, K, KOther>,
     options?: NamedOptions
   ): KStream<K, VOut>
   join<VOut>(...args: readonly unknown[]): KStream<K, VOut> {
@@ -306,8 +307,8 @@ export class KStream<K, V> {
   ): KStream<K, VOut>
   leftJoin<KOther, VOther, VOut, Then = never>(
     table: GlobalKTable<KOther, VOther>,
-    sharedKeySerde: (key: K, value: V) => KOther | null,
-    joiner: Joiner<V, VOther | null, Sync<VOut, Then>, K>,
+    keyOf: (key: K, value: V) => KOther | null,
+    joiner: GlobalJoiner<V, VOther | null, Sync<VOut, Then>, K, KOther | null>,
     options?: NamedOptions
   ): KStream<K, VOut>
   leftJoin<VOut>(...args: readonly unknown[]): KStream<K, VOut> {
@@ -469,13 +470,13 @@ export class KStream<K, V> {
         outer.left
       )
     }
-    const [table, sharedKeySerde, joiner, { name } = {}] = args as readonly [
+    const [table, keyOf, joiner, { name } = {}] = args as readonly [
       GlobalKTable<unknown, unknown>,
       () => unknown,
       AnyJoiner,
       NamedOptions?
     ]
-    const supplier = joinWithTable({ view: table[part].view, joiner, keyOf: sharedKeySerde, isLeft: outer.left })
+    const supplier = joinWithTable({ view: table[part].view, joiner, keyOf, isLeft: outer.left })
     return this.#next('KSTREAM-LEFTJOIN-', name, 'value', supplier, { joinsNullKeys: outer.left }, { value: undefined })
   }
 

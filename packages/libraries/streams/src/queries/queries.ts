@@ -25,7 +25,7 @@ export interface StoreQuery<R> {
 
 type Entries<K, V> = IterableIterator<[K, V]>
 
-abstract class OfKey<K, R> implements StoreQuery<R> {
+export abstract class OfKey<K, R> implements StoreQuery<R> {
   readonly key: K
   readonly isSkipCache: boolean
 
@@ -73,7 +73,7 @@ export class TimestampedKeyQuery<K, V> extends OfKey<K, ValueAndTimestamp<V> | u
   }
 }
 
-interface Bounds<K> {
+export interface Bounds<K> {
   readonly lower: K | undefined
   readonly upper: K | undefined
   readonly isDescending: boolean
@@ -155,7 +155,7 @@ export class TimestampedRangeQuery<K, V> implements StoreQuery<Entries<K, ValueA
   }
 }
 
-function queryRange<K, V>(
+export function queryRange<K, V>(
   store: Pick<KeyValueStore<K, V>, 'range' | 'reverseRange'>,
   { lower, upper, isDescending }: Bounds<K>
 ): Entries<K, V> {

@@ -232,9 +232,12 @@ export abstract class WindowBase<K, Raw, V>
   }
 
   #windowed(key: string): Windowed<K> {
-    const start = longIn(key, key.length - SUFFIX)
-    const window = { start, end: Math.min(LONG_MAX, start + this.options.sizeMs) }
-    return new Windowed(this.keyFrom(fromLatin1(key.slice(0, -SUFFIX))), window)
+    return this.windowAt(this.keyFrom(fromLatin1(key.slice(0, -SUFFIX))), longIn(key, key.length - SUFFIX))
+  }
+
+  /** Internal: the key with the window that has this start. */
+  windowAt(key: K, start: number): Windowed<K> {
+    return new Windowed(key, { start, end: Math.min(LONG_MAX, start + this.options.sizeMs) })
   }
 
   /**

@@ -5,11 +5,18 @@ import type { TimeOrderedBuffer } from '../../state/time-ordered-buffer.ts'
 import { type RecordBytes, type RecordContext, StreamRecord } from '../record.ts'
 import { type TableReader, type TableView, taskContext } from '../table.ts'
 import type { ProcessorSupplier, TaskContext } from '../types.ts'
-import type { Joiner } from './stream-join.ts'
+
+/** `mappedKey` is the key that was looked up in the global table (KIP-1340). */
+export type GlobalJoiner<VLeft, VRight, VOut, K = unknown, KMapped = unknown> = (
+  left: VLeft,
+  right: VRight,
+  key: K,
+  mappedKey: KMapped
+) => VOut
 
 export interface StreamTableJoinOptions {
   readonly view: TableView<unknown, unknown>
-  readonly joiner: Joiner<unknown, unknown, unknown>
+  readonly joiner: GlobalJoiner<unknown, unknown, unknown>
   /** Default: the key of the record. */
   readonly keyOf?: (key: unknown, value: unknown) => unknown
   /** Records without a match are forwarded too. */
@@ -38,7 +45,7 @@ export function joinWithTable({
       const found =
         other === null ? undefined : reader.isVersioned ? reader.getAsOf(other, timestamp) : reader.get(other)
       if (isLeft || found !== undefined)
-        context.forward(record.withValue(requireSynchronous(joiner(value, found?.value ?? null, key))))
+        context.forward(record.withValue(requireSynchronous(joiner(value, found?.value ?? null, key, keyOf && other))))
     }
 
     const joinDelayed = (key: unknown, value: unknown, from: RecordContext, bytes: RecordBytes): void =>
