@@ -61,8 +61,9 @@ function settings(definitions: ReadonlyMap<string, ConfigDefinition>, effects: R
     .filter(({ internal, name }) => !internal || name.startsWith('odradek.'))
     .map(({ name }) => name)
   const refused = names.filter((name) => allowedClasses(name)?.every((one) => one === ''))
-  const restricted = names.filter((name) => allowedClasses(name) !== undefined && !refused.includes(name))
-  const idle = names.filter((name) => !effects.has(name) && allowedClasses(name) === undefined)
+  const isLimited = (name: string) => allowedClasses(name) !== undefined || limitedSettings.has(name)
+  const restricted = names.filter((name) => isLimited(name) && !refused.includes(name))
+  const idle = names.filter((name) => !effects.has(name) && !isLimited(name))
   const lists = Object.entries({
     'Rejected if set': refused,
     "Limited to Kafka's built-in classes": restricted,
@@ -171,13 +172,14 @@ function serverNotes(
 ): (string | false)[] {
   const classes = allowedClasses(name)?.flatMap((one) => (one === '' ? [] : `\`${one}\``))
   const isRefused = classes?.length === 0
+  const isLimited = limitedSettings.has(name)
   return [
     Object.hasOwn(development, name) && `Development node: \`${development[name]}\`.`,
     sinceLevel > 0 ? 'From Kafka 4.4.' : internal && !name.startsWith('odradek.') && 'Internal.',
     classes !== undefined && (isRefused ? REJECTED : `**Only** ${classes.join(', ')}.`),
-    limitedSettings.has(name) && `**Only** \`${limitedSettings.get(name)?.[0][0] || '(empty)'}\`.`,
+    isLimited && `**Only** \`${limitedSettings.get(name)?.[0][0] || '(empty)'}\`.`,
     // This class makes a listener refuse tokens without a signature.
-    !isRefused && !effects.has(name) && name !== 'sasl.server.callback.handler.class' && NO_EFFECT
+    !isRefused && !isLimited && !effects.has(name) && name !== 'sasl.server.callback.handler.class' && NO_EFFECT
   ]
 }
 

@@ -38,7 +38,7 @@ ${table.map((row) => `| ${row.join(' | ')} |`).join('\n')}
 
 | column | meaning |
 |---|---|
-| wording | A message has different text. Some of these tests stop at that message, so their later assertions do not run. |
+| wording | A message has different text. The test continues, and all its other assertions hold. |
 | intended | The test fails because of a [documented difference](docs/concepts/differences.md). |
 | fault | The test fails because of an open bug, or for a reason that has not been investigated. |
 | not applicable | The test needs a Java plug-in or access to the internals of the broker's JVM, or the harness causes its failure. Such a test could hide a bug. |

@@ -21,7 +21,6 @@ type Column = (typeof COLUMNS)[number]
 
 const COLUMN_OF_REASON: Readonly<Record<Reason, Column>> = {
   wording: 'wording',
-  'wording-stops': 'wording',
   intended: 'intended',
   fault: 'fault',
   insides: 'not applicable',

@@ -10,7 +10,6 @@ const HEADING = 'test\treason\ton Apache Kafka\tnote'
 const EXPLAINED = {
   insides: ['n/a', 'FAIL'],
   wording: ['words'],
-  'wording-stops': ['FAIL'],
   intended: ['FAIL', 'words'],
   harness: ['n/a', 'FAIL'],
   fault: ['FAIL', 'words'],

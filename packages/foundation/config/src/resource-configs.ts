@@ -45,10 +45,17 @@ export function boundNames({ name }: Pick<ConfigDefinition, 'name'>): [min: stri
 function outOfBounds(broker: BrokerConfig, definition: ConfigDefinition, text: string): string | undefined {
   const [min, max] = boundNames(definition)
   const value = parseValue(definition, text) as number
-  if (brokerConfigDefinitions.has(min) && value < (broker.raw(min) as number))
-    return `${definition.name} must be greater than or equal to ${min}`
-  if (brokerConfigDefinitions.has(max) && value > (broker.raw(max) as number))
-    return `${definition.name} must be less than or equal to ${max}`
+  const [lowest, highest] = [min, max].map((name) =>
+    brokerConfigDefinitions.has(name) ? (broker.raw(name) as number) : undefined
+  )
+
+  // The user may lack the permission to read the broker's settings, so the message includes their values.
+  const limits = [lowest !== undefined && `minimum ${lowest}`, highest !== undefined && `maximum ${highest}`]
+  const allowed = `(${limits.filter(Boolean).join(', ')})`
+  if (lowest !== undefined && value < lowest)
+    return `${definition.name} must be greater than or equal to ${min} ${allowed}`
+  if (highest !== undefined && value > highest)
+    return `${definition.name} must be less than or equal to ${max} ${allowed}`
   return undefined
 }
 

@@ -203,15 +203,15 @@ test('group settings stay within the limits of the broker', () => {
   const check = (texts: Texts) => validateGroupConfigs(node(), map(texts))?.message
   assert.equal(
     check({ 'consumer.session.timeout.ms': '1' }),
-    'consumer.session.timeout.ms must be greater than or equal to group.consumer.min.session.timeout.ms'
+    'consumer.session.timeout.ms must be greater than or equal to group.consumer.min.session.timeout.ms (minimum 45000, maximum 60000)'
   )
   assert.equal(
     check({ 'share.session.timeout.ms': '60001' }),
-    'share.session.timeout.ms must be less than or equal to group.share.max.session.timeout.ms'
+    'share.session.timeout.ms must be less than or equal to group.share.max.session.timeout.ms (minimum 45000, maximum 60000)'
   )
   assert.equal(
     check({ 'streams.num.standby.replicas': '3' }),
-    'streams.num.standby.replicas must be less than or equal to group.streams.max.standby.replicas'
+    'streams.num.standby.replicas must be less than or equal to group.streams.max.standby.replicas (maximum 2)'
   )
   assert.equal(check({ foo: 'x' }), 'Unknown group config name: foo')
   assert.match(check({ 'share.auto.offset.reset': 'by_duration:foo' }) ?? '', /by_duration:<PnDTnHnMn\.nS>/)

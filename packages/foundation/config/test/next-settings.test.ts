@@ -28,6 +28,11 @@ test('a setting of Kafka 4.4 is accepted, unless its value needs behaviour that 
     assert.throws(() => checkStaticAllowed(name, text), { code: 'CONFIG_INVALID' })
 })
 
+test('a streams group can select only the built-in assignor', () => {
+  const select = (name: string) => validateGroupConfigs(node(), map({ 'streams.assignor.name': name }))?.error
+  assert.deepEqual(['sticky', 'range', ''].map(select), [undefined, 'INVALID_CONFIG', 'INVALID_CONFIG'])
+})
+
 test("a topic inherits the broker's copy lag, which may not exceed the local retention", () => {
   const broker = node({ 'remote.log.storage.system.enable': 'true', 'log.remote.copy.lag.ms': '500' })
   assert.equal(resolveTopicConfig(broker, map({})).get('remote.copy.lag.ms'), 500)

@@ -107,10 +107,9 @@ export class GroupSession {
       }
     )
     const [{ errorCode, errorMessage }] = responses
-    this.note(
-      `set ${configs.map(({ name, value }) => `${name}=${value}`)}${errorMessage ? ` (${errorMessage})` : ''}`,
-      errorCode
-    )
+    // The recorded messages are those of Kafka 4.3, which omit the values of the limits.
+    const message = errorMessage?.replace(/ \((minimum|maximum) \d.*\)$/, '')
+    this.note(`set ${configs.map(({ name, value }) => `${name}=${value}`)}${message ? ` (${message})` : ''}`, errorCode)
     const [{ name, value }] = configs
     if (errorCode === ErrorCode.NONE)
       await this.until(new RegExp(`=${value.trim()} from 8`, 'i'), () => this.settings(name))

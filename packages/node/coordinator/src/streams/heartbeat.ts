@@ -142,7 +142,10 @@ function memberProblem(
   const { memberId, memberEpoch } = request
   if (member === undefined) {
     if (memberEpoch !== 0)
-      return { errorCode: ErrorCode.UNKNOWN_MEMBER_ID, errorMessage: `The group has no member ${memberId}.` }
+      return {
+        errorCode: ErrorCode.UNKNOWN_MEMBER_ID,
+        errorMessage: `The group ${request.groupId} has no member ${memberId}.`
+      }
     const { membersMax } = state.config.streams
     if (group.members.size < membersMax) return undefined
     const errorMessage = `The group has as many members as group.streams.max.size allows (${membersMax}).`
