@@ -7,6 +7,7 @@ import { newConnectors } from './connect/new-connectors.ts'
 import { newTables } from './connect/new-tables.ts'
 import { sinkFormats } from './connect/sink-formats.ts'
 import { sourceFormats } from './connect/source-formats.ts'
+import { toleratedOmissions } from './connect/tolerated-omissions.ts'
 import { cursors } from './cursors.ts'
 import { declarations } from './declarations.ts'
 import { failovers } from './failovers.ts'
@@ -134,6 +135,7 @@ export const dataFormats = [
   newTables,
   mirrorNotes,
   ...sourceFormats,
+  toleratedOmissions,
   ...sinkFormats
 ]
 export const allFormats = [...dataFormats, names]

@@ -432,7 +432,7 @@ test('no offset advances while an update waits for its row, and a quiet topic en
 
 test('a record that omits a column with a value stops the sink, even if it tolerates errors', async (t) => {
   const server = new FakeTarget(t)
-  server.intercept = (text) => text.includes('num_nonnulls') && [['0']]
+  server.intercept = (text) => text.startsWith('SELECT min(CASE') && [['0']]
   const { write } = await server.openSink({ ...TOLERANT, ...UPSERTS })
   await assert.rejects(write([{ key: 1, value: {} }]), /"note".*absent.fields=clear/)
   assert.deepEqual(server.matching(/^INSERT/), [])

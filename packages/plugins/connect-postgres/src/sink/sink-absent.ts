@@ -9,14 +9,20 @@ export interface ClearableColumn {
   readonly name: string
   readonly isGenerated: boolean
   readonly hasDefault?: boolean
+  readonly defaultSql?: string | null
   readonly isRequired?: boolean
+  /** The type as SQL spells it. */
+  readonly declared: string
 }
+
+/** A boolean, number or string, as PostgreSQL prints a default. */
+const CONSTANT = /^(?:true|false|[\d.]+|'(?:[^']|'')*'(?:::[^()']+)?)$/
 
 export interface AbsentColumns {
   /** They become null in the existing row. */
   readonly cleared?: readonly string[]
   /** The task stops if the existing row has a value in one of them. */
-  readonly undecided?: readonly string[]
+  readonly undecided?: readonly ClearableColumn[]
 }
 
 interface Write {
@@ -40,15 +46,14 @@ export function findAbsent(
   if (cells.length === columns.size && cells.every(({ name }) => columns.has(name))) return {}
 
   const present = new Set(cells.map(({ name }) => name))
-  const absent = [...columns.values()]
-    .filter(({ name, isGenerated, hasDefault }) => !present.has(name) && !isGenerated && !hasDefault)
-    .map(({ name }) => name)
-    .filter((name) => hasField(topic, name))
+  const lacking = [...columns.values()].filter(
+    ({ name, isGenerated }) => !present.has(name) && !isGenerated && hasField(topic, name)
+  )
+  // A source that describes its columns omits no null.
+  if (absentFields === undefined) return row.isDescribed ? {} : { undecided: lacking.filter(mayBeStale) }
+
+  const absent = lacking.filter(({ hasDefault }) => !hasDefault).map(({ name }) => name)
   if (absentFields === 'clear') return { cleared: absent }
-  if (absentFields === undefined) {
-    // A source that describes its columns omits no null. PostgreSQL itself rejects a row without a required column.
-    return row.isDescribed || row.isStaged ? {} : { undecided: absent.filter((name) => !columns.get(name)?.isRequired) }
-  }
 
   for (const name of absent)
     warn(
@@ -57,9 +62,20 @@ export function findAbsent(
   return {}
 }
 
+/** PostgreSQL itself rejects a row without a required column. A computed default shows that the column is the user's. */
+const mayBeStale = ({ hasDefault, defaultSql, isRequired }: ClearableColumn): boolean =>
+  hasDefault ? CONSTANT.test(defaultSql ?? '') : !isRequired
+
+/** SQL for whether the column has a value that a new row would not get. */
+export function hasOwnValue({ name, defaultSql, declared }: ClearableColumn): string {
+  const text = `${quoteName(name)}::text`
+  return defaultSql ? `${text} <> CAST(${defaultSql} AS ${declared})::text` : `${text} IS NOT NULL`
+}
+
 /** Not a DataError, because skipping the record would make the choice. */
-export function undecidedError(topic: string, table: string, column: string): Error {
+export function undecidedError(topic: string, table: string, { name, hasDefault }: ClearableColumn): Error {
+  const steps = hasDefault ? "drop the column's default and any NOT NULL constraint, and set" : 'set'
   return new Error(
-    `a record of ${topic} has no field for the column ${quoteName(column)}, which has a value in its row of ${table}. If a missing field means null, set absent.fields=clear. If it means unchanged, set absent.fields=keep. If the column is not from the topic, add it to field.exclude.list`
+    `a record of ${topic} has no field for the column ${quoteName(name)}, which has a value in its row of ${table}. If a missing field means null, ${steps} absent.fields=clear. If it means unchanged, set absent.fields=keep. If the column is not from the topic, add it to field.exclude.list`
   )
 }

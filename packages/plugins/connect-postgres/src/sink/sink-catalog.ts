@@ -7,9 +7,6 @@ import type { Target } from './sink-types.ts'
 
 export interface TargetColumn extends Target, ClearableColumn {
   readonly comment?: string | null
-  /** The type as SQL spells it. */
-  readonly declared: string
-  readonly isRequired?: boolean
   /** This and the following describe the table, and are set on only one of its columns. */
   readonly indexes?: readonly UniqueIndex[] | null
   readonly isOrderFree?: boolean | null
@@ -51,7 +48,9 @@ export async function describeTable(database: Database, table: string): Promise<
   const found = await database.objects<TargetColumn>(
     `SELECT attname AS name, attgenerated <> '' AS "isGenerated", t.typcategory = 'A' AS "isArray", t.typdelim AS delimiter,
          e.typcategory AS category, greatest(atttypmod, t.typtypmod) AS modifier, format_type(atttypid, atttypmod) AS declared,
-         atthasdef OR attidentity <> '' AS "hasDefault", col_description(attrelid, attnum) AS comment,
+         atthasdef OR attidentity <> '' AS "hasDefault",
+         (SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = attrelid AND adnum = attnum) AS "defaultSql",
+         col_description(attrelid, attnum) AS comment,
          strpos(col_description(attrelid, attnum), '${VALUES_MARK}') > 0 AS "holdsValues",
          CASE WHEN row_number() OVER () = 1 THEN ${UNIQUE_INDEXES} END AS indexes,
          CASE WHEN row_number() OVER () = 1 THEN ${IS_ORDER_FREE} END AS "isOrderFree", attnotnull AS "isRequired",
@@ -66,15 +65,17 @@ export async function describeTable(database: Database, table: string): Promise<
 }
 
 /** PostgreSQL reports no error for such a delete. A delete by key must also be able to read its row. */
-export function ignoredDeletesWarning(
+export function ignoredDeletesError(
   table: string,
   columns: Columns | undefined,
   action: 'delete' | 'truncate'
-): string | undefined {
+): Error | undefined {
   const all = columns?.values().find(({ missingPolicies }) => missingPolicies)?.missingPolicies ?? []
   const missing = all.filter((command) => action === 'delete' || command === 'DELETE')
   if (missing.length === 0) return undefined
-  return `deleted rows remain in ${table}, because its row security has no ${missing.join(' or ')} policy for the sink's role. Create one, or give the role BYPASSRLS, and then remove those rows`
+  return new Error(
+    `deleted rows would remain in ${table}, because its row security has no ${missing.join(' or ')} policy for the sink's role. Create one, or give the role BYPASSRLS, and restart the task`
+  )
 }
 
 export const uniqueIndexes = (columns: Columns | undefined): UniqueIndex[] =>

@@ -9,7 +9,7 @@ interface Pending {
   readonly upserts: Map<string, FittedRow>
 }
 
-export const isSameList = (a: readonly string[] = [], b: readonly string[] = []): boolean =>
+export const isSameList = <T>(a: readonly T[] = [], b: readonly T[] = []): boolean =>
   a.length === b.length && a.every((name, i) => name === b[i])
 
 /** A delete before an upsert of its key is kept, because it resets the columns that the upsert does not write. */

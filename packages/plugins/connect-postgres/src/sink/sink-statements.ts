@@ -2,7 +2,7 @@
 // order.
 
 import { type Database, parameters, quoteName, quoteNames, SqlError, type Text } from '../database.ts'
-import { undecidedError } from './sink-absent.ts'
+import { hasOwnValue, undecidedError } from './sink-absent.ts'
 import { keepOneRow } from './sink-heuristics.ts'
 import { isSameList } from './sink-reduction.ts'
 import type { FittedRow } from './sink-tables.ts'
@@ -73,7 +73,7 @@ export async function execute(database: Database, run: readonly FittedRow[]): Pr
 /** Throws if a row has a value that its record neither replaces nor is known to keep. */
 async function checkUndecided(database: Database, run: readonly FittedRow[]): Promise<void> {
   const [{ record, table, key, undecided = [] }] = run
-  const filled = `CASE ${undecided.map((name, i) => `WHEN num_nonnulls(${quoteName(name)}) = 1 THEN ${i}`).join(' ')} END`
+  const filled = `CASE ${undecided.map((column, i) => `WHEN ${hasOwnValue(column)} THEN ${i}`).join(' ')} END`
   for (let start = 0; start < run.length; start += DELETES_MAX) {
     const rows = run.slice(start, start + DELETES_MAX)
     const tuples = rows.map((_, i) => `(${parameters(key.length, i * key.length)})`)

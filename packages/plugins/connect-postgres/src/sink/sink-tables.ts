@@ -9,7 +9,7 @@ import { type AbsentColumns, findAbsent } from './sink-absent.ts'
 import {
   type Columns,
   describeTable,
-  ignoredDeletesWarning,
+  ignoredDeletesError,
   type TargetColumn,
   type UniqueIndex,
   uniqueIndexes
@@ -99,8 +99,8 @@ export class SinkTables {
     if (columns === undefined && row.isStaged) throw new RetriableError(`the staging table ${table} is gone`)
     if (columns === undefined) requireAutoCreate(table, this.#settings)
     if (columns === undefined && (action === 'delete' || action === 'truncate')) return undefined
-    const warning = (action === 'delete' || action === 'truncate') && ignoredDeletesWarning(table, columns, action)
-    if (warning) this.#warn(warning)
+    const refusal = (action === 'delete' || action === 'truncate') && ignoredDeletesError(table, columns, action)
+    if (refusal) throw refusal
     if (missingCells(row, columns).length > 0 && (columns === undefined || canEvolve))
       columns = await this.#extend(table, row)
     if (columns !== undefined) this.#drift.reportDifferences(record, row, { table, columns })

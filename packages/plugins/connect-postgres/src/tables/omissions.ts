@@ -1,4 +1,4 @@
-// What the settings select, but the log does not deliver: a table outside the publication, a generated column, or deletes.
+// What the settings select, but the log does not deliver: a table, partition, generated column or kind of change.
 //
 // Every omission is reported in the task's status. A source that keeps copies also stops: a new one before it creates its
 // slot, and a running one after a few polls, because a migration may create a table and add its key later. A stopped source
@@ -18,6 +18,11 @@ import { qualifiedName } from './state.ts'
 const GRACE_POLLS = 3
 const LISTED_MAX = 50
 const DIGEST_LENGTH = 8
+const OPERATIONS = [
+  { name: 'insert', code: 'c', counter: 'inserted', effect: 'lack new rows' },
+  { name: 'update', code: 'u', counter: 'updated', effect: 'keep old values' },
+  { name: 'delete', code: 'd', counter: 'deleted', effect: 'keep deleted rows' }
+]
 
 export interface Omission {
   /** Its name and its numbers, so that it is recognized after a rename, and after it was dropped and created again. */
@@ -44,7 +49,18 @@ export function omittedTable(settings: SourceSettings, table: TableName, problem
 
 /** The omissions of tables that are in the publication. */
 export async function findOmissions(session: Session, tables: readonly TableFacts[]): Promise<Omission[]> {
-  return [...tables.flatMap((table) => findOmittedColumns(session, table)), ...(await findDeletes(session, tables))]
+  return [
+    ...tables.flatMap((table) => [...findUnloggedPartitions(session, table), ...findOmittedColumns(session, table)]),
+    ...(await findOperations(session, tables))
+  ]
+}
+
+function findUnloggedPartitions({ settings }: Session, table: TableFacts): Omission[] {
+  const { unloggedPartitions = [] } = table
+  if (unloggedPartitions.length === 0) return []
+
+  const statements = unloggedPartitions.slice(0, LISTED_MAX).map((name) => `ALTER TABLE ${name} SET LOGGED`)
+  return [omittedTable(settings, table, `PostgreSQL does not log some of its partitions. Run ${statements.join('; ')}`)]
 }
 
 function findOmittedColumns({ settings, serverVersion }: Session, table: TableFacts): Omission[] {
@@ -69,18 +85,23 @@ function findOmittedColumns({ settings, serverVersion }: Session, table: TableFa
   })
 }
 
-/** Latent until rows have been deleted. A standby does not count them. */
-async function findDeletes({ database, settings }: Session, tables: readonly TableFacts[]): Promise<Omission[]> {
-  const { publication, needsDeletes } = settings
-  if (!needsDeletes || tables[0]?.publishing?.operations.includes('delete') !== false) return []
+/** Such an omission is latent until the operation has changed rows. A standby does not count them. */
+async function findOperations({ database, settings }: Session, tables: readonly TableFacts[]): Promise<Omission[]> {
+  const { publication, needsDeletes, resnapshots, skipped } = settings
+  const omissions: Omission[] = []
+  for (const { name, code, counter, effect } of OPERATIONS) {
+    const isNeeded = name === 'delete' ? needsDeletes : resnapshots && !skipped.has(code)
+    if (!isNeeded || tables[0]?.publishing?.operations.includes(name) !== false) continue
 
-  const ids = tables.flatMap((table) => [table, ...table.partitions].map(({ id }) => id))
-  const rows = await database.query(
-    'SELECT FROM unnest($1::oid[]) id WHERE pg_stat_get_tuples_deleted(id) > 0 OR pg_is_in_recovery() LIMIT 1',
-    [`{${ids.join()}}`]
-  )
-  const message = `the publication ${publication} does not publish deletes, so consumers keep deleted rows. Add delete to its publish option or, if this is intended, add d to skipped.operations`
-  return [{ ids: ['deletes'], message, isLatent: rows.length === 0 }]
+    const ids = tables.flatMap((table) => [table, ...table.partitions].map(({ id }) => id))
+    const rows = await database.query(
+      `SELECT FROM unnest($1::oid[]) id WHERE pg_stat_get_tuples_${counter}(id) > 0 OR pg_is_in_recovery() LIMIT 1`,
+      [`{${ids.join()}}`]
+    )
+    const message = `the publication ${publication} does not publish ${name}s, so consumers ${effect}. Add ${name} to its publish option or, if this is intended, add ${code} to skipped.operations`
+    omissions.push({ ids: [name], message, isLatent: rows.length === 0 })
+  }
+  return omissions
 }
 
 export function describeOmissions(omissions: readonly Omission[]): string {

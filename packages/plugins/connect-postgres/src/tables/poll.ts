@@ -381,8 +381,8 @@ function reportHazards({ settings, warn }: Session, position: Position, table: T
     warn(
       `PostgreSQL rejects updates and deletes of ${name}, because the table is in the publication ${settings.publication} and has no replica identity. Add a primary key, or run ALTER TABLE ${quoteName(table.schema)}.${quoteName(table.name)} REPLICA IDENTITY FULL`
     )
-  if (table.hasUnloggedPartition)
-    warn(`the table ${name} has an unlogged or foreign partition, whose changes PostgreSQL does not publish`)
+  if (table.hasUnloggedPartition && !table.unloggedPartitions?.length)
+    warn(`the table ${name} has a foreign partition, whose changes PostgreSQL does not publish`)
   for (const column of table.columns) {
     const current = `${name}.${column.name}`
     const former = restrictedNames(position, table.id, column.number).find((one) => isRestricted(settings, one))

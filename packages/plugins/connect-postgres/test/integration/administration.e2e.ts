@@ -179,7 +179,7 @@ async function step(parts: Parts): Promise<Activity> {
     log.push(`  -> FAILED ${failure.message}`)
     assert.ok(
       actions.some(({ removesPublication }) => removesPublication) ||
-        /does not publish deletes|is not in the publication/.test(failure.message),
+        /does not publish|is not captured/.test(failure.message),
       `needless failure: ${failure.message}`
     )
     await recover(parts)

@@ -58,7 +58,7 @@ postgresTest(
     for (const statement of ['VACUUM FREEZE', 'VACUUM FULL pg_inherits, pg_class, pg_publication', 'REINDEX TABLE p2'])
       await database.sql(statement)
     assert.deepEqual(await after('GRANT SELECT ON p2 TO writer; ALTER TABLE p2 OWNER TO writer'), QUIET)
-    assert.match((await after('CREATE UNLOGGED TABLE p8 PARTITION OF t DEFAULT')).warnings, /unlogged or foreign/)
+    assert.match((await after('CREATE UNLOGGED TABLE p8 PARTITION OF t DEFAULT')).warnings, /p8 SET LOGGED/)
   },
   [OLDEST, NEWEST]
 )

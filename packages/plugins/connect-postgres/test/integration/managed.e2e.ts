@@ -142,22 +142,24 @@ managedTest(
   }
 )
 
-managedTest('the sink warns of a delete that row security ignores, until its role has a policy', async (database) => {
-  await database.sql(`CREATE TABLE topic (id int PRIMARY KEY); ALTER TABLE topic ENABLE ROW LEVEL SECURITY;
+managedTest(
+  'the sink stops before a delete that row security would ignore, until its role has a policy',
+  async (database) => {
+    await database.sql(`CREATE TABLE topic (id int PRIMARY KEY); ALTER TABLE topic ENABLE ROW LEVEL SECURITY;
       CREATE POLICY reads ON topic FOR SELECT USING (true); CREATE POLICY adds ON topic FOR INSERT WITH CHECK (true);
       CREATE POLICY other ON topic TO reader USING (true); CREATE POLICY narrows ON topic AS RESTRICTIVE USING (true)`)
-  await using task = await openSink({ ...database.sink, ...MIRROR })
-  await task.write({ key: 1, value: {} })
-  assert.equal(task.warnings.length, 0)
-  await task.write({ key: 1, value: null })
-  assert.match(task.warnings.join(), /deleted rows remain in "topic".* no DELETE policy/)
-  assert.deepEqual(await database.sql('TABLE topic'), ['1'])
+    await using task = await openSink({ ...database.sink, ...MIRROR })
+    await task.write({ key: 1, value: {} })
+    assert.equal(task.warnings.length, 0)
+    await assert.rejects(task.write({ key: 1, value: null }), /deleted rows would remain in "topic".* no DELETE policy/)
+    assert.deepEqual(await database.sql('TABLE topic'), ['1'])
 
-  await database.sql('CREATE POLICY removes ON topic FOR DELETE TO writer USING (true)')
-  await using next = await openSink({ ...database.sink, ...MIRROR })
-  await next.write({ key: 1, value: null })
-  assert.deepEqual([next.warnings, await database.sql('TABLE topic')], [[], []])
-})
+    await database.sql('CREATE POLICY removes ON topic FOR DELETE TO writer USING (true)')
+    await using next = await openSink({ ...database.sink, ...MIRROR })
+    await next.write({ key: 1, value: null })
+    assert.deepEqual([next.warnings, await database.sql('TABLE topic')], [[], []])
+  }
+)
 
 postgresTest(
   "a heartbeat query may end transactions, and later queries keep the source's settings",

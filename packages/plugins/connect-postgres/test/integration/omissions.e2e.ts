@@ -93,6 +93,13 @@ postgresTest(
     await copy.follow(await copy.trace('FAILED', /^(?!.*scratch).*public.later/s))
     await copy.has('links', ['1|3'])
     await copy.has('later', ['1|2'])
+
+    await database.sql(`CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
+      CREATE UNLOGGED TABLE rest PARTITION OF parts DEFAULT`)
+    const unlogged = await copy.trace('FAILED', /public.parts/)
+    await database.sql('INSERT INTO parts VALUES (4)')
+    await copy.follow(unlogged)
+    await copy.has('parts', ['4'])
     assert.equal((await copy.status()).trace, undefined)
   }
 )
@@ -124,15 +131,24 @@ postgresTest('a source reports what it omitted before it had the rule, and stops
   assert.deepEqual(await copy.findings(), [])
 })
 
-postgresTest("a source stops for a listed table that an administrator's publication lacks", async (database) => {
-  await using stack = new AsyncDisposableStack()
-  await database.sql(`CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY); INSERT INTO a VALUES (1);
+postgresTest(
+  "a source stops for a listed table or an operation that an administrator's publication lacks",
+  async (database) => {
+    await using stack = new AsyncDisposableStack()
+    await database.sql(`CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY); INSERT INTO a VALUES (1);
     CREATE PUBLICATION dbz_publication`)
-  const listed = { 'publication.autocreate.mode': 'disabled', 'table.include.list': 'public[.]a,public.b.*' }
-  const copy = await startCopy(database, stack, listed)
-  await copy.follow(await copy.trace('FAILED', /^(?!.*public.b).*public.a is not captured/s))
-  await copy.has('a', ['1'])
-})
+    const listed = { 'publication.autocreate.mode': 'disabled', 'table.include.list': 'public[.]a,public.b.*' }
+    const copy = await startCopy(database, stack, listed)
+    await copy.follow(await copy.trace('FAILED', /^(?!.*public.b).*public.a is not captured/s))
+    await copy.has('a', ['1'])
+
+    await database.sql("ALTER PUBLICATION dbz_publication SET (publish = 'insert, delete'); UPDATE a SET id = 2")
+    await copy.trace('FAILED', /does not publish updates.*Add update to its publish option/)
+    await database.sql("ALTER PUBLICATION dbz_publication SET (publish = 'insert, update, delete')")
+    await copy.follow('')
+    await copy.has('a', ['2'])
+  }
+)
 
 postgresTest(
   'a new source copies stored generated columns, and stops for a virtual one',

@@ -334,6 +334,16 @@ managedTest('an upsert clears the fields that its record lacks only on request',
   const cleared = [{ n: 1, coupon: 'Z' }, { n: 2 }].map((value) => ({ key: 601, value: value as ConnectValue }))
   await assert.rejects(writeAll(settings, cleared), /"coupon"/)
   assert.deepEqual(await database.sql('SELECT count(*), count(coupon) FROM topic'), ['601|1'])
+
+  await database.sql(`ALTER TABLE topic ADD price numeric(5, 2) DEFAULT 0, ADD state varchar(9) NOT NULL DEFAULT 'it''s',
+    ADD created timestamptz DEFAULT now()`)
+  await write({ coupon: 'Y', price: 5 })
+  await assert.rejects(write({ coupon: 'Y' }), /"price".*drop the column's default/)
+  await write({ coupon: 'Y', price: 0, state: 'paid' })
+  await assert.rejects(write({ coupon: 'Y' }), /"state"/)
+  await database.sql('ALTER TABLE topic ALTER state DROP DEFAULT, ALTER state DROP NOT NULL')
+  await write({ coupon: 'Y' }, { 'absent.fields': 'clear' })
+  assert.deepEqual(await database.sql('SELECT state, price FROM topic WHERE id = 1'), ['|0.00'])
 })
 
 managedTest(

@@ -5,13 +5,7 @@
 //   rebuild  The table is truncated, altered and refilled. Foreign keys that refer to it are recreated and validated.
 
 import { type Database, quoteName, quoteNames, SqlError, settingsStatement } from '../../database.ts'
-import {
-  type Columns,
-  describeTable,
-  ignoredDeletesWarning,
-  type TargetColumn,
-  uniqueIndexes
-} from '../sink-catalog.ts'
+import { type Columns, describeTable, ignoredDeletesError, type TargetColumn, uniqueIndexes } from '../sink-catalog.ts'
 import { type Alteration, addColumn, dropAndRename, isSameKey, replaceKey } from './alter.ts'
 import { applySkippingFaults, type OnSkipped, ORIGIN } from './bisect.ts'
 import { blocked, findForeignKeys, requireNoDependents } from './dependents.ts'
@@ -24,7 +18,6 @@ interface Swap extends Alteration {
   readonly staging: string
   /** If present, rows that the target rejects are skipped instead of failing the swap. */
   readonly onSkipped?: OnSkipped | undefined
-  warn(message: string): void
 }
 
 interface Plan extends Swap, Refill {
@@ -121,9 +114,9 @@ async function merge(database: Database, plan: Plan): Promise<boolean> {
   const isGone = `NOT EXISTS (SELECT FROM ${staging} staged WHERE ${matches})`
   const isNew = `NOT EXISTS (SELECT FROM ${table} target WHERE ${matches})`
 
-  const warning = ignoredDeletesWarning(table, plan.columns, 'delete')
-  if (warning !== undefined && (await database.query(`SELECT FROM ${table} target WHERE ${isGone} LIMIT 1`)).length > 0)
-    plan.warn(warning)
+  const refusal = ignoredDeletesError(table, plan.columns, 'delete')
+  if (refusal !== undefined && (await database.query(`SELECT FROM ${table} target WHERE ${isGone} LIMIT 1`)).length > 0)
+    throw refusal
 
   await database.query('SET LOCAL extra_float_digits = 3')
   if (onSkipped !== undefined) {

@@ -17,7 +17,7 @@ import {
   type TopicProgress
 } from '@odradek/connect'
 import { type Database, quoteName, quoteNames } from '../../database.ts'
-import { type Columns, describeTable, ignoredDeletesWarning } from '../sink-catalog.ts'
+import { type Columns, describeTable, ignoredDeletesError } from '../sink-catalog.ts'
 import { hasType } from '../sink-misfits.ts'
 import type { Cell, Row } from '../sink-rows.ts'
 import type { SinkSettings } from '../sink-settings.ts'
@@ -188,23 +188,23 @@ export function swap(context: TransitionContext, target: Target, ends: TopicEnds
       if (stagedLayout !== undefined) return { generations, layout: await replaceRows(context, target, stagedLayout) }
 
       const columns = await describeTable(database, table)
-      const warning = ignoredDeletesWarning(table, columns, 'truncate')
+      const refusal = ignoredDeletesError(table, columns, 'truncate')
       if (columns !== undefined) await database.query(`DELETE FROM ${table}`)
-      if (warning !== undefined && (await hasRows(database, table))) context.warn(warning)
+      if (refusal !== undefined && (await hasRows(database, table))) throw refusal
       return { generations, layout, awaitsFirstRow: true }
     })
   )
 }
 
 async function replaceRows(
-  { database, settings, onSkipped, warn }: TransitionContext,
+  { database, settings, onSkipped }: TransitionContext,
   target: Target,
   next: Layout
 ): Promise<Layout> {
   const { table, staging, state } = target
   const exists = (await describeTable(database, table)) !== undefined
   const current = exists && state.layout ? renumber({ current: state.layout, next }) : next
-  return await swapIn(database, { table, staging, current, next, ...allowedChanges(settings), onSkipped, warn })
+  return await swapIn(database, { table, staging, current, next, ...allowedChanges(settings), onSkipped })
 }
 
 function allowedChanges({ canEvolve, followsColumns, stopsAt }: SinkSettings) {
