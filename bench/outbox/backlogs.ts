@@ -30,7 +30,7 @@ await kafka.admin().createTopics(['orders', { name: 'customers', configs: { 'cle
 /** A refused row goes to a compacted topic without a key. */
 async function drain(rows: number, { valueBytes = 100, hasRefused = false } = {}) {
   const isRefused = `${hasRefused} AND n % 10 = 0`
-  const [last] = await database.sql(`WITH added AS (INSERT INTO odradek_outbox (id, topic, key, value, headers)
+  const [last] = await database.sql(`WITH added AS (INSERT INTO odradek.odradek_outbox (id, topic, key, value, headers)
     SELECT gen_random_uuid(), CASE WHEN ${isRefused} THEN 'customers' ELSE 'orders' END,
       CASE WHEN NOT (${isRefused}) THEN n::text::bytea END, repeat('x', ${valueBytes})::bytea, '[]'
     FROM generate_series(1, ${rows}) n RETURNING position) SELECT max(position) FROM added`)
@@ -44,7 +44,7 @@ async function drain(rows: number, { valueBytes = 100, hasRefused = false } = {}
   const startMs = performance.now()
   const stop = new AbortController()
   const running = store.relay({ signal: stop.signal })
-  const isUnsent = `SELECT 1 FROM odradek_outbox WHERE NOT is_parked AND position = ${last}`
+  const isUnsent = `SELECT 1 FROM odradek.odradek_outbox WHERE NOT is_parked AND position = ${last}`
   while ((await database.sql(`SET enable_seqscan = off; ${isUnsent}`)).length > 0) await setTimeout(20)
   const seconds = (performance.now() - startMs) / 1000
   const cpu = readCpu().map((each, index) => each - before[index])
@@ -53,7 +53,7 @@ async function drain(rows: number, { valueBytes = 100, hasRefused = false } = {}
   return { seconds, postgres: cpu[0], cpu: cpu[0] + cpu[1] + cpu[2] }
 }
 
-const clear = () => database.sql('TRUNCATE odradek_outbox')
+const clear = () => database.sql('TRUNCATE odradek.odradek_outbox')
 const setQuota = (rate: number | null) =>
   kafka.admin().alterClientQuotas([{ entity: { 'client-id': null }, ops: { producer_byte_rate: rate } }])
 

@@ -51,8 +51,8 @@ async function drain(): Promise<object[]> {
   await kafka.admin().createTopics([{ name: 'backlog', numPartitions: 1 }])
   await inTransaction(pool, async (tx) => {
     await postgresStore(kafka, pool).send(tx, 'backlog', { key: '0', value: 'x'.repeat(100) })
-    await tx.query(`INSERT INTO odradek_outbox (id, topic, key, value, headers)
-      SELECT gen_random_uuid(), topic, n::text::bytea, value, headers FROM odradek_outbox, generate_series(2, ${BACKLOG}) n`)
+    await tx.query(`INSERT INTO odradek.odradek_outbox (id, topic, key, value, headers)
+      SELECT gen_random_uuid(), topic, n::text::bytea, value, headers FROM odradek.odradek_outbox, generate_series(2, ${BACKLOG}) n`)
   })
 
   const consumer = kafka.consumer()
@@ -65,7 +65,7 @@ async function drain(): Promise<object[]> {
     const ms = Math.round(performance.now() - startMs)
     steps.push({ rows, ms, 'RSS MB': Math.round(rss / 1e6), 'heap MB': Math.round(heapUsed / 1e6) })
   }
-  while ((await pool.query('SELECT FROM odradek_outbox LIMIT 1')).rows.length > 0) await setTimeout(50)
+  while ((await pool.query('SELECT FROM odradek.odradek_outbox LIMIT 1')).rows.length > 0) await setTimeout(50)
   return steps
 }
 

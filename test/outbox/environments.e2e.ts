@@ -11,7 +11,7 @@ import { MANAGED, postgresTest, soon } from '../support/postgres/server.ts'
 import { kafkaClassPath, toolchain } from '../support/toolchains.ts'
 import { inTransaction, openPool, startService } from './support.ts'
 
-const COUNT = 'SELECT count(*) FROM odradek_outbox'
+const COUNT = 'SELECT count(*) FROM odradek.odradek_outbox'
 const USER = `apiVersion: kafka.strimzi.io/v1
 kind: KafkaUser
 metadata: { name: shop }

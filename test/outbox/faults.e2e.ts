@@ -27,8 +27,8 @@ const TABLES = `CREATE TABLE accounts AS SELECT n::text AS id, 0 AS version FROM
   CREATE TABLE ledger (id serial, account text, value text);
   CREATE TABLE mails (value text);
   ${schema};
-  REVOKE CREATE ON SCHEMA public FROM writer;
-  REVOKE TRUNCATE ON ALL TABLES IN SCHEMA public FROM writer`
+  REVOKE CREATE ON SCHEMA public, odradek FROM writer;
+  REVOKE TRUNCATE ON ALL TABLES IN SCHEMA public, odradek FROM writer`
 
 const USER = `apiVersion: kafka.strimzi.io/v1
 kind: KafkaUser
@@ -196,7 +196,7 @@ function watchJobs(kafka: Kafka): string[] {
 
 /** Resolves to the number of committed changes. */
 async function compare(kafka: Kafka, database: TestDatabase, jobs: readonly string[]): Promise<number> {
-  await database.shows('SELECT count(*) FROM odradek_outbox', ['0'])
+  await database.shows('SELECT count(*) FROM odradek.odradek_outbox', ['0'])
   const expected = await database.sql('SELECT value FROM changes ORDER BY account, version')
   const read = async (topic: string) => (await readCommitted(kafka, topic)).map(({ value }) => String(value))
   const byAccount = (a: string, b: string) => Number.parseInt(a, 10) - Number.parseInt(b, 10)

@@ -15,8 +15,11 @@ const LEVELS = [undefined, 'repeatable read', 'serializable'] as const
 const OUTAGES = {
   quota: ['ALTER ROLE ROLE_NAME CONNECTION LIMIT 0', 'ALTER ROLE ROLE_NAME CONNECTION LIMIT -1'],
   login: ['ALTER ROLE ROLE_NAME NOLOGIN', 'ALTER ROLE ROLE_NAME LOGIN'],
-  permission: ['REVOKE INSERT ON odradek_inbox FROM ROLE_NAME', 'GRANT INSERT ON odradek_inbox TO ROLE_NAME'],
-  migration: ['ALTER TABLE odradek_inbox RENAME TO away', 'ALTER TABLE away RENAME TO odradek_inbox']
+  permission: [
+    'REVOKE INSERT ON odradek.odradek_inbox FROM ROLE_NAME',
+    'GRANT INSERT ON odradek.odradek_inbox TO ROLE_NAME'
+  ],
+  migration: ['ALTER TABLE odradek.odradek_inbox RENAME TO away', 'ALTER TABLE odradek.away RENAME TO odradek_inbox']
 }
 const FAULTS: Record<string, (tx: Pick<PlainClient, 'query'>, timeOut: () => void) => unknown> = {
   throws: () => Promise.reject(new Error('planted')),
@@ -39,6 +42,7 @@ for (const seed of (process.env.SEEDS ?? '1,2').split(',').map(Number)) {
     const role = `role_${database.name}`
     await database.sql(`CREATE ROLE ${role} LOGIN PASSWORD '${connectionOptions(database).password}';
       GRANT ALL ON ALL TABLES IN SCHEMA public TO ${role}; GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO ${role};
+      GRANT USAGE ON SCHEMA odradek TO ${role}; GRANT ALL ON ALL TABLES IN SCHEMA odradek TO ${role};
       ALTER ROLE ${role} SET synchronous_commit = off; ALTER ROLE ${role} SET lock_timeout = '7s'; ${REQUIRE_DURABLE}`)
     // Each delivery logs in again.
     const pool = new pg.Pool({ ...connectionOptions(database), user: role, maxUses: 1 })

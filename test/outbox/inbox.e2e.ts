@@ -9,6 +9,7 @@ import type { Job } from '@odradek/queue'
 import { clientsOf } from '@odradek/server/clients'
 import { postgresTest, soon } from '../support/postgres/server.ts'
 import { startService, write } from './inbox-service.ts'
+import { readCommitted } from './support.ts'
 
 type Service = Awaited<ReturnType<typeof startService>>
 
@@ -17,7 +18,7 @@ const context = (signal = new AbortController().signal) => ({ signal, attempt: 1
 
 async function receive({ producer, consumer }: Service, value: string): Promise<ConsumerRecord> {
   await producer.send('orders', { value })
-  await using reader = consumer(value)
+  await using reader = consumer('ledger')
   reader.assign([{ topic: 'orders', partition: 0 }])
   for (;;) {
     const found = (await reader.poll({ timeoutMs: 100 })).toArray().find((record) => String(record.value) === value)
@@ -41,7 +42,7 @@ postgresTest(
     const outcomes = await Promise.allSettled(Array.from({ length: 6 }, () => handler(record, context())))
     assert.equal(outcomes.filter(({ status }) => status === 'rejected').length, 1)
     assert.equal(calls, 2)
-    assert.deepEqual(await database.sql('SELECT topic FROM odradek_outbox'), ['further'])
+    assert.deepEqual(await database.sql('SELECT topic FROM odradek.odradek_outbox'), ['further'])
 
     await store.once('audit', (_, { tx }) => write(tx, 'audit'))(record, context())
     assert.deepEqual(await effects(), ['a', 'audit'])
@@ -106,6 +107,50 @@ postgresTest(
     await database.shows("SELECT count(*) >= 2 FROM effects WHERE note = 'tick'", ['t'])
   }
 )
+
+for (const kind of ['consumer', 'shareConsumer'] as const) {
+  postgresTest(`a ${kind} of a second group with the same name waits, and each way out works`, async (database) => {
+    await using service = await startService(database, ['orders', 'refunds', 'dead'])
+    const { store, kafka, producer, effects } = service
+    const failures = new Map<string, Error>()
+    const start = async (groupId: string, name: string, topic = 'orders') => {
+      const reader = kafka[kind]({ groupId })
+      const handler = store.once(name, (record: ConsumerRecord, { tx }) => write(tx, `${groupId} ${record.value}`))
+      const noting = (record: ConsumerRecord, given: ReturnType<typeof context>) =>
+        handler(record, given).catch((error) => {
+          failures.set(groupId, error)
+          throw error
+        })
+      await kafka
+        .admin()
+        .incrementalAlterConfigs([
+          { type: 'GROUP', name: groupId, ops: [{ name: 'share.auto.offset.reset', value: 'earliest' }] }
+        ])
+      void reader.run(topic, noting, { deadLetter: 'dead' })
+      return reader
+    }
+
+    await Promise.all(['orders', 'refunds'].map((topic) => producer.send(topic, { value: topic })))
+    const billing = await start('billing', 'handle')
+    await start('other-topic', 'handle', 'refunds')
+    await soon(async () => assert.deepEqual(await effects(), ['billing orders', 'other-topic refunds']))
+
+    const mail = await start('mail', 'handle')
+    await soon(() => assert.equal(Object(failures.get('mail')).code, 'INVALID_CONFIG'))
+    await mail.close()
+    await start('mail', 'mail')
+    await soon(async () => assert.ok((await effects()).includes('mail orders')))
+
+    await billing.close()
+    await start("billing's successor", 'handle')
+    await soon(() => assert.ok(failures.has("billing's successor")))
+    await database.sql(String(failures.get("billing's successor")?.message.split('run: ')[1]))
+    await producer.send('orders', { value: 'later' })
+    const all = ['billing orders', "billing's successor later", 'mail later', 'mail orders', 'other-topic refunds']
+    await soon(async () => assert.deepEqual((await effects()).sort(), all))
+    assert.deepEqual(await readCommitted(kafka, 'dead'), [])
+  })
+}
 
 postgresTest('a job has one effect and keeps its result through retries and retryFailed', async (database) => {
   await using service = await startService(database)
@@ -282,7 +327,7 @@ postgresTest('a timeout while the attempt waits for the database uses no attempt
   await using service = await startService(database, ['orders'])
   const { store, producer, consumer } = service
   await producer.send('orders', { value: 'a' })
-  await database.sql('BEGIN; LOCK odradek_inbox')
+  await database.sql('BEGIN; LOCK odradek.odradek_inbox')
   const handler = mock.fn(store.once('ledger', (_, { tx, attempt }) => write(tx, attempt)))
   void consumer('ledger').run('orders', handler, { timeoutMs: 1000 })
 
@@ -296,10 +341,11 @@ postgresTest(
   async (database) => {
     await using service = await startService(database, ['orders'])
     const record = await receive(service, 'a')
-    await database.sql(`INSERT INTO odradek_inbox (reader, id, at)
+    await database.sql(`INSERT INTO odradek.odradek_inbox (reader, id, at)
       SELECT reader, days || ' ' || n, now() - days * interval '1 day'
       FROM unnest('{ledger,other}'::text[]) reader, unnest('{29,31}'::int[]) days, generate_series(1, 1200) n`)
-    const counts = `SELECT reader, extract(day FROM now() - at)::int, count(*) FROM odradek_inbox GROUP BY 1, 2 ORDER BY 1, 2`
+    const counts = `SELECT reader, extract(day FROM now() - at)::int, count(*) FROM odradek.odradek_inbox
+      WHERE isfinite(at) GROUP BY 1, 2 ORDER BY 1, 2`
     const others = ['other|29|1200', 'other|31|1200']
 
     const handler = service.store.once('ledger', () => {})

@@ -41,7 +41,11 @@ postgresTest('a row that needs a minute over a slow link is sent, and so is the 
   })
   startRelay()
 
-  for (let second = 0; second < 240 && (await database.sql('SELECT 1 FROM odradek_outbox')).length > 0; second++) {
+  for (
+    let second = 0;
+    second < 240 && (await database.sql('SELECT 1 FROM odradek.odradek_outbox')).length > 0;
+    second++
+  ) {
     await sleep(1000)
   }
   assert.deepEqual(

@@ -90,7 +90,7 @@ function runProgram(packages: string[]): Parameters<typeof postgresTest>[1] {
     const names = ['drizzle', 'kysely', 'pg', 'prisma']
     assert.deepEqual(await service.effects(), names)
     const stored = await database.sql(`SELECT convert_from(value, 'UTF8')::json ->> 'note', topic, count(*)
-      FROM odradek_outbox GROUP BY 1, 2 ORDER BY 1, 2`)
+      FROM odradek.odradek_outbox GROUP BY 1, 2 ORDER BY 1, 2`)
     assert.deepEqual(
       stored,
       names.flatMap((name) => [`${name}|mail.jobs|1`, `${name}|orders|2`])

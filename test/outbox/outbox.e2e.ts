@@ -37,7 +37,7 @@ postgresTest('a job keeps its priority and group, and is retried if its queue wa
     await assert.rejects(store.add(tx, mail, 'invalid', { priority: 10 }), { code: 'INVALID_CONFIG' })
     await store.addMany(tx, mail, [{ value: 'code', priority: 2, group: 'acme' }, { value: 'plain' }].values())
   })
-  await database.sql("UPDATE odradek_outbox SET is_parked = true, error_code = 'QUEUE_FULL', error = 'full'")
+  await database.sql("UPDATE odradek.odradek_outbox SET is_parked = true, error_code = 'QUEUE_FULL', error = 'full'")
   startRelay()
   await soon(async () => assert.equal((await mail.counts()).waiting, 2))
   await drained()
@@ -165,7 +165,7 @@ postgresTest(
     ])
     await soon(async () => {
       await store.retryRefused('all')
-      assert.deepEqual(await database.sql('SELECT count(*) FROM odradek_outbox'), ['0'])
+      assert.deepEqual(await database.sql('SELECT count(*) FROM odradek.odradek_outbox'), ['0'])
     })
     assert.deepEqual(values(await read('small')).slice(4), [large, 'a2', 'a3'])
   }
@@ -189,8 +189,8 @@ postgresTest('batches grow up to a limit in bytes', async (database, context) =>
 postgresTest('health() has the age of the oldest row, and closing kafka ends the relay', async (database, context) => {
   const { kafka, pool, store } = await startService(database, context)
   await inTransaction(pool, (tx) => store.send(tx, 'orders', { value: 'x' }))
-  await database.sql(`UPDATE odradek_outbox SET created_at = now() - interval '1 hour';
-    UPDATE odradek_relay SET until = 'infinity'`)
+  await database.sql(`UPDATE odradek.odradek_outbox SET created_at = now() - interval '1 hour';
+    UPDATE odradek.odradek_relay SET until = 'infinity'`)
   const running = store.relay()
 
   await soon(() => assert.partialDeepStrictEqual(kafka.health().waiting, [{ kind: 'outbox' }]))
@@ -210,12 +210,12 @@ postgresTest(
     {
       using _denial = broker.inject('CreateTopics', { error: 'TOPIC_AUTHORIZATION_FAILED' })
       const stop = startRelay()
-      await database.shows('SELECT error_code FROM odradek_outbox WHERE is_parked', ['TOPIC_UNAVAILABLE'])
+      await database.shows('SELECT error_code FROM odradek.odradek_outbox WHERE is_parked', ['TOPIC_UNAVAILABLE'])
       await stop()
     }
 
     startRelay()
-    await database.shows('SELECT count(*) FROM odradek_outbox', ['0'])
+    await database.shows('SELECT count(*) FROM odradek.odradek_outbox', ['0'])
     const [{ entries }] = (await kafka.admin().describeConfigs([{ type: 'TOPIC', name: 'payments' }])).values()
     assert.equal(entries.get('retention.ms')?.value, '-1')
     assert.equal((await kafka.producer().partitionsFor('payments')).length, 3)
@@ -232,12 +232,12 @@ postgresTest('a refused declaration is explained, and a corrected one releases i
   // JSON has no Infinity, and a null would mean the brokers' retention.
   await send('infinite', { 'retention.ms': Infinity }, 'first')
   startRelay()
-  await database.shows('SELECT count(*) FROM odradek_outbox WHERE NOT is_parked', ['0'])
+  await database.shows('SELECT count(*) FROM odradek.odradek_outbox WHERE NOT is_parked', ['0'])
   assert.match(warnings.join('\n'), /messages for infinite .*Invalid value Infinity/)
   assert.match(warnings.join('\n'), /messages for misspelled .*retention\.mss/)
 
   for (const name of ['misspelled', 'infinite']) await send(name, { 'retention.ms': -1 }, 'second')
-  await database.shows('SELECT count(*) FROM odradek_outbox', ['0'])
+  await database.shows('SELECT count(*) FROM odradek.odradek_outbox', ['0'])
   for (const name of ['misspelled', 'infinite']) {
     const [{ entries }] = (await kafka.admin().describeConfigs([{ type: 'TOPIC', name }])).values()
     assert.equal(entries.get('retention.ms')?.value, '-1')
@@ -246,13 +246,43 @@ postgresTest('a refused declaration is explained, and a corrected one releases i
   }
 })
 
+postgresTest('a refused record with a future deliverAt holds no later record of its key', async (database, context) => {
+  const { kafka, pool, store, startRelay, read, drained } = await startService(database, context)
+  await kafka.admin().createTopics([{ name: 'plain', numPartitions: 1 }])
+  const send = (key: string, value: string, inMs?: number) => {
+    const headers = inMs === undefined ? undefined : { deliverAt: String(Date.now() + inMs) }
+    return inTransaction(pool, (tx) => store.send(tx, 'plain', { key, value, headers }))
+  }
+  await send('a', 'delayed', 3_600_000)
+  await send('a', 'in its batch')
+  // A forwarded record has a time in the past, and keeps its order.
+  await send('b', 'forwarded', -1000)
+  await database.sql("UPDATE odradek.odradek_outbox SET partition = 7 WHERE key = 'b'")
+  await send('b', 'held')
+  startRelay()
+  await drained()
+  await send('a', 'in a later batch')
+  await drained()
+
+  const values = (await read('plain')).map(({ value }) => String(value))
+  assert.deepEqual(values, ['in its batch', 'in a later batch'])
+  const [delayed, ...others] = await store.listRefused()
+  assert.match(delayed.error.message, /odradek.deliver.at.enable=true/)
+  assert.equal(others.length, 1)
+
+  const ops = [{ name: 'odradek.deliver.at.enable', value: 'true' }]
+  await kafka.admin().incrementalAlterConfigs([{ type: 'TOPIC', name: 'plain', ops }])
+  await store.retryRefused([delayed.id])
+  await database.shows("SELECT count(*) FROM odradek.odradek_outbox WHERE key = 'a'", ['0'])
+})
+
 postgresTest('missing tables and another version are reported', async (database, context) => {
   const { pool, store } = await startService(database, context)
   const code = 'OUTBOX_SCHEMA_MISMATCH'
-  await database.sql(`${store.schema}; UPDATE odradek_relay SET version = 2`)
+  await database.sql(`${store.schema}; UPDATE odradek.odradek_relay SET version = 2`)
   await assert.rejects(store.relay(), { code, message: /version 2/ })
 
-  await database.sql('DROP TABLE odradek_outbox, odradek_relay')
+  await database.sql('DROP TABLE odradek.odradek_outbox, odradek.odradek_relay')
   await assert.rejects(store.relay(), { code })
   await assert.rejects(
     inTransaction(pool, (tx) => store.send(tx, 'orders', { value: 'x' })),
@@ -292,7 +322,7 @@ for (const [when, isFrozenAt] of Object.entries(FREEZES)) {
       (await read('orders')).map(({ value }) => String(value)),
       ['1', '2']
     )
-    assert.deepEqual(await database.sql('SELECT until <= now() FROM odradek_relay'), ['t'])
+    assert.deepEqual(await database.sql('SELECT until <= now() FROM odradek.odradek_relay'), ['t'])
   })
 }
 
@@ -300,11 +330,11 @@ postgresTest('kafka.close() releases the lease before the program ends its pool'
   const { kafka } = await startService(database, context)
   const pool = openPool(database)
   const running = postgresStore(kafka, pool).relay()
-  await database.shows('SELECT epoch IS NOT NULL FROM odradek_relay', ['t'])
+  await database.shows('SELECT epoch IS NOT NULL FROM odradek.odradek_relay', ['t'])
   await kafka.close()
   await pool.end()
 
-  assert.deepEqual(await database.sql('SELECT epoch IS NULL FROM odradek_relay'), ['t'])
+  assert.deepEqual(await database.sql('SELECT epoch IS NULL FROM odradek.odradek_relay'), ['t'])
   await running
 })
 
@@ -327,12 +357,12 @@ postgresTest('a key keeps its order if a restore resets positions while the rela
   restoring = restored.promise
   await database.server.stop()
   await database.server.start()
-  await database.sql('ALTER TABLE odradek_outbox ALTER position RESTART 1')
+  await database.sql('ALTER TABLE odradek.odradek_outbox ALTER position RESTART 1')
   await send('7')
-  await database.sql('ALTER TABLE odradek_outbox ALTER position RESTART 100')
+  await database.sql('ALTER TABLE odradek.odradek_outbox ALTER position RESTART 100')
   await send('8')
   restored.resolve()
-  await database.shows('SELECT count(*) FROM odradek_outbox WHERE position = 100', ['0'])
+  await database.shows('SELECT count(*) FROM odradek.odradek_outbox WHERE position = 100', ['0'])
   renewals.resolve()
   await drained()
 

@@ -98,6 +98,6 @@ for (const seed of (process.env.SEEDS ?? '1,2,3').split(',').map(Number)) {
     await check()
     while ((await discard()) > 0) await drained()
     await check()
-    assert.deepEqual(await database.sql('SELECT count(*) FROM odradek_outbox'), ['0'])
+    assert.deepEqual(await database.sql('SELECT count(*) FROM odradek.odradek_outbox'), ['0'])
   })
 }

@@ -51,7 +51,7 @@ for (const event of ['restore', 'failover']) {
     await primary.stop()
     await copy.start(`port=${primary.port}`, 'primary_conninfo=')
     if (event === 'failover') await database.sql('SELECT pg_promote()')
-    await database.sql('UPDATE odradek_relay SET until = now()')
+    await database.sql('UPDATE odradek.odradek_relay SET until = now()')
 
     // Neither new messages nor a new relay hide the loss.
     await send('d')

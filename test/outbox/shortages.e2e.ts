@@ -14,7 +14,7 @@ const FULL_DISK = `CREATE TABLE disk (is_full boolean); INSERT INTO disk VALUES 
   CREATE FUNCTION extend() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
     IF (TABLE disk) OR to_jsonb(NEW) ->> 'note' = 'huge' THEN RAISE disk_full; END IF; RETURN NEW; END $$;
   CREATE TRIGGER extend BEFORE INSERT ON effects FOR EACH ROW EXECUTE FUNCTION extend();
-  CREATE TRIGGER extend BEFORE INSERT ON odradek_inbox FOR EACH ROW WHEN (length(NEW.result) > 8192) EXECUTE FUNCTION extend()`
+  CREATE TRIGGER extend BEFORE INSERT ON odradek.odradek_inbox FOR EACH ROW WHEN (length(NEW.result) > 8192) EXECUTE FUNCTION extend()`
 
 async function receive({ producer, consumer }: Awaited<ReturnType<typeof startService>>): Promise<ConsumerRecord> {
   await producer.send('orders', { value: 'a' })
@@ -47,7 +47,7 @@ postgresTest(
     await database.sql('UPDATE disk SET is_full = false')
     assert.deepEqual(await deliver(1, (context) => small(record, context)), ['done'])
     assert.deepEqual(await service.effects(), ['small'])
-    assert.deepEqual(await database.sql('SELECT reader FROM odradek_inbox'), ['small'])
+    assert.deepEqual(await database.sql('SELECT reader FROM odradek.odradek_inbox WHERE isfinite(at)'), ['small'])
   },
   [{}, { isPooled: true }]
 )
@@ -58,7 +58,7 @@ postgresTest('a lack of connections uses no attempt, but a message that takes th
   const record = await receive(service)
   const options = { ...connectionOptions(database), user: 'limited' }
   await database.sql(`CREATE ROLE limited LOGIN PASSWORD '${options.password}' CONNECTION LIMIT 3;
-    GRANT ALL ON odradek_inbox TO limited`)
+    GRANT USAGE ON SCHEMA odradek TO limited; GRANT ALL ON odradek.odradek_inbox TO limited`)
   const pool = new pg.Pool({ ...options, max: 1 })
   stack.defer(() => pool.end())
   const open = async (count: number): Promise<void> => {

@@ -93,11 +93,11 @@ export async function startService(
   }
 
   const read = (topic: string) => readCommitted(kafka, topic)
-  const drained = () => database.shows('SELECT count(*) FROM odradek_outbox WHERE NOT is_parked', ['0'])
+  const drained = () => database.shows('SELECT count(*) FROM odradek.odradek_outbox WHERE NOT is_parked', ['0'])
   return { stack, broker, kafka, pool, store, warnings, startRelay, read, drained }
 }
 
-export const EXPIRE_LEASE = 'UPDATE odradek_relay SET until = now()'
+export const EXPIRE_LEASE = 'UPDATE odradek.odradek_relay SET until = now()'
 
 /** `step` runs before each script of a relay, and again before its response arrives. */
 export function intercept(pool: TestPool, step: (text: string, isDone: boolean) => unknown): TestPool {

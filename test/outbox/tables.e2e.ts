@@ -1,15 +1,20 @@
 // Where the tables are, how they are created, and in which transaction a message is inserted.
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import type { TestContext } from 'node:test'
+import type { ConsumerRecord } from '@odradek/client'
 import { type PostgresStoreOptions, postgresStore, schema } from '@odradek/outbox'
 import { Kafka } from '@odradek/queue'
 import { createSchemaSql, STEPS } from '../../packages/libraries/outbox/src/schema.ts'
-import { postgresTest, type TestDatabase } from '../support/postgres/server.ts'
+import { PASSWORD, postgresTest, type TestDatabase } from '../support/postgres/server.ts'
+import { repositoryRoot } from '../support/toolchains.ts'
 import { inTransaction, openPool, startService, type TestClient } from './support.ts'
 
 const INVALID = { code: 'INVALID_CONFIG' }
 const SCHEMAS = "SELECT relnamespace::regnamespace FROM pg_class WHERE relname = 'odradek_outbox' ORDER BY oid"
-const listValues = (table = 'odradek_outbox') => `SELECT convert_from(value, 'UTF8') FROM ${table} ORDER BY position`
+const listValues = (table = 'odradek.odradek_outbox') =>
+  `SELECT convert_from(value, 'UTF8') FROM ${table} ORDER BY position`
 /** What release 0.11 creates in a schema. */
 const createOldTables = (name: string) =>
   `CREATE SCHEMA IF NOT EXISTS ${name}; SET LOCAL search_path TO ${name}; ${STEPS[0].sql}`
@@ -68,6 +73,29 @@ postgresTest('calls keep their order, and one after a write costs one statement'
 })
 
 postgresTest(
+  'calls that are queued before COMMIT are stored in order, if the transaction has written',
+  async (database, context) => {
+    const { kafka, pool, store, send } = openStore(database, context)
+    await database.sql(schema)
+    const mail = kafka.queue<number>('mail')
+    const calls = await inTransaction(pool, async (tx) => {
+      await send(tx, '0')
+      return [send(tx, '1'), store.addMany(tx, mail, [{ value: 2 }, { value: 3 }]), send(tx, '4')]
+    })
+    await Promise.all(calls)
+
+    // A call that needs several statements is not overtaken.
+    const jobs = Array.from({ length: 1500 }, (_, index) => ({ value: 5 + index }))
+    await inTransaction(pool, (tx) => Promise.all([store.addMany(tx, mail, jobs), send(tx, '1505')]))
+    assert.deepEqual(
+      await database.sql(listValues()),
+      Array.from({ length: 1506 }, (_, index) => String(index))
+    )
+  },
+  [{}, { isPooled: true }]
+)
+
+postgresTest(
   'an insert that notifies returns no column of the type void, which Prisma rejects',
   async (database, context) => {
     const { pool, send } = openStore(database, context)
@@ -106,7 +134,9 @@ postgresTest('addMany stores all jobs in order, or none', async (database, conte
     return added
   })
   assert.deepEqual(
-    await database.sql("SELECT id, convert_from(value, 'UTF8'), delay_ms FROM odradek_outbox ORDER BY position"),
+    await database.sql(
+      "SELECT id, convert_from(value, 'UTF8'), delay_ms FROM odradek.odradek_outbox ORDER BY position"
+    ),
     jobs.map(({ value, delayMs }) => `${ids[value]}|${value}|${delayMs}`)
   )
 })
@@ -135,12 +165,12 @@ postgresTest("a store does not adopt another service's tables", async (database,
 })
 
 postgresTest('the tables of 0.11 work without a migration, and stay where they are', async (database, context) => {
-  const { kafka, pool, store, startRelay, drained, read, warnings } = await startService(database, context)
-  await database.sql('DROP SEQUENCE odradek_batches')
+  const { kafka, pool, store, startRelay, read, warnings } = await startService(database, context)
+  await database.sql(`DROP SCHEMA odradek CASCADE; DROP DOMAIN odradek_relay; ${createOldTables('public')}`)
   await kafka.admin().createTopics([{ name: 'orders', numPartitions: 1 }])
   await inTransaction(pool, (tx) => store.send(tx, 'orders', { value: 'x' }))
   startRelay()
-  await drained()
+  await database.shows(listValues('public.odradek_outbox'), [])
   assert.equal((await read('orders')).length, 1)
   assert.deepEqual(warnings, [])
 
@@ -158,9 +188,107 @@ postgresTest('the tables of 0.11 work without a migration, and stay where they a
     assert.throws(() => postgresStore(kafka, pool, { schema: name as string }), INVALID)
 })
 
+const MANUAL = readFileSync(join(repositoryRoot, 'docs/queues/postgres-store.md'), 'utf8')
+const MOVE_TABLES = MANUAL.split('```sql')[1].split('```')[0]
+const GRANT_DATABASE = 'GRANT CREATE ON DATABASE THE_DATABASE TO THE_ROLE'
+/** The role may create tables in `public`. `before` runs as the superuser. */
+const PLACES: Record<string, { home: string; path?: string; before?: string; role?: string }> = {
+  'a new database': { home: 'odradek', before: GRANT_DATABASE },
+  'the search_path public': { home: 'odradek', path: 'public', before: GRANT_DATABASE },
+  'a search_path that begins with a missing schema': { home: 'odradek', path: 'none,public', before: GRANT_DATABASE },
+  'its own search_path': {
+    home: '"Billing"',
+    path: '"Billing",public',
+    before: `${schema} CREATE SCHEMA "Billing" AUTHORIZATION THE_ROLE; ${GRANT_DATABASE}`
+  },
+  "a schema with its role's name": { home: 'THE_ROLE', before: `${schema} CREATE SCHEMA AUTHORIZATION THE_ROLE` },
+  'existing tables': { home: 'public', before: `${GRANT_DATABASE}; SET LOCAL ROLE THE_ROLE; ${STEPS[0].sql}` },
+  "existing tables, beside another service's in odradek": {
+    home: 'public',
+    before: `${createSchemaSql('odradek')} SET LOCAL ROLE THE_ROLE; ${STEPS[0].sql}`
+  },
+  'tables that the option schema has created': {
+    home: 'odradek',
+    before: `${GRANT_DATABASE}; SET LOCAL ROLE THE_ROLE; ${createSchemaSql('odradek')}`
+  },
+  'tables that were moved as the manual says': {
+    home: 'odradek',
+    before: `${GRANT_DATABASE}; SET LOCAL ROLE THE_ROLE; ${createSchemaSql('public')} ${MOVE_TABLES}`
+  },
+  'a role that may not create a schema': { home: 'public' },
+  'a schema that was created for the role': { home: 'odradek', before: 'CREATE SCHEMA odradek AUTHORIZATION THE_ROLE' },
+  'a schema odradek that the role may not use': { home: 'public', before: `CREATE SCHEMA odradek; ${GRANT_DATABASE}` },
+  'the role odradek, whose own tables must stay in public': { home: 'public', role: 'odradek', before: GRANT_DATABASE }
+}
+
+for (const [title, { home, path, before = '', role: roleName }] of Object.entries(PLACES)) {
+  postgresTest(`without the option, the tables have one place: ${title}`, async (database, context) => {
+    const user = roleName ?? `role_${database.name}`
+    const fill = (text: string) => text.replaceAll('THE_ROLE', user).replaceAll('THE_DATABASE', database.name)
+    await database.sql(
+      fill(`CREATE ROLE THE_ROLE LOGIN PASSWORD '${PASSWORD}'; GRANT CREATE ON SCHEMA public TO THE_ROLE; ${before}`)
+    )
+    const poolOptions = { user, options: path && `-c search_path=${path}` }
+    // The second instance is the same service after a restart.
+    for (const value of ['first', 'second']) {
+      const { pool, store, send } = openStore(database, context, {}, poolOptions)
+      const current = async () => (await pool.query('SELECT current_schema()')).rows
+      const own = await current()
+      await pool.query(store.schema)
+      assert.deepEqual(await current(), own)
+      await inTransaction(pool, (tx) => send(tx, value))
+      assert.deepEqual(await store.listRefused(), [])
+    }
+    assert.deepEqual(await database.sql(listValues(`${fill(home)}.odradek_outbox`)), ['first', 'second'])
+  })
+}
+
+postgresTest('a role that may not use the existing tables creates no second set', async (database, context) => {
+  await database.sql(
+    `${schema} CREATE ROLE outsider LOGIN PASSWORD '${PASSWORD}'; GRANT CREATE ON SCHEMA public TO outsider`
+  )
+  const { pool, store, send } = openStore(database, context, {}, { user: 'outsider' })
+  await assert.rejects(pool.query(store.schema), /outsider needs USAGE on the schema odradek/)
+
+  await database.sql(`GRANT USAGE ON SCHEMA odradek TO outsider;
+    GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA odradek TO outsider`)
+  await pool.query(store.schema)
+  await inTransaction(pool, (tx) => send(tx, 'x'))
+  assert.deepEqual(await database.sql(SCHEMAS), ['odradek'])
+})
+
+postgresTest(
+  'a store that starts before its tables exist finds those of an older release',
+  async (database, context) => {
+    const { pool, send } = openStore(database, context)
+    const sending = () => inTransaction(pool, (tx) => send(tx, 'x'))
+    await assert.rejects(sending(), { code: 'OUTBOX_SCHEMA_MISMATCH' })
+    await database.sql(createOldTables('public'))
+    await sending()
+    assert.deepEqual(await database.sql(listValues('public.odradek_outbox')), ['x'])
+  }
+)
+
+postgresTest('a name of once() belongs to one group, even if two start at once', async (database, context) => {
+  const { kafka, store } = await startService(database, context)
+  await kafka.producer().send('orders', { value: 'x' })
+  const records = await Promise.all(
+    ['billing', 'mail'].map(
+      (groupId) => new Promise<ConsumerRecord>((resolve) => void kafka.consumer({ groupId }).run('orders', resolve))
+    )
+  )
+  const given = { signal: new AbortController().signal, attempt: 1 }
+  const handling = records.map((record) =>
+    store
+      .once('same', () => 'handled')(record, given)
+      .catch(({ code }) => code)
+  )
+  assert.deepEqual((await Promise.all(handling)).sort(), ['INVALID_CONFIG', 'handled'])
+})
+
 postgresTest('several instances can create the tables at once', async (database, context) => {
   const options = '-c default_transaction_isolation=serializable'
-  const { pool, store } = openStore(database, context, { schema: 'odradek' }, { options })
+  const { pool, store } = openStore(database, context, {}, { options })
   const waiting = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted"
   const others = await inTransaction(pool, async (tx) => {
     await tx.query(store.schema)

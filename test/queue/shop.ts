@@ -87,7 +87,7 @@ async function accountFor(orders: readonly Order[], { database, kafka, instances
   const sortedIds = (some: readonly Order[]) => some.map(({ id }) => id).sort()
   const { good = [], bad = [] } = Object.groupBy(orders, ({ email }) => (email.includes('@') ? 'good' : 'bad'))
   await database.shows('SELECT id FROM orders ORDER BY 1', sortedIds(orders))
-  await database.shows('SELECT count(*) FROM odradek_outbox', ['0'])
+  await database.shows('SELECT count(*) FROM odradek.odradek_outbox', ['0'])
   await database.shows('SELECT order_id FROM receipts ORDER BY 1', sortedIds(good))
 
   const receipts = kafka.queue<Order>('receipts')

@@ -41,8 +41,29 @@ export const outboxMutants: readonly Mutant[] = [
     name: 'outbox: a message joins the next transaction of its connection',
     breaks: 'a message exists only if its transaction commits',
     file: 'packages/libraries/outbox/src/inserts.ts',
-    edits: [['query(text, [id, ...values])', 'query(text, [null, ...values])']],
+    edits: [['query(text, [id, afterId, ...values])', 'query(text, [null, afterId, ...values])']],
     killedBy: { file: 'test/outbox/tables.e2e.ts', title: 'a message is never stored outside the transaction' }
+  },
+  {
+    name: 'outbox: a call overtakes an earlier one of its transaction',
+    breaks: 'messages keep the order of their calls',
+    file: 'packages/libraries/outbox/src/inserts.ts',
+    edits: [['transactionId === null ? previous?.lastId : null', 'null']],
+    killedBy: { file: 'test/outbox/tables.e2e.ts', title: 'calls keep their order' }
+  },
+  {
+    name: "outbox: a service with its own search_path adopts another's tables",
+    breaks: 'services with their own search_path stay apart',
+    file: 'packages/libraries/outbox/src/schema.ts',
+    edits: [["AND current_schema() = 'public'", '']],
+    killedBy: { file: 'test/outbox/tables.e2e.ts', title: 'without the option, the tables have one place' }
+  },
+  {
+    name: 'inbox: a second group skips the records of the first',
+    breaks: 'the inbox skips only what its own group has handled',
+    file: 'packages/libraries/outbox/src/owners.ts',
+    edits: [['if (owner === groupId) return', 'return']],
+    killedBy: { file: 'test/outbox/tables.e2e.ts', title: 'a name of once() belongs to one group' }
   },
   {
     name: "outbox: a tenant's search_path selects the tables",

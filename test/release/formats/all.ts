@@ -19,6 +19,7 @@ import { lineages } from './lineages.ts'
 import { logDirectories } from './log-directories.ts'
 import { names } from './names.ts'
 import { inbox } from './outbox/inbox.ts'
+import { inboxGroups } from './outbox/inbox-groups.ts'
 import { outboxJobBatches } from './outbox/job-batches.ts'
 import { outboxJobOrder } from './outbox/job-order.ts'
 import { outbox } from './outbox/rows.ts'
@@ -128,6 +129,7 @@ export const dataFormats = [
   outboxJobOrder,
   outboxJobBatches,
   outboxTopicConfig,
+  inboxGroups,
   inbox,
   tieredStorage,
   interruptedSnapshot,

@@ -28,6 +28,7 @@ import {
 import { type Session, withTransaction } from './connection.ts'
 import { type ClientPool, type Database, queryPool } from './database.ts'
 import { findShortage, isFreeLoss, isLostConnection, isReportedOutage, markOutage, type Shortage } from './outages.ts'
+import { requireOwner } from './owners.ts'
 import { LOGGER } from './relay.ts'
 import { explainSchemaError } from './schema.ts'
 import { requireSupply } from './shortages.ts'
@@ -92,6 +93,8 @@ export class InboxReader {
   readonly #begin: string
   /** For each message that has not committed: how often its handler has lost the transaction, and the last shortage. */
   readonly #losses = new Map<string, { readonly count: number; readonly shortage: Shortage | undefined }>()
+  /** The topics and groups for which `requireOwner` has passed. */
+  readonly #owned = new Set<string>()
   readonly #cleanup = { dueMs: -Infinity, messages: 0, isRunning: false }
 
   constructor(database: Database, name: string, handler: Handler, options: OnceOptions<unknown>) {
@@ -115,10 +118,7 @@ export class InboxReader {
       retentionMs: readMs(options, 'retentionMs'),
       freezeTimeoutMs: readMs(options, 'freezeTimeoutMs')
     }
-    // None of these statements takes a snapshot, so Prisma can still set its isolation level.
-    this.#begin = `BEGIN${isolationLevel ? ` ISOLATION LEVEL ${isolationLevel}` : ''}; SHOW lock_timeout;
-      SET LOCAL lock_timeout = ${CLAIM_LOCK_TIMEOUT_MS};
-      SET LOCAL idle_in_transaction_session_timeout = ${this.#settings.freezeTimeoutMs}`
+    this.#begin = this.#toBegin(isolationLevel)
     trackJobs()
   }
 
@@ -145,6 +145,7 @@ export class InboxReader {
 
     signal.addEventListener('abort', onAbort, { once: true })
     try {
+      await this.#requireOwner(identity, cutOff)
       const transaction = { pool: this.#pool, world: this.#world, cutOff, begin: this.#begin }
       const result = await withTransaction(transaction, (session) =>
         this.#source(session.client, (tx) => Promise.race([session.ended, this.#runOnce(attempt, tx, session)]))
@@ -160,6 +161,25 @@ export class InboxReader {
       grace?.cancel()
       signal.removeEventListener('abort', onAbort)
     }
+  }
+
+  /** It has its own transaction, so that other handlers do not wait for the first one to commit. */
+  async #requireOwner({ topic, groupId }: Identity<Message>, cutOff: Promise<never>): Promise<void> {
+    const key = `${topic} ${groupId}`
+    if (!groupId || this.#owned.has(key)) return
+
+    const begin = this.#toBegin('read committed')
+    await withTransaction({ pool: this.#pool, world: this.#world, cutOff, begin }, ({ query }) =>
+      requireOwner(this.#tables, query, { name: this.#name, topic, groupId })
+    )
+    this.#owned.add(key)
+  }
+
+  /** None of these statements takes a snapshot, so Prisma can still set its isolation level. */
+  #toBegin(isolationLevel: IsolationLevel | undefined): string {
+    return `BEGIN${isolationLevel ? ` ISOLATION LEVEL ${isolationLevel}` : ''}; SHOW lock_timeout;
+      SET LOCAL lock_timeout = ${CLAIM_LOCK_TIMEOUT_MS};
+      SET LOCAL idle_in_transaction_session_timeout = ${this.#settings.freezeTimeoutMs}`
   }
 
   /** Returns the error to throw for a failure that is not the handler's own. It is marked if it uses no attempt. */

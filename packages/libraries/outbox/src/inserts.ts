@@ -10,6 +10,7 @@ import { CHANNEL, explainSchemaError } from './schema.ts'
 import type { Tables } from './tables.ts'
 
 export interface NewRow {
+  readonly id: string
   /** In the order of COLUMNS. */
   readonly values: readonly unknown[]
   readonly bytes: number
@@ -28,14 +29,16 @@ const TYPES = ['uuid', 'text', 'text', 'integer', 'bytea', 'bytea', 'text', 'big
 const STATEMENT = { rowsMax: 1000, bytesMax: 8 * 2 ** 20 }
 /** Gives the transaction an id, if it has none. */
 const CURRENT_ID = 'pg_current_xact_id()::text AS id'
+/** A setting that is local to the transaction, with the id of its last message. */
+const LAST_MESSAGE = "'odradek.last_message'"
 
 /**
  * Inserts the rows only if the transaction already has an id, and that is $1 unless $1 is null. So the id is also older
- * than the rows' positions, on which floor.ts relies.
+ * than the rows' positions, on which floor.ts relies. Unless $2 is null, the transaction's last message must have that id.
  */
 function insertSql(count: number, notifies: boolean): string {
   const rows = Array.from({ length: count }, (_, row) =>
-    TYPES.map((type, column) => `$${2 + row * TYPES.length + column}::${type}`).join(', ')
+    TYPES.map((type, column) => `$${3 + row * TYPES.length + column}::${type}`).join(', ')
   )
   // The server plans the statement for every call, and each subquery adds to that cost.
   const given = count === 1 ? rows[0] : `* FROM (VALUES (${rows.join('), (')})) given`
@@ -43,16 +46,22 @@ function insertSql(count: number, notifies: boolean): string {
   INSERT INTO odradek_outbox (${COLUMNS})
   SELECT ${given}
   WHERE pg_current_xact_id_if_assigned()::text = coalesce($1::text, pg_current_xact_id_if_assigned()::text)
-  RETURNING 1)
+    AND ($2::text IS NULL OR $2::text = current_setting(${LAST_MESSAGE}, true))
+  RETURNING set_config(${LAST_MESSAGE}, id::text, true))
 SELECT count(*)::text AS added, ${CURRENT_ID}${notifies ? `, pg_notify('${CHANNEL}', '')::text` : ''} FROM added`
+}
+
+/** The last call with a `tx`, while it or an earlier one is unfinished. */
+interface Turn {
+  readonly ended: Promise<unknown>
+  readonly lastId: string
 }
 
 export class Inserter {
   readonly #world: World
   readonly #tables: Tables
   readonly #notifies: boolean
-  /** For a `tx` with unfinished calls: resolves when all of them have ended. */
-  readonly #turns = new WeakMap<object, Promise<unknown>>()
+  readonly #turns = new WeakMap<object, Turn>()
   #insertedAtMs = -Infinity
 
   constructor({ world, tables }: Database, notifies: boolean) {
@@ -63,23 +72,26 @@ export class Inserter {
 
   /** The rows of concurrent calls with one `tx` get their positions in the order of the calls. */
   async insert(tx: object, query: Query, rows: readonly NewRow[]): Promise<void> {
+    if (rows.length === 0) return
+
     const previous = this.#turns.get(tx)
     const inserting = this.#insertAfter(previous, query, rows)
-    const turn = Promise.allSettled([previous, inserting]).then(() => {
-      if (this.#turns.get(tx) === turn) this.#turns.delete(tx)
+    const ended = Promise.allSettled([previous?.ended, inserting]).then(() => {
+      if (this.#turns.get(tx)?.ended === ended) this.#turns.delete(tx)
     })
-    this.#turns.set(tx, turn)
-    await turn
+    this.#turns.set(tx, { ended, lastId: rows[rows.length - 1].id })
+    await ended
     await inserting
   }
 
-  async #insertAfter(previous: Promise<unknown> | undefined, query: Query, rows: readonly NewRow[]): Promise<void> {
-    const waits = [previous, ...rows.map((row) => row.whenFinal)].filter((each) => each !== undefined)
+  /** The first statement does not wait for the previous call, so that it precedes a COMMIT that the caller sends next. */
+  async #insertAfter(previous: Turn | undefined, query: Query, rows: readonly NewRow[]): Promise<void> {
+    const waits = rows.map((row) => row.whenFinal).filter((each) => each !== undefined)
     let transactionId: unknown = null
     if (waits.length > 0 || !this.#tables.isLocated) {
       // During the wait, the transaction can end, and a pool can lend its connection to another one.
       transactionId = readRow(await query(`SELECT ${CURRENT_ID}`, [])).id
-      await Promise.all(waits)
+      await Promise.all([previous?.ended, ...waits])
       await this.#tables.locate(query)
     }
 
@@ -89,12 +101,15 @@ export class Inserter {
     for (const part of split(rows)) {
       const text = this.#tables.qualify(insertSql(part.length, notifies))
       const values = part.flatMap((row) => row.values)
-      const run = (id: unknown) =>
-        query(text, [id, ...values]).then(readRow, (error) => Promise.reject(explainSchemaError(error)))
+      const run = (id: unknown, afterId: string | null = null) =>
+        query(text, [id, afterId, ...values]).then(readRow, (error) => Promise.reject(explainSchemaError(error)))
 
-      let result = await run(transactionId)
-      // A transaction that had written nothing has an id now. Outside a block, the next statement has none again.
-      if (result.added === '0' && transactionId === null) result = await run(result.id)
+      let result = await run(transactionId, transactionId === null ? previous?.lastId : null)
+      if (result.added === '0' && transactionId === null) {
+        // A transaction that had written nothing has an id now. Outside a block, the next statement has none again.
+        await previous?.ended
+        result = await run(result.id)
+      }
       if (result.added === '0') {
         throw invalidConfig(
           'The transaction has not begun, or has already ended, so the message was not stored. Pass an open transaction, and await the call before it commits'

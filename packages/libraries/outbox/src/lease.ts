@@ -5,7 +5,7 @@ import { JOB_ID_HEADER } from '@odradek/protocol'
 import { type Database, literal, lockedTransaction, randomId, runScript, transaction } from './database.ts'
 import { type Floor, moveFloor, NO_FLOOR, searchStart } from './floor.ts'
 import type { History } from './history.ts'
-import { toHeaderPattern } from './messages.ts'
+import { hasFutureDelivery, toHeaderPattern } from './messages.ts'
 import { decodeBytes, type Encoded, KEY_AND_VALUE, SCAN_MS, scanPauseMs } from './scans.ts'
 import { SCHEMA_VERSION, schemaError, TOPIC_CONFIG_HEADER } from './schema.ts'
 
@@ -23,6 +23,8 @@ export interface Row {
   /** The remaining delay. */
   readonly delayMs: string | null
   readonly bytes: number
+  /** A record with a future `deliverAt`. Later records overtake it in any case, so none is held if it is refused. */
+  readonly isDelayed: boolean
 }
 
 export interface Batch {
@@ -71,7 +73,7 @@ const ORDER_KEY = `sha256(convert_to(topic || ' ', 'UTF8') || CASE WHEN queue IS
 /** The constant stands for the message id and the framing of a record. */
 const ROW_BYTES = '64 + coalesce(octet_length(key), 0) + coalesce(octet_length(value), 0) + octet_length(headers)'
 /** The batch id is removed, because the rest of the batch may still be committed. */
-const PARK = `batch = NULL, is_parked = true, parked_key = ${ORDER_KEY}`
+const PARK = 'batch = NULL, is_parked = true'
 
 export class Lease {
   /** Identifies the outbox in Kafka. */
@@ -181,7 +183,7 @@ export class Lease {
     const messages = literal(JSON.stringify(Object.fromEntries(blocked.map(({ topic, message }) => [topic, message]))))
     const blockage = `((SELECT ${messages}::jsonb) ->> topic)`
     const park = `, parked AS (
-        UPDATE odradek_outbox SET ${PARK}, error = ${blockage},
+        UPDATE odradek_outbox SET ${PARK}, parked_key = ${ORDER_KEY}, error = ${blockage},
           error_code = CASE WHEN ${blockage} IS NOT NULL THEN '${TOPIC_UNAVAILABLE}' END WHERE ${isTaken('held')})`
     const mark = `WITH taken AS (
         SELECT min(position) AS first, max(position) AS last, count(*),
@@ -221,7 +223,9 @@ export class Lease {
       [...rows].map(([row, refusal]) => [row.positionText, refusal && [refusal.code, toStorable(refusal.message)]])
     )
     const error = `(SELECT ${literal(JSON.stringify(errors))}::jsonb) -> position::text`
-    const park = `UPDATE odradek_outbox SET ${PARK}, error_code = ${error} ->> 0, error = ${error} ->> 1
+    const keyless = listPositions([...rows.keys()].filter((row) => row.isDelayed && rows.get(row) !== undefined))
+    const park = `UPDATE odradek_outbox SET ${PARK}, error_code = ${error} ->> 0, error = ${error} ->> 1,
+        parked_key = CASE WHEN position <> ALL ('{${keyless.join()}}'::bigint[]) THEN ${ORDER_KEY} END
       WHERE ${isAmong(listPositions([...rows.keys()]))} AND ${this.#isMine}`
     const script = lockedTransaction(park, `SELECT ${this.#isMine} AS result`)
     const [[mine]] = await runScript<[{ result: boolean }[]]>(this.#database, script)
@@ -251,11 +255,13 @@ export class Lease {
     const [rows] = await runScript<[(Encoded<Row> & { result: number })[]]>(this.#database, transaction(read))
     // With ORDER BY, PostgreSQL before version 17 would scan the whole index.
     rows.sort((a, b) => comparePositions(a.positionText, b.positionText))
+    const nowMs = this.#database.world.clock.now()
     return rows.map((row) => ({
       ...row,
       key: decodeBytes(row.key),
       value: decodeBytes(row.value),
-      bytes: Number(row.result)
+      bytes: Number(row.result),
+      isDelayed: row.queue === null && hasFutureDelivery(row.headers, nowMs)
     }))
   }
 

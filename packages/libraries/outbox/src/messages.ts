@@ -23,7 +23,7 @@ import {
   requireNames,
   toHeaders
 } from '@odradek/client/internal'
-import { JOB_COMMAND_HEADER, JOB_ID_HEADER, toBatchKey } from '@odradek/protocol'
+import { DELIVER_AT_HEADER, JOB_COMMAND_HEADER, JOB_ID_HEADER, parseDeliverAt, toBatchKey } from '@odradek/protocol'
 import type { JobOptions, QueueOptions } from '@odradek/queue'
 import {
   CALL_ID,
@@ -61,7 +61,6 @@ interface JobColumns {
 }
 
 interface Message extends NewRow {
-  readonly id: string
   readonly metadata: RecordMetadata
   readonly isLast?: boolean | undefined
 }
@@ -222,6 +221,13 @@ function encodeOrder(job: OutboxJobOptions, callId: string | undefined): { key: 
 /** The same for all jobs of a batch, and undefined for other rows. */
 export function findStoredBatch(headers: string): string | undefined {
   return new RegExp(toHeaderPattern(JOB_ID_HEADER)).exec(headers)?.[1]
+}
+
+/** True if the stored headers have a `deliverAt` after `nowMs`. */
+export function hasFutureDelivery(headers: string, nowMs: number): boolean {
+  if (!headers.includes(`["${DELIVER_AT_HEADER}",`)) return false
+  const time = parseDeliverAt(decodeHeaders(headers).findLast(({ key }) => key === DELIVER_AT_HEADER)?.value ?? null)
+  return 'ms' in time && time.ms > nowMs
 }
 
 /** Captures the value of a stored header, as base64. It works in JavaScript and in SQL. */

@@ -77,9 +77,18 @@ GRANT SELECT, UPDATE ON SEQUENCE odradek_batches TO PUBLIC;`
   }
 ]
 
-/** The schema of the tables that the search_path shows, as a quoted identifier, or NULL. */
-export const VISIBLE_SCHEMA =
-  "(SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass('odradek_relay'))"
+/** The schema for new tables that would be created in `public`, where migration tools drop what they do not know. */
+const OWN_SCHEMA = 'odradek'
+
+/**
+ * The schema of a connection's tables, as a quoted identifier, or NULL if it has none. Both the store and the SQL that
+ * creates the tables decide by this expression. The first line ignores the transaction's snapshot, so it sees the tables
+ * that another instance has just created. The second needs no permission on OWN_SCHEMA.
+ */
+export const TABLES_SCHEMA = `coalesce(
+    (pg_identify_object('pg_class'::regclass, to_regclass('odradek_relay'), 0)).schema,
+    (SELECT '${OWN_SCHEMA}' FROM pg_class WHERE relname = 'odradek_relay' AND relnamespace = to_regnamespace('${OWN_SCHEMA}')
+      AND current_schema() = 'public'))`
 
 /** Other sessions queue behind a step that waits for a lock, so it waits briefly, and tries again for a minute. */
 const LOCK = { timeoutMs: 50, pauseSeconds: 0.2, triesMax: 240 }
@@ -87,15 +96,36 @@ const LOCK = { timeoutMs: 50, pauseSeconds: 0.2, triesMax: 240 }
 const indent = (text: string, width: number): string => text.replace(/^(?=.)/gm, ' '.repeat(width))
 
 /** `Tables` has checked `name`. New tables beside existing ones would strand their messages. */
-function requireNoOtherTables(name: string): string {
-  return `
-    IF visible IS NOT NULL AND to_regclass('odradek_relay') IS NULL THEN
-      RAISE 'The tables of odradek/postgres are in the schema %, not in ${name}. Omit the option schema, or move them. To create a second outbox, run this SQL with an empty search_path', visible;
-    END IF;
-    IF to_regnamespace(target) IS NULL THEN CREATE SCHEMA "${name}"; END IF;`
+function chooseNamedSchema(name: string): string {
+  return `target := '"${name}"';
+IF existing IS NOT NULL AND to_regclass(target || '.odradek_relay') IS NULL THEN
+  RAISE 'The tables of odradek/postgres are in the schema %, not in ${name}. Omit the option schema, or move them. To create a second outbox, run this SQL with an empty search_path', existing;
+END IF;
+IF to_regnamespace(target) IS NULL THEN CREATE SCHEMA "${name}"; END IF;`
 }
 
-/** One statement that applies the missing steps, in the schema `name`, or else where the search_path leads. */
+/**
+ * A schema with a role's name comes first in that role's search_path, and would receive the application's own tables.
+ * The domain makes the SQL of 0.12 fail, which would create a second, empty outbox and inbox in `public`.
+ */
+const CHOOSE_DEFAULT_SCHEMA = `target := coalesce(existing, quote_ident(current_schema()), '');
+IF existing IS NULL AND target = 'public' THEN
+  IF to_regnamespace('${OWN_SCHEMA}') IS NULL AND current_user <> '${OWN_SCHEMA}'
+    AND has_database_privilege(current_database(), 'CREATE') THEN
+    CREATE SCHEMA ${OWN_SCHEMA};
+  END IF;
+  IF has_schema_privilege(to_regnamespace('${OWN_SCHEMA}'), 'CREATE') THEN
+    target := '${OWN_SCHEMA}';
+    IF to_regtype('public.odradek_relay') IS NULL AND has_schema_privilege('public', 'CREATE') THEN
+      CREATE DOMAIN public.odradek_relay AS boolean;
+      COMMENT ON DOMAIN public.odradek_relay IS 'Reserves the name. The tables of odradek/postgres are in the schema ${OWN_SCHEMA}.';
+    END IF;
+  ELSE
+    RAISE WARNING 'The role % cannot use the schema ${OWN_SCHEMA}, so the tables of odradek/postgres are created in public, where migration tools may drop them', current_user;
+  END IF;
+END IF;`
+
+/** One statement that applies the missing steps, in the schema `name`, or else in the default one. */
 export function createSchemaSql(name?: string, steps = STEPS): string {
   const numbered = steps.map(
     ({ isDone, sql }, index) => `-- Step ${index + 1}\nIF NOT (${isDone}) THEN\n${indent(sql, 2)}\nEND IF;`
@@ -105,8 +135,8 @@ DO $odradek$
 DECLARE
   old_path text := current_setting('search_path');
   old_timeout text := current_setting('lock_timeout');
-  visible text := ${VISIBLE_SCHEMA};
-  target text := ${name === undefined ? "coalesce(visible, quote_ident(current_schema()), '')" : `'"${name}"'`};
+  existing text := ${TABLES_SCHEMA};
+  target text := ${name === undefined ? "coalesce(existing, '')" : `'"${name}"'`};
 BEGIN
   PERFORM set_config('search_path', target, true);
   IF ${exist('odradek_relay')} THEN
@@ -116,8 +146,15 @@ BEGIN
   IF NOT (${steps.map(({ isDone }) => isDone).join(' AND ')}) THEN
     PERFORM pg_advisory_xact_lock(hashtext('odradek/postgres'));
     -- Opening a table refreshes this session's cache of the catalog, which the lock's last holder may have changed.
-    PERFORM FROM pg_am;${name === undefined ? '' : requireNoOtherTables(name)}
-    PERFORM set_config('lock_timeout', '${LOCK.timeoutMs}', true);
+    PERFORM FROM pg_am;
+    PERFORM set_config('search_path', old_path, true);
+    existing := ${TABLES_SCHEMA};
+${indent(name === undefined ? CHOOSE_DEFAULT_SCHEMA : chooseNamedSchema(name), 4)}
+    IF target <> '' AND NOT has_schema_privilege(to_regnamespace(target), 'USAGE') THEN
+      RAISE 'The role % needs USAGE on the schema %, for the tables of odradek/postgres', current_user, target;
+    END IF;
+
+    PERFORM set_config('search_path', target, true), set_config('lock_timeout', '${LOCK.timeoutMs}', true);
     FOR try IN 1..${LOCK.triesMax} LOOP
       BEGIN
 ${indent(numbered.join('\n\n'), 8)}

@@ -40,7 +40,7 @@ export function sortOut(rows: readonly Row[], refused: ReadonlyMap<Row, Refusal>
     else if (!refused.has(row)) free.push(row)
     else {
       parked.set(row, refused.get(row))
-      if (orderKey(row) !== undefined) heldKeys.add(orderKey(row))
+      if (orderKey(row) !== undefined && !row.isDelayed) heldKeys.add(orderKey(row))
     }
   }
   return { free, parked }

@@ -36,7 +36,7 @@ import { createSchemaSql } from './schema.ts'
 import { Tables } from './tables.ts'
 
 export interface PostgresStoreOptions {
-  /** The PostgreSQL schema of the tables, such as 'odradek'. Default: where the pool's search_path finds them. */
+  /** The PostgreSQL schema of the tables. Default: that of the pool's search_path, with 'odradek' instead of 'public' for new tables. */
   readonly schema?: string
   /** The settings of the relay's producer. Its serializers and its `maxRequestSize` apply when `send` is called. */
   readonly producer?: ProducerOptions

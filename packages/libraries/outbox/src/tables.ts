@@ -1,11 +1,11 @@
 // Where a store's tables are. Our statements use the plain names, such as `odradek_outbox`, and pass through `qualify`.
 //
 // Invariant: all statements of a store use the tables of one schema, whatever the search_path of their connection is.
-// That schema is the option `schema`, or else the one in which a new connection of the pool finds the tables.
+// That schema is the option `schema`, or else the one that TABLES_SCHEMA gives for a new connection of the pool.
 import { assert, OdradekError } from '@odradek/base'
 import { invalidConfig } from '@odradek/client/internal'
 import { endsWithin, type World } from '@odradek/world'
-import { schemaError, VISIBLE_SCHEMA } from './schema.ts'
+import { schemaError, TABLES_SCHEMA } from './schema.ts'
 
 type Rows = readonly Record<string, unknown>[]
 
@@ -25,7 +25,7 @@ interface PoolInternals {
 
 /** A name directly after a quote is a string, such as the channel, and stays as it is. */
 const NAMES = /(?<!')\bodradek_(outbox|inbox|relay|batches)\b/g
-const FIND = `SELECT ${VISIBLE_SCHEMA} AS result,
+const FIND = `SELECT ${TABLES_SCHEMA} AS result,
   (SELECT count(*)::text FROM pg_class WHERE relname = 'odradek_relay') AS copies`
 const CONNECTION_TIMEOUT_MS = 10_000
 

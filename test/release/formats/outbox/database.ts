@@ -7,6 +7,8 @@ import { startPostgres } from '../repeatable-postgres.ts'
 
 const pg: { Pool: new (options: object) => TestPool } = createRequire(import.meta.url)('pg')
 const DUMP_FILE = 'tables.sql'
+/** The tables of a fixture are in one of these schemas, depending on its release. */
+const FIND_TABLES = 'SET search_path TO public, odradek'
 
 /** For `record`. */
 export const createTables = () => startDatabase([schema])
@@ -15,13 +17,14 @@ export const createTables = () => startDatabase([schema])
 export const restoreTables = () =>
   startDatabase([
     readFileSync(DUMP_FILE, 'utf8'),
-    `${schema}; UPDATE odradek_relay SET until = now(); UPDATE odradek_inbox SET at = now()`
+    `${schema}; ${FIND_TABLES}; UPDATE odradek_relay SET until = now(); UPDATE odradek_inbox SET at = now() WHERE isfinite(at)`
   ])
 
 async function startDatabase(scripts: readonly string[]) {
   await using cleanup = new AsyncDisposableStack()
-  const { port, sql, run } = cleanup.use(await startPostgres())
-  for (const script of scripts) sql(script)
+  const { port, sql: execute, run } = cleanup.use(await startPostgres())
+  for (const script of scripts) execute(script)
+  const sql = (text: string): string => execute(`${FIND_TABLES}; ${text}`)
   const pool = new pg.Pool({ host: '127.0.0.1', port, user: 'postgres', ssl: false })
   pool.on('error', () => {})
   cleanup.defer(() => pool.end())

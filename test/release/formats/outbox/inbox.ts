@@ -92,7 +92,7 @@ async function sendMessages(pool: TestPool): Promise<string[]> {
     await store.add(tx, queue, 'relayed job')
   })
   void store.relay()
-  await eventually(async () => assert.deepEqual((await pool.query('TABLE odradek_outbox')).rows, []), WAIT_MS)
+  await eventually(async () => assert.deepEqual((await pool.query('TABLE odradek.odradek_outbox')).rows, []), WAIT_MS)
   return tickets
 }
 

@@ -47,6 +47,10 @@ interface JobSource {
 export interface Identity<M> extends Pick<JobSource, 'serializeResult'> {
   /** Equal for all copies of one message. */
   readonly parts: readonly (string | Buffer | null)[]
+  /** The original topic. */
+  readonly topic: string
+  /** The group that has read a record. Undefined for a job, because a queue has only one. */
+  readonly groupId: string | undefined
   /** The message without its id header, so that a handler can pass the headers on to a different message. */
   readonly message: M
 }
@@ -82,6 +86,8 @@ export function identify<M extends Message>(message: M): Identity<M> | undefined
   const topic = isRecord ? (readRetryHeader(record, 'topic') ?? record.topic) : `${message.queue}.jobs`
   return {
     parts: [topic, readId(record), record.rawKey, record.rawValue],
+    topic,
+    groupId: isRecord ? batch.groupId : undefined,
     message: withoutId(message),
     serializeResult
   }
