@@ -43,10 +43,30 @@ export const connectPostgresMutants: readonly Mutant[] = [
     name: 'the polling source reads past an open transaction',
     breaks: 'polling misses no committed row',
     file: 'packages/plugins/connect-postgres/src/polling/poller.ts',
-    edits: [['if (awaited.length === 0) return end', 'return end']],
+    edits: [['if (awaited.length === 0) return { end }', 'return { end }']],
     killedBy: {
       file: 'packages/plugins/connect-postgres/test/polling-task.test.ts',
       title: 'rows wait for the transactions that were open when they were seen, and for no later one'
+    }
+  },
+  {
+    name: 'the polling source forgets the transactions that were open for long',
+    breaks: 'polling misses no committed row',
+    file: 'packages/plugins/connect-postgres/src/polling/lookback.ts',
+    edits: [['const searched = lowest(floors)', 'const searched = this.#recent']],
+    killedBy: {
+      file: 'packages/plugins/connect-postgres/test/integration/late-rows.e2e.ts',
+      title: 'a table that is polled by timestamp waits for no transaction, and gets each late row once'
+    }
+  },
+  {
+    name: 'a misspelled exclusion hides nothing and stops nothing',
+    breaks: 'an excluded column is never published',
+    file: 'packages/plugins/connect-postgres/src/exclusions.ts',
+    edits: [['if (unmatched === undefined) continue', 'if (unmatched === undefined || names.length > 0) continue']],
+    killedBy: {
+      file: 'packages/plugins/connect-postgres/test/polling-task.test.ts',
+      title: 'an exclusion that has never matched stops a new source, and a dropped table does not'
     }
   },
   {

@@ -2,6 +2,7 @@ import { backups } from './backups.ts'
 import { changelogs } from './changelogs.ts'
 import { chartValues } from './chart-values.ts'
 import { interruptedSnapshot } from './connect/interrupted-snapshot.ts'
+import { lookbacks } from './connect/lookbacks.ts'
 import { mirrorNotes } from './connect/mirror-notes.ts'
 import { newConnectors } from './connect/new-connectors.ts'
 import { newTables } from './connect/new-tables.ts'
@@ -136,6 +137,7 @@ export const dataFormats = [
   ...newConnectors,
   newTables,
   mirrorNotes,
+  lookbacks,
   ...sourceFormats,
   toleratedOmissions,
   ...sinkFormats

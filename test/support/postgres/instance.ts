@@ -153,7 +153,7 @@ export class TestDatabase implements AsyncDisposable {
       'database.dbname': this.name,
       'database.user': this.access.sourceUser,
       'database.password': PASSWORD,
-      'schema.exclude.list': 'copy',
+      'schema.exclude.list': '.*copy',
       'slot.name': this.name
     }
   }

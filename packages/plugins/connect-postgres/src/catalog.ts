@@ -53,6 +53,10 @@ export interface PublishedTable extends TableName {
 export const TABLE_NAME = `c.oid::int8 AS id, n.nspname AS schema, c.relname AS name, c.relkind = 'p' AS "isPartitioned"`
 export const TABLES = 'pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace'
 
+/** The number and the name of each column of the table `c`. */
+export const NUMBERED_COLUMNS =
+  'ARRAY(SELECT json_build_array(attnum, attname) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped)'
+
 export type TableKeys = Pick<CatalogTable, 'key' | 'uniqueKey' | 'hasDeferrablePrimaryKey'>
 export const TABLE_KEYS: string = `
        EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND NOT indimmediate) AS "hasDeferrablePrimaryKey",

@@ -26,7 +26,6 @@ import type { Session, Source } from './session.ts'
 import { SUPERSEDED_HEADER } from './sink/sink-placeholder.ts'
 import type { TableState } from './tables/state.ts'
 import { claimTopic } from './topics.ts'
-import { refuseMisqualified } from './unmatched.ts'
 
 export interface Change {
   readonly op: 'r' | 'c' | 'u' | 'd' | 't'
@@ -53,7 +52,7 @@ export class Envelopes {
   readonly #topic: string
   readonly #keySchema: Schema
   readonly #valueSchema: Schema
-  /** A masked column that the key would reveal, although `message.key.columns` does not ask for it. */
+  /** A hidden column that the key would reveal, although `message.key.columns` does not ask for it. */
   readonly #revealed: number | undefined
   #headers: readonly ConnectHeader[]
   #state: TableState | undefined
@@ -66,10 +65,7 @@ export class Envelopes {
     aliases: Aliases
   ): Promise<Envelopes> {
     const types = await describeTypes(session, relation.columns)
-    const envelopes = new Envelopes(session, relation, { table, aliases, types })
-    const unmasked = envelopes.valueColumns.filter((i) => !envelopes.#isMasked(i))
-    await refuseMisqualified(session, relation, unmasked)
-    return envelopes
+    return new Envelopes(session, relation, { table, aliases, types })
   }
 
   constructor(
@@ -89,13 +85,13 @@ export class Envelopes {
     }
     this.#topic = claimTopic(source, relation)
     this.keyColumns = recordKey(relation, catalog.table, settings)
-    this.#revealed = this.keyColumns.find(
-      (i) =>
-        this.#isMasked(i) && !settings.customKeys.some(({ matches }) => matches(`${schema}.${name}.${columns[i].name}`))
-    )
     this.valueColumns = [...columns.keys()].filter(
       (i) =>
         i in this.#fields && [`${schema}.${name}.${columns[i].name}`, ...catalog.aliases[i]].every(settings.hasColumn)
+    )
+    this.#revealed = this.keyColumns.find(
+      (i) =>
+        this.#isHidden(i) && !settings.customKeys.some(({ matches }) => matches(`${schema}.${name}.${columns[i].name}`))
     )
     for (const i of this.keyColumns) {
       if (!(i in this.#fields)) {
@@ -213,7 +209,7 @@ export class Envelopes {
   #key(row: Tuple | undefined): ConnectObject | null {
     if (row === undefined || this.keyColumns.length === 0) return null
     // The constructor does not throw this, because the log also describes partitions that get no records.
-    if (this.#revealed !== undefined) throw this.#maskedKeyError(this.#revealed)
+    if (this.#revealed !== undefined) throw this.#hiddenKeyError(this.#revealed)
     // A made-up zero in a key would delete another row downstream.
     const missing = this.keyColumns.find(
       (i) => row[i] === undefined || (row[i] === null && !this.#fields[i].keySchema.optional)
@@ -224,16 +220,17 @@ export class Envelopes {
     return null
   }
 
-  #isMasked(column: number): boolean {
-    return this.#fields[column]?.mask?.parameters.masked !== undefined
+  /** A truncation that is as long as the column has no parameters. */
+  #isHidden(column: number): boolean {
+    return !this.valueColumns.includes(column) || Object.keys(this.#fields[column].mask?.parameters ?? {}).length > 0
   }
 
-  #maskedKeyError(column: number): Error {
+  #hiddenKeyError(column: number): Error {
     const { schema, name, columns } = this.relation
     const toPattern = (text: string): string => text.replace(/[^\p{L}\p{N}_]/gu, '.')
     const key = `${toPattern(schema)}.${toPattern(name)}:${this.keyColumns.map((i) => toPattern(columns[i].name))}`
     return new Error(
-      `the ${this.#columnName(column)} is masked, but the record key would publish it. Choose other key columns with message.key.columns, or keep this key unmasked with message.key.columns=${key}`
+      `the ${this.#columnName(column)} is excluded, masked or truncated, but the record key would publish it. Choose other key columns with message.key.columns, or keep and publish this key with message.key.columns=${key}`
     )
   }
 
@@ -281,7 +278,9 @@ export class Envelopes {
       return this.#fields[column].mapping.parse(text)
     } catch (error) {
       if (!(error instanceof DataError)) throw error
-      const message = `${this.#columnName(column)}: ${error.message}`
+      // The message may quote the value.
+      const reason = this.#isHidden(column) ? 'its schema cannot hold a value, which is hidden' : error.message
+      const message = `${this.#columnName(column)}: ${reason}`
       // A required field would get a zero that looks like data.
       if (isStrict || !this.#fields[column].schema.optional) throw new DataError(message)
       warn(`${message}; the record has null instead`)

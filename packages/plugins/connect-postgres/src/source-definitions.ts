@@ -114,7 +114,7 @@ export const sourceSettings = defineSettings(
     },
     'column.exclude.list': {
       ...setting.stringOrEmpty(),
-      doc: 'Regular expressions for the columns to exclude from record values.'
+      doc: 'Regular expressions for the columns to exclude from record values. An expression without a wildcard that has never matched a column fails the task.'
     },
     'message.key.columns': {
       ...setting.matching(

@@ -243,6 +243,8 @@ function readFilters(read: Reader) {
       schemas: schemas.all,
       tables: [...tables.all, ...snapshotted],
       columns: columns.all,
+      excludedSchemas: schemas.excluded,
+      excludedTables: tables.excluded,
       excludedColumns: columns.excluded
     },
     filterHash: hash('sha256', JSON.stringify(tableFilters)).slice(0, 12),

@@ -6,6 +6,7 @@ import { checkInstalled, PG } from '@odradek/connectors/shared'
 import { exactBackoffMs, type World } from '@odradek/world'
 import { capturedTables } from './catalog.ts'
 import { loadDriver } from './database.ts'
+import { checkExclusions } from './exclusions.ts'
 import { Follower } from './follower.ts'
 import { contextHeaders } from './notices.ts'
 import { type Batch, fromOffset, isDebeziumOffset, type Position, toOffset } from './position.ts'
@@ -24,6 +25,7 @@ import { AbandonedGenerations } from './tables/abandoned.ts'
 import { LoggedWrites } from './tables/logged-writes.ts'
 import { OmissionWatch } from './tables/omissions.ts'
 import { adoptTables, readCatalog } from './tables/poll.ts'
+import { withRestrictions } from './tables/restrictions.ts'
 import { listTables } from './tables/state.ts'
 import { claimTopic } from './topics.ts'
 import { reportUnmatched } from './unmatched.ts'
@@ -150,8 +152,10 @@ async function* readSession(
   try {
     const [[version]] = await database.query('SHOW server_version_num')
     const session = { ...source, database, guard, serverVersion: Number(version) }
+    const hidden = reached === undefined ? await checkExclusions(session) : []
     await setIdentities(session)
     let { position, hasEarlierRecords } = await findStart(session, reached)
+    position = withRestrictions(settings, position, hidden)
     const captured = await capturedTables(session)
     for (const table of captured) claimTopic(session, table)
     if (reached === undefined) await reportUnmatched(session, captured, position)

@@ -1,11 +1,10 @@
-// Reports patterns that match nothing: a mistyped one silently captures too little, or hides nothing.
+// Reports patterns that match nothing, since a mistyped one captures too little. exclusions.ts refuses those that hide.
 
-import { type PublishedTable, TABLE_NAME, TABLES, type TableName } from './catalog.ts'
-import { type NamePattern, namePatterns } from './name-patterns.ts'
-import type { Relation } from './pgoutput.ts'
+import { NUMBERED_COLUMNS, type PublishedTable, TABLE_NAME, TABLES, type TableName } from './catalog.ts'
+import type { NamePattern } from './name-patterns.ts'
 import type { Position } from './position.ts'
 import type { Session } from './session.ts'
-import { restrictedNames } from './tables/restrictions.ts'
+import { listRestrictedNames } from './tables/restrictions.ts'
 
 interface ListedTable extends TableName {
   readonly columns: readonly (readonly [number: number, name: string])[]
@@ -21,7 +20,7 @@ export async function reportUnmatched(
   const { database, settings, warn } = session
   const { patterns, publication } = settings
   const tables = await database.objects<ListedTable>(
-    `SELECT ${TABLE_NAME}, ARRAY(SELECT json_build_array(attnum, attname) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) AS columns,
+    `SELECT ${TABLE_NAME}, ${NUMBERED_COLUMNS} AS columns,
        (n.nspname, c.relname) IN (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $1) AS "isStreamed", c.relispartition AS "isPartition"
      FROM ${TABLES} WHERE c.relkind IN ('r', 'p') AND n.nspname NOT IN ('pg_catalog', 'information_schema')`,
     [publication]
@@ -35,10 +34,8 @@ export async function reportUnmatched(
   const fullName = ({ schema, name }: TableName): string => `${schema}.${name}`
   report(patterns.schemas, 'schema with tables', () => tables.map(({ schema }) => schema))
   report([...patterns.tables, ...settings.identities], 'SCHEMA.TABLE', () => tables.map(fullName))
-  // A pattern for a former name still applies, and removing it would publish the column.
-  const formerNames = tables.flatMap(({ id, columns }) =>
-    columns.flatMap(([number]) => restrictedNames(position, id, number))
-  )
+  // A pattern for a renamed or dropped column still applies, also to the changes that are not yet read.
+  const formerNames = listRestrictedNames(position)
   const restrictions = [...patterns.columns, ...settings.masks.flatMap((mask) => mask.patterns)]
   report(
     [...restrictions.filter(({ matches }) => !formerNames.some(matches)), ...settings.customKeys],
@@ -52,40 +49,5 @@ export async function reportUnmatched(
     if (settings.publicationMode === 'filtered' && !table.isPartitioned && !table.isPartition) continue
     const hint = table.isPartitioned ? '; its partitions have their own names without publish_via_partition_root' : ''
     warn(`the publication ${publication} has no changes of the table ${fullName(table)}${hint}`)
-  }
-}
-
-/**
- * Throws if an exclusion or mask matches no column, but would match one of these if it were qualified correctly. Any
- * other pattern without a match may be meant for a future column.
- */
-export async function refuseMisqualified(
-  { database, settings }: Session,
-  { schema, name: table, columns }: Relation,
-  published: readonly number[]
-): Promise<void> {
-  const qualifiers = [
-    '',
-    `${table}.`,
-    ...['', `${settings.address.database}.`, `${settings.prefix}.`].map((start) => `${start}${schema}.${table}.`)
-  ]
-  const restrictions = [...settings.patterns.excludedColumns, ...settings.masks.flatMap((mask) => mask.patterns)]
-  for (const { setting, text, matches } of restrictions) {
-    const unquoted = text.includes('"') ? namePatterns(setting, text.replaceAll('"', '')) : [{ matches }]
-    const meant = published
-      .map((i) => columns[i].name)
-      .find((column) => qualifiers.some((start) => unquoted.some((pattern) => pattern.matches(start + column))))
-    if (meant === undefined || matches(`${schema}.${table}.${meant}`)) continue
-
-    const names = await database.query(
-      `SELECT concat_ws('.', n.nspname, c.relname, a.attname) FROM ${TABLES} JOIN pg_attribute a ON a.attrelid = c.oid
-       WHERE c.relkind IN ('r', 'p') AND a.attnum > 0 AND NOT a.attisdropped`
-    )
-    if (names.some(([name]) => matches(String(name)))) continue
-
-    // The name of a hash setting contains its salt.
-    throw new Error(
-      `the pattern ${text} of ${setting.replace(/(?<=\.salt\.).*/, 'SALT')} hides nothing, because it must match SCHEMA.TABLE.COLUMN without quotes. Write ${schema}.${table}.${meant}, or remove the pattern to publish that column`
-    )
   }
 }

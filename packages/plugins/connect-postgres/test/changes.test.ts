@@ -279,7 +279,11 @@ test('a key of an unknown type and two columns with one adjusted name are refuse
 })
 
 test('an update is skipped as unchanged only on request, with its whole old row and its old key', async () => {
-  const skips = { 'skip.messages.without.change': 'true', 'column.exclude.list': '.*id' }
+  const skips = {
+    'skip.messages.without.change': 'true',
+    'column.exclude.list': '.*id',
+    'message.key.columns': 'public.a:id'
+  }
   const [same, moved] = [update(['1', null], ['1', null]), update(['1', 'x'], ['2', 'x'])]
   const { events, relation } = await open(skips)
   assert.deepEqual(await events(same, relation({ key: [] }), same, moved), ['u a1', 'd a1', 'c a2 x'])

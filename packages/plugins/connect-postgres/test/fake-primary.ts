@@ -223,13 +223,11 @@ export class FakePrimary extends FakeServer {
     if (has('"moneyDigits"')) return TYPES
     if (has('relreplident AS code')) return tables
     if (has('has_any_column_privilege')) return [['t']]
-    if (has('"isStreamed"'))
+    if (has('FROM pg_namespace n LEFT JOIN')) return tables
+    if (has('json_build_array(attnum, attname)'))
       return tables.map((table) => ({
         ...table,
-        columns: [
-          [1, 'id'],
-          [2, 'note']
-        ],
+        columns: table.columns.map(({ name }, i) => [i + 1, name]),
         isStreamed: this.#isPublished(table)
       }))
     if (has('pg_drop_replication_slot')) this.slot = undefined

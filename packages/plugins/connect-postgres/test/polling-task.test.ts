@@ -14,6 +14,7 @@ const SETTINGS = {
   'connection.url': 'jdbc:postgresql://127.0.0.1:1/d?user=u&sslmode=disable&currentSchema=s',
   mode: 'incrementing',
   'batch.max.rows': '2',
+  'timestamp.delay.interval.ms': '0',
   'poll.interval.ms': '1000',
   'table.poll.interval.ms': '5000',
   'connection.backoff.ms': '500'
@@ -45,10 +46,11 @@ class FakeTables extends FakeServer {
     if (/^(BEGIN|COMMIT)/.test(text)) this.#inTransaction = text === 'COMMIT' ? undefined : client
     if (text === 'SELECT now()') return [[this.now]]
     if (text.includes('"isSerial"')) return this.fields
+    if (text.includes('"primaryKey"')) return []
+    if (text.includes('pg_locks')) return this.transactions
     if (text.includes('relkind'))
       return Object.keys(this.tables).map((name) => ({ database: 'd', schema: 's', name, kind: 'r' }))
     if (text.startsWith('FETCH')) return this.#cursor.splice(0, 2)
-    if (text.includes('pg_locks')) return this.transactions
     if (!/^DECLARE|LIMIT 1$/.test(text)) return []
     const [after = 0, upTo = Number.POSITIVE_INFINITY] = values
       .filter((value) => /^-?\d+$/.test(`${value}`))
@@ -138,6 +140,25 @@ test('a search finds new tables, keeps the positions of the others, and follows 
   assert.equal(task.warnings.length, 1)
 })
 
+test('an exclusion that has never matched stops a new source, and a dropped table does not', async (t) => {
+  const all = { 'table.include.list': '.*' }
+  for (const [setting, right, wrong] of [
+    ['table.blacklist', 'b', ['B', 's.c']],
+    ['table.exclude.list', 's.b', ['b', 's.B', 's.(b|c)']]
+  ] as const) {
+    const server = Object.assign(new FakeTables(t), { tables: { a: [1], b: [1] } })
+    const start = (text: string) => server.start({ ...(setting !== 'table.blacklist' && all), [setting]: text })
+    for (const text of wrong) await assert.rejects((await start(text)).ended(), /has never matched a table/)
+
+    const task = await start(right)
+    assert.deepEqual(task.rows(), ['a1'])
+    task.store()
+    await task.stop()
+    Object.assign(server, { tables: { a: [1, 2] } })
+    assert.deepEqual((await start(right)).rows(), ['a2'])
+  }
+})
+
 test('the offsets of older partitions are continued, unless a newer partition has one', async (t) => {
   const [qualified, oldest] = ['{"protocol":"1","table":"d.s.a"}', '{"table":"a"}']
   const cases: [Record<string, ConnectObject>, written: string][] = [
@@ -171,6 +192,7 @@ test('the bounds of the first poll come from the offset, and otherwise from the 
   const initial = { ...BOTH, 'timestamp.initial.ms': '2000', 'incrementing.initial': '7' }
   const cases: [Settings, ConnectObject, Text[]][] = [
     [{ ...initial, 'timestamp.delay.interval.ms': '1000' }, {}, [second(2), '7', second(4)]],
+    [{ ...initial, 'timestamp.delay.interval.ms': '' }, {}, [second(2), '7', second(0)]],
     [initial, { timestamp: 3000, incrementing: 8 }, [second(3), '8', second(5)]],
     [initial, { incrementing: 8 }, [second(0), '8', second(5)]],
     [{ ...initial, 'connector.class': AIVEN_CLASS }, { incrementing: 8 }, [second(2), '8', second(5)]],

@@ -106,7 +106,7 @@ test('a snapshot reads no row or column that the publication or a filter hides',
     [{}, null, '"id","note"'],
     [DEBEZIUM, null, '"id","note","derived"'],
     [DEBEZIUM, ['id'], '"id"'],
-    [{ 'column.exclude.list': '.*' }, null, '"id",NULL']
+    [{ 'column.exclude.list': '.*', 'message.key.columns': 'public.a:id' }, null, '"id",NULL']
   ] as const) {
     const server = new FakePrimary(t).create('a', [], ['id', 'note', 'derived'])
     Object.assign(server.tables.a, { columnNames, rowFilter: 'id < 3' })
@@ -404,9 +404,9 @@ test('behind a pooler, a connection is never idle for as long as idle_session_ti
 test('a pattern or a table of signals that matches nothing is reported', async (t) => {
   for (const [setting, right, wrong] of [
     ['schema.include.list', 'public', 'public,typo'],
-    ['table.exclude.list', 'public.b', 'typo'],
-    ['column.exclude.list', 'public.a.note', 'typo'],
-    ['column.mask.with.3.chars', 'public.a.note', 'typo'],
+    ['table.exclude.list', 'public.b', '.*typo'],
+    ['column.exclude.list', 'public.a.note', '.*typo'],
+    ['column.mask.with.3.chars', 'public.a.note', '.*typo'],
     ['signal.data.collection', 'public.b', 'public.typo']
   ]) {
     const start = (value: string) =>

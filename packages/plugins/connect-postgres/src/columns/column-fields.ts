@@ -3,6 +3,7 @@
 
 import type { ConnectValue, Schema } from '@odradek/connect'
 import type { CatalogTable, CatalogType } from '../catalog.ts'
+import { listExactPatterns } from '../name-patterns.ts'
 import type { Column, Relation } from '../pgoutput.ts'
 import type { Source } from '../session.ts'
 import type { SourceSettings } from '../source-settings.ts'
@@ -56,15 +57,21 @@ export function columnField(
       ? parseDefault(expression, { ...base, isEnum: base.kind === 'e' }, mapping)
       : undefined
   const schema = { ...mapping.schema, optional: known?.isRequired !== true, default: byDefault }
-  const wanted = settings.masks.find(({ patterns }) =>
-    patterns.some(({ matches }) => [fullName, ...aliases].some(matches))
-  )
+  const names = [fullName, ...aliases]
+  const wanted = settings.masks.find(({ patterns }) => patterns.some(({ matches }) => names.some(matches)))
   const hasLength = base !== undefined && ['varchar', 'bpchar'].includes(base.name) && base.modifier >= 0
   const mask = wanted?.fit(schema, hasLength ? base.modifier - 4 : Number.POSITIVE_INFINITY)
-  if (wanted !== undefined && mask === undefined)
-    warn(`${wanted.patterns[0].setting} has no effect on the column ${fullName}, which is not a string`)
+  if (wanted !== undefined && mask === undefined && names.every(settings.hasColumn)) {
+    const message = `${wanted.patterns[0].setting} has no effect on the column ${fullName}, which is not a string`
+    // A wildcard is meant for the strings among its columns.
+    if (wanted.patterns.flatMap(listExactPatterns).some(({ matches }) => names.some(matches)))
+      throw new Error(`${message}. Mask or exclude the column, or remove it from that setting to publish it`)
+    warn(message)
+  }
 
-  const rowSchema = mask === NULL_MASK ? { ...schema, optional: true, default: undefined } : schema
+  // The default is the value of every row that has not been given another one.
+  const rowDefault = mask === undefined || byDefault === undefined ? byDefault : (mask.apply(byDefault) ?? undefined)
+  const rowSchema = { ...schema, optional: schema.optional || mask === NULL_MASK, default: rowDefault }
   const parameters = { ...schema.parameters, ...mask?.parameters }
   return {
     name: settings.fieldName(column.name),

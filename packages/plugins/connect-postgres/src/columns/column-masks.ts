@@ -20,13 +20,16 @@ const MASKED = { masked: 'true' }
 /** The mask of a column that is not a string, and so cannot hold asterisks or a hash. */
 export const NULL_MASK: FittedMask = { parameters: MASKED, apply: () => null }
 
-/** Masks come before truncations, since only the first match applies. */
+/** Masks come before truncations, and shorter truncations before longer ones, since only the first match applies. */
 export function readColumnMasks(settings: Settings): ColumnMask[] {
   return Object.keys(settings)
     .filter((name) => /^column\.(?:mask|truncate)\./.test(name))
     .sort()
+    .sort((a, b) => keptLength(a) - keptLength(b))
     .map((name) => ({ patterns: namePatterns(name, settings[name]), fit: readMask(name) }))
 }
+
+const keptLength = (name: string): number => Number(/^column\.truncate\.to\.(\d+)/.exec(name)?.[1] ?? -1)
 
 function readMask(name: string): ColumnMask['fit'] {
   const [, kind, digits] = /^column\.(mask\.with|truncate\.to)\.(\d{1,6})\.chars$/.exec(name) ?? []

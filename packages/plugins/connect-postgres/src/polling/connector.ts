@@ -3,6 +3,7 @@
 import type { SourceConnector } from '@odradek/connect'
 import { checkInstalled, PG } from '@odradek/connectors/shared'
 import type { World } from '@odradek/world'
+import { parseCheckpoint } from './lookback.ts'
 import { parsePosition } from './position.ts'
 import { AIVEN_CLASS, POLLING_DEFINITIONS, readPollingSettings, taskConfigs } from './settings.ts'
 
@@ -23,8 +24,9 @@ export function postgresPollingSource(world: World, version: string): SourceConn
       checkInstalled(PG, origin)
     },
     checkOffsets: (_, offsets) => {
-      for (const { offset } of offsets) {
-        if (offset !== null) parsePosition(offset)
+      for (const { partition, offset } of offsets) {
+        const parse = 'lookback' in partition ? parseCheckpoint : parsePosition
+        if (offset !== null) parse(offset)
       }
     },
     isExactlyOnce: (settings) => readPollingSettings(settings).hasIds,

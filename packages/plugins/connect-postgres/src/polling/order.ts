@@ -5,9 +5,19 @@ import { ConfigError, type ConnectObject, DataError } from '@odradek/connect'
 import { formatTimestampUs } from '@odradek/connectors/shared'
 import { quoteName, type Text } from '../database.ts'
 import { type Column, parseColumnUs, parseWhole } from './columns.ts'
+import {
+  type Checkpoint,
+  type Floor,
+  isUnseen,
+  isWrittenSince,
+  type LookbackPlan,
+  NO_SERIAL,
+  REMEMBERED_MAX,
+  ROW_TRANSACTION
+} from './lookback.ts'
 import { formatPosition, type Position } from './position.ts'
 import type { PollingSettings } from './settings.ts'
-import type { Input } from './tables.ts'
+import type { Input, StoredTable } from './tables.ts'
 import { toInstantUs, toLocalUs, toOffsetUs } from './zone.ts'
 
 const ID_TYPES = ['int2', 'int4', 'int8', 'numeric']
@@ -23,13 +33,18 @@ export class Order {
   readonly #columns: readonly Column[]
   readonly #settings: PollingSettings
   readonly #id: number | undefined
+  /** The primary key, if it is an integer from a sequence. */
+  readonly #serial: number | undefined
   readonly #times: readonly number[]
   readonly #zone: Pick<PollingSettings, 'toLocalMs'>
 
-  constructor(input: Input, columns: readonly Column[], settings: PollingSettings) {
+  constructor(input: Input, columns: readonly Column[], settings: PollingSettings, table?: StoredTable) {
     this.#input = input
     this.#columns = columns
     this.#settings = settings
+    const [key] = table?.primaryKey.length === 1 ? table.primaryKey.filter((name) => table.serials.includes(name)) : []
+    const serial = columns.findIndex(({ name, type }) => name === key && /^int\d$/.test(type))
+    this.#serial = serial < 0 ? undefined : serial
     const isTable = settings.query === ''
     if (settings.hasIds) {
       const name = (isTable && settings.idMappings(input.name)?.[0]) || settings.idColumn
@@ -63,6 +78,53 @@ export class Order {
     const keys = this.#keys()
     const conditions = [`(${keys}) > (${this.#bind(start, values)})`, `(${keys}) <= (${this.#bind(end, values)})`]
     return { text: `${this.#select(conditions)} ORDER BY ${keys} ${this.#settings.suffix}`, values }
+  }
+
+  /** Selects the rows up to `end` that the checkpoint's poll did not see, or else the newest that it saw. */
+  lookbackQuery(checkpoint: Checkpoint, range: { floor: Floor; end: Position; isLate: boolean }): Query {
+    const values: Text[] = []
+    const isLate = isUnseen(checkpoint, (floor) => this.#isAbove(floor, values))
+    const keys = this.#keys()
+    const rows = `${this.#input.select} WHERE ${this.#isAbove(range.floor, values)} AND (${keys}) <= (${this.#bind(range.end, values)})`
+    const newest = `${rows} AND NOT ${isLate} ORDER BY ${keys.map((key) => `${key} DESC`)} LIMIT ${REMEMBERED_MAX}`
+    return {
+      text: `${range.isLate ? `${rows} AND ${isLate}` : `SELECT * FROM (${newest}) newest`} ORDER BY ${keys}`,
+      values
+    }
+  }
+
+  /** Selects `Checkpoint.seen`. */
+  seenQuery({ progress, seenFloor, endUs }: LookbackPlan): Query {
+    const values: Text[] = []
+    const range = `${this.#isAbove(seenFloor, values)} AND ${this.#keys()[0]} <= ${this.#bind({ timeUs: endUs }, values)}`
+    return {
+      text: `SELECT DISTINCT ${ROW_TRANSACTION} FROM ${this.#input.table} WHERE ${range} AND ${isWrittenSince(progress)}`,
+      values
+    }
+  }
+
+  get idColumn(): string | undefined {
+    return this.#id === undefined ? undefined : this.#columns[this.#id].name
+  }
+
+  /** Selects the highest serial, if the table has one. */
+  get serialQuery(): string | undefined {
+    if (this.#serial === undefined) return undefined
+    return `SELECT max(${quoteName(this.#columns[this.#serial].name)}) FROM ${this.#input.table}`
+  }
+
+  rowFloor(row: readonly Text[]): Floor {
+    const serial = this.#serial === undefined ? null : row[this.#serial]
+    return { timeUs: this.rowPosition(row).timeUs ?? 0n, serial: BigInt(serial ?? NO_SERIAL) }
+  }
+
+  #isAbove({ timeUs, serial }: Floor, values: Text[]): string {
+    const isAfter = (position: Position): string => `${this.#keys()[0]} > ${this.#bind(position, values)}`
+    if (this.#serial === undefined) return isAfter({ timeUs })
+
+    const isWanted = isAfter(this.fromInstant({ timeUs: this.#settings.initialTimeUs }))
+    const isNew = `${quoteName(this.#columns[this.#serial].name)} > ${this.#bind({ id: serial }, values)}`
+    return `(${isAfter({ timeUs })} OR ${isNew} AND ${isWanted})`
   }
 
   #select(conditions: readonly string[]): string {

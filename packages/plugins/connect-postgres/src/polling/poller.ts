@@ -1,7 +1,10 @@
 // Polls one table or query through a cursor. A record's offset is the last position whose rows have all been emitted,
 // so a crash or a lost connection between rows with the same position repeats them and loses none.
-// Transactions commit out of order, so rows are read only up to a position that no open transaction can write below.
+// Transactions commit out of order. A table that is polled by timestamp is therefore searched for late rows. Any other
+// input is read only up to a position that no open transaction can write below.
 
+import { hash } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
 import {
   ConfigError,
   type ConnectObject,
@@ -15,13 +18,16 @@ import { isEarlyDate, JULIAN_HEADER } from '../calendar.ts'
 import type { Mapping } from '../columns/source-types.ts'
 import type { Database, Text } from '../database.ts'
 import { type Column, columnMapping, describeColumns, parseColumnUs } from './columns.ts'
+import { type Checkpoint, formatCheckpoint, Lookback, type LookbackPlan, NO_SERIAL } from './lookback.ts'
 import { listOpenTransactions, type OpenTransaction, stillOpen } from './open-transactions.ts'
 import { Order, type Query } from './order.ts'
 import type { Position } from './position.ts'
 import type { PollingSettings } from './settings.ts'
-import type { Input } from './tables.ts'
+import { findStoredTable, type Input, type StoredTable } from './tables.ts'
 
 const WAIT_WARNING_MS = 60_000
+/** Allows for timestamps that an application chose before its transaction began, where late rows cannot be found. */
+const DEFAULT_DELAY_US = 5_000_000n
 
 export type Connection = Pick<Database, 'query' | 'objects' | 'describe'>
 
@@ -31,6 +37,7 @@ export interface PollerOptions {
   readonly partition: ConnectObject
   /** Its time is an instant. */
   readonly start: Position
+  readonly checkpoint: Checkpoint | undefined
   readonly clock: Pick<World['clock'], 'monotonicMs'>
   warn(message: string): void
 }
@@ -39,13 +46,41 @@ export interface PollerOptions {
 interface Horizon {
   readonly end: Position
   readonly awaited: readonly OpenTransaction[]
+  readonly relations: readonly number[] | undefined
   readonly sinceMs: number
 }
+
+/** What one poll reads. */
+interface Range {
+  /** Undefined if there are no new rows. */
+  readonly end: Position | undefined
+  readonly late?: { readonly lookback: Lookback; readonly plan: LookbackPlan; readonly table: StoredTable }
+}
+
+/** The source partition of a table's checkpoint. The table's own offset keeps the format of the JDBC sources. */
+export const lookbackPartition = ({ name }: Input): ConnectObject => ({ lookback: name })
 
 interface Layout {
   readonly key: string
   readonly schema: Schema
   readonly fields: readonly (Mapping & { readonly name: string; readonly index: number })[]
+}
+
+interface Reading {
+  readonly database: Connection
+  readonly layout: Layout
+  readonly order: Order
+  identify(row: readonly Text[]): string
+}
+
+/** A row is delivered once for each position. Without an id or a primary key, only its values identify it. */
+function identifyRows(columns: readonly Column[], order: Order, table: StoredTable | undefined): Reading['identify'] {
+  const key = order.idColumn === undefined ? (table?.primaryKey ?? []) : [order.idColumn]
+  const indexes = [...columns.keys()].filter((i) => key.includes(columns[i].name))
+  return (row) => {
+    const values = indexes.length > 0 ? indexes.map((i) => row[i]) : hash('sha256', JSON.stringify(row), 'base64')
+    return `${order.rowPosition(row).timeUs} ${JSON.stringify(values)}`
+  }
 }
 
 export async function databaseTimeUs(database: Connection): Promise<bigint> {
@@ -58,6 +93,9 @@ export class Poller {
   #position: Position | undefined
   #horizon: Horizon | undefined
   #layout: Layout | undefined
+  #lookback: Lookback | undefined
+  /** Whether the lookback knows the rows that earlier tasks have delivered. */
+  #isRecalled = false
 
   constructor(options: PollerOptions) {
     this.#options = options
@@ -71,39 +109,75 @@ export class Poller {
   /** After an error the caller must close the connection, which ends the transaction. */
   async *poll(database: Connection): AsyncGenerator<SourceRecord[]> {
     const { input, settings } = this.#options
-    const { isolation, suffix } = settings
     const isBulk = !settings.hasIds && !settings.hasTimes
-    const select = isBulk ? `${input.select}\n${suffix}` : input.select
+    const select = isBulk ? `${input.select}\n${settings.suffix}` : input.select
     // This precedes BEGIN, because the rows must be read in a snapshot that is newer than the awaited commits.
-    const end = isBulk ? undefined : await this.#findSafeEnd(database)
-    if (!isBulk && end === undefined) return
+    const range = isBulk ? undefined : await this.#findRange(database)
+    if (!isBulk && range === undefined) return
 
+    // The late rows and the new rows must come from one snapshot.
+    const isolation = range?.late && settings.isolation !== 'SERIALIZABLE' ? 'REPEATABLE_READ' : settings.isolation
     await database.query(isolation === 'DEFAULT' ? 'BEGIN' : `BEGIN ISOLATION LEVEL ${isolation.replace('_', ' ')}`)
     // This statement's lock prevents column changes until the commit.
     const columns = await describeColumns(database, select)
     const layout = this.#updateLayout(columns)
-    if (end === undefined) {
+    if (range === undefined) {
       for await (const rows of this.#fetch(database, { text: select, values: [] })) {
         yield rows.map((row) => this.#record(layout, row, {}))
       }
     } else {
-      yield* this.#pollNewRows(database, layout, new Order(input, columns, settings), end)
+      const { end, late } = range
+      const order = new Order(input, columns, settings, late?.table)
+      const reading = { database, layout, order, identify: identifyRows(columns, order, late?.table) }
+      if (late !== undefined) yield* this.#pollLateRows(reading, late)
+      if (end !== undefined) yield* this.#pollNewRows(reading, end)
     }
     await database.query('COMMIT')
   }
 
-  /** The position up to which all rows are committed. Undefined if there are no new rows, or if they must wait. */
-  async #findSafeEnd(database: Connection): Promise<Position | undefined> {
-    const { input, settings, clock, warn } = this.#options
-    const earlier = this.#horizon
-    const end = earlier?.end ?? (await this.#findLastPosition(database))
-    if (end === undefined) return undefined
+  /** Undefined if there is nothing to read, or if the rows must wait. */
+  async #findRange(database: Connection): Promise<Range | undefined> {
+    if (this.#horizon !== undefined) return this.#awaitTransactions(database, this.#horizon)
 
-    const open = await listOpenTransactions(database, settings)
+    const { input, settings, start, checkpoint } = this.#options
+    // As in a poll, the transaction keeps the columns as they were described.
+    await database.query('BEGIN')
+    const columns = await describeColumns(database, input.select)
+    this.#updateLayout(columns)
+    const table = await findStoredTable(database, input)
+    const order = new Order(input, columns, settings, table)
+    const delayUs = settings.delayUs ?? (table === undefined ? DEFAULT_DELAY_US : 0n)
+    const beforeUs = settings.hasTimes ? (await databaseTimeUs(database)) - delayUs : 0n
+    const position = this.#position ?? order.fromInstant(start)
+    const { text, values } = order.lastRowQuery(position, beforeUs)
+    const [row] = await database.query(text, values)
+    const serials = settings.hasTimes && order.serialQuery ? await database.query(order.serialQuery) : []
+    await database.query('COMMIT')
+    const end = row && order.rowPosition(row)
+
+    if (table !== undefined && position.timeUs !== undefined) {
+      const serial = BigInt(serials.at(0)?.[0] ?? NO_SERIAL)
+      this.#lookback ??= new Lookback({ timeUs: position.timeUs, serial }, checkpoint)
+      const plan = await this.#lookback.plan(database, { timeUs: end?.timeUs ?? position.timeUs, serial })
+      return plan && { end, late: { lookback: this.#lookback, plan, table } }
+    }
+    // An id without a sequence of its own may be taken from any other table.
+    const relations = table?.serials.includes(String(order.idColumn)) ? table.relations : undefined
+    return end && this.#awaitTransactions(database, { end, relations })
+  }
+
+  async #awaitTransactions(
+    database: Connection,
+    horizon: Horizon | Pick<Horizon, 'end' | 'relations'>
+  ): Promise<Range | undefined> {
+    const { input, settings, clock, warn } = this.#options
+    const { end, relations } = horizon
+    const earlier = 'awaited' in horizon ? horizon : undefined
+    const open = await listOpenTransactions(database, { hasTimes: settings.hasTimes, relations })
     const awaited = earlier === undefined ? open : stillOpen({ awaited: earlier.awaited, open })
     const sinceMs = earlier?.sinceMs ?? clock.monotonicMs()
-    this.#horizon = awaited.length === 0 ? undefined : { end, awaited, sinceMs }
-    if (awaited.length === 0) return end
+    this.#horizon = awaited.length === 0 ? undefined : { end, awaited, relations, sinceMs }
+    if (awaited.length === 0) return { end }
 
     if (clock.monotonicMs() - sinceMs >= WAIT_WARNING_MS) {
       for (const { name } of awaited)
@@ -112,26 +186,49 @@ export class Poller {
     return undefined
   }
 
-  async #findLastPosition(database: Connection): Promise<Position | undefined> {
-    const { input, settings, start } = this.#options
-    // As in a poll, the transaction keeps the columns as they were described.
-    await database.query('BEGIN')
-    const columns = await describeColumns(database, input.select)
-    this.#updateLayout(columns)
-    const order = new Order(input, columns, settings)
-    const endUs = settings.hasTimes ? (await databaseTimeUs(database)) - settings.delayUs : 0n
-    const { text, values } = order.lastRowQuery(this.#position ?? order.fromInstant(start), endUs)
-    const [row] = await database.query(text, values)
-    await database.query('COMMIT')
-    return row && order.rowPosition(row)
+  /** Late rows belong to the checkpoint's source partition, so the next checkpoint is stored only after them. */
+  async *#pollLateRows(
+    { database, layout, order, identify }: Reading,
+    { lookback, plan }: NonNullable<Range['late']>
+  ): AsyncGenerator<SourceRecord[]> {
+    const partition = lookbackPartition(this.#options.input)
+    const { checkpoint } = lookback
+    const earlier = checkpoint && formatCheckpoint(checkpoint)
+    const { text, values } = order.seenQuery(plan)
+    const seen = (await database.query(text, values)).map(([id]) => String(id))
+    let last: Text[][] = []
+    const toRecords = (): SourceRecord[] =>
+      last.map((row) => {
+        this.#remember({ order, identify }, row)
+        return { ...this.#record(layout, row, earlier ?? {}), partition }
+      })
+
+    if (checkpoint !== undefined) {
+      const range = { floor: plan.searched, end: this.#position ?? order.fromInstant(this.#options.start) }
+      if (!this.#isRecalled) {
+        for await (const rows of this.#fetch(database, order.lookbackQuery(checkpoint, { ...range, isLate: false }))) {
+          for (const row of rows) this.#remember({ order, identify }, row)
+        }
+      }
+      for await (const rows of this.#fetch(database, order.lookbackQuery(checkpoint, { ...range, isLate: true }))) {
+        if (last.length > 0) yield toRecords()
+        last = rows.filter((row) => !lookback.isDelivered(identify(row)))
+      }
+    }
+    this.#isRecalled = true
+    // With exactly-once delivery, the last rows and their checkpoint are committed together.
+    const records = toRecords()
+    const offset = formatCheckpoint(lookback.advance(plan, seen))
+    if (records.length > 0 || !isDeepStrictEqual(offset, earlier))
+      yield [...records, { isOffsetOnly: true, value: null, partition, offset }]
   }
 
-  async *#pollNewRows(
-    database: Connection,
-    layout: Layout,
-    order: Order,
-    end: Position
-  ): AsyncGenerator<SourceRecord[]> {
+  #remember({ order, identify }: Pick<Reading, 'order' | 'identify'>, row: readonly Text[]): void {
+    this.#lookback?.remember(identify(row), order.rowFloor(row))
+  }
+
+  async *#pollNewRows(reading: Reading, end: Position): AsyncGenerator<SourceRecord[]> {
+    const { database, layout, order } = reading
     this.#position ??= order.fromInstant(this.#options.start)
     let offset = order.toOffset(this.#position)
     // Only the next row tells whether a row is the last of its position.
@@ -145,6 +242,7 @@ export class Poller {
             this.#position = held.position
             offset = order.toOffset(held.position)
           }
+          this.#remember(reading, held.row)
           records.push(this.#record(layout, held.row, offset))
         }
         held = { row, position }
@@ -153,6 +251,7 @@ export class Poller {
     }
     if (held === undefined) return
     this.#position = held.position
+    this.#remember(reading, held.row)
     yield [this.#record(layout, held.row, order.toOffset(held.position))]
   }
 
@@ -164,6 +263,7 @@ export class Poller {
       count = rows.length
       if (count > 0) yield rows
     }
+    await database.query('CLOSE polled_rows')
   }
 
   /** Converters cache by the identity of a schema, so unchanged columns keep theirs. */

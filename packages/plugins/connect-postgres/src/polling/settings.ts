@@ -81,8 +81,8 @@ const pollingSettings = defineSettings(
       doc: "Aiven's name for timestamp.initial, except that -1 does not mean the current time."
     },
     'timestamp.delay.interval.ms': {
-      ...exactLong(0n),
-      doc: 'A row is read only once its timestamp is this old, to allow for timestamps from clocks that are behind the database.'
+      ...setting.hidingDefault(exactLong(0n)),
+      doc: 'A row is read only once its timestamp is this old. The default is 0 for a table, whose late rows the source finds, and 5000 for a query or a view.'
     },
     'timestamp.granularity': {
       ...setting.oneOf(
@@ -241,7 +241,7 @@ export function readPollingSettings(given: Settings) {
     initialId: read.get('incrementing.initial'),
     initialTimeUs: read.get(read.isGiven('timestamp.initial') ? 'timestamp.initial' : 'timestamp.initial.ms') * 1000n,
     startsNow: read.get('timestamp.initial') === -1n,
-    delayUs: read.get('timestamp.delay.interval.ms') * 1000n,
+    delayUs: read.isGiven('timestamp.delay.interval.ms') ? read.get('timestamp.delay.interval.ms') * 1000n : undefined,
     toLocalMs: /^(?:Etc\/)?(?:UTC|GMT)$/i.test(zone) ? undefined : localTime({ 'db.timezone': zone }, 'db.timezone'),
     granularity: read.get('timestamp.granularity'),
     hasJulianDates: read.get('date.calendar.system') === 'LEGACY',

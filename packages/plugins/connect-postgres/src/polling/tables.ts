@@ -2,6 +2,7 @@
 
 import { ConfigError, type ConnectObject } from '@odradek/connect'
 import { type Database, quoteName } from '../database.ts'
+import { refuseUnmatched } from '../exclusions.ts'
 import { type PollingSettings, TABLE_KINDS } from './settings.ts'
 
 export interface FoundTable {
@@ -16,10 +17,43 @@ export interface Input {
   /** SCHEMA.TABLE, or `query`. */
   readonly name: string
   readonly select: string
+  /** The table's name in SQL. */
+  readonly table?: string
   readonly topic: string
   readonly schemaName?: string
   /** This source writes the first partition. Versions of the JDBC sources and their driver have written the others. */
   readonly partitions: readonly ConnectObject[]
+}
+
+/** A table whose rows are all stored in this database, and whose system columns the role may read. */
+export interface StoredTable {
+  /** The table, its partitions and children, and the sequences of their columns. */
+  readonly relations: readonly number[]
+  /** The columns whose default is the next value of one of these sequences. */
+  readonly serials: readonly string[]
+  readonly primaryKey: readonly string[]
+}
+
+const STORED_TABLE = `
+  WITH RECURSIVE tree (id) AS (SELECT to_regclass($1)::oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id),
+    sequences (id, owner, number) AS (
+      SELECT refobjid, adrelid, adnum FROM pg_attrdef d JOIN pg_depend ON classid = 'pg_attrdef'::regclass AND objid = d.oid
+        JOIN pg_sequence ON refclassid = 'pg_class'::regclass AND seqrelid = refobjid WHERE adrelid IN (TABLE tree)
+      UNION SELECT objid, refobjid, refobjsubid FROM pg_depend JOIN pg_sequence ON classid = 'pg_class'::regclass AND seqrelid = objid
+        WHERE refclassid = 'pg_class'::regclass AND refobjid IN (TABLE tree) AND deptype = 'i')
+  SELECT ARRAY(SELECT id::int8 FROM tree UNION SELECT id::int8 FROM sequences) AS relations,
+    ARRAY(SELECT attname FROM sequences JOIN pg_attribute ON attrelid = owner AND attnum = number WHERE owner = to_regclass($1)) AS serials,
+    ARRAY(SELECT attname FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY (indkey)
+          WHERE indrelid = to_regclass($1) AND indisprimary ORDER BY attnum) AS "primaryKey"
+  WHERE has_table_privilege(to_regclass($1), 'SELECT')
+    AND NOT EXISTS (SELECT FROM pg_class WHERE oid IN (TABLE tree) AND relkind NOT IN ('r', 'p'))`
+
+/** Undefined for a query, a view or a foreign table, whose rows may depend on any other table. */
+export async function findStoredTable(
+  database: Pick<Database, 'objects'>,
+  { table }: Input
+): Promise<StoredTable | undefined> {
+  return table === undefined ? undefined : (await database.objects<StoredTable>(STORED_TABLE, [table])).at(0)
 }
 
 export function queryInput({ query, topicPrefix }: PollingSettings): Input {
@@ -41,6 +75,17 @@ const fullName = ({ schema, name }: FoundTable): string => `${schema}.${name}`
 function hasName(table: FoundTable, text: string): boolean {
   const paths = [[table.schema, table.name], [table.database, table.schema, table.name], [table.name]]
   return paths.some((path) => text === path.join('.') || text === path.map(quoteName).join('.'))
+}
+
+/** Throws if an exclusion hides nothing. Offsets do not record excluded tables, so this is only for a new connector. */
+export function checkExcludedTables(found: readonly FoundTable[], { blacklist, excluded }: PollingSettings): void {
+  const unmatched = blacklist.find((text) => !found.some((table) => hasName(table, text)))
+  if (unmatched !== undefined)
+    throw new Error(
+      `${unmatched} of table.blacklist has never matched a table, so it hides nothing. Correct it, including its case, or remove it. For a future table, use table.include.list=.* and a wildcard in table.exclude.list: .*${unmatched}`
+    )
+  const patterns = excluded.map(({ text }) => ({ setting: 'table.exclude.list', text }))
+  refuseUnmatched(patterns, 'table', found.map(fullName), { isCaseSensitive: true })
 }
 
 export function chooseTables(
@@ -75,12 +120,14 @@ export function chooseTables(
   return [...byName.values()].filter(isOwn).map((table) => tableInput(table, settings))
 }
 
-function tableInput(table: FoundTable, { topicPrefix, isQualifying, hasIds, hasTimes }: PollingSettings): Input {
+export function tableInput(table: FoundTable, { topicPrefix, isQualifying, hasIds, hasTimes }: PollingSettings): Input {
   const { database, schema, name } = table
   const names = isQualifying ? [fullName(table), `${database}.${fullName(table)}`] : [name]
+  const sqlName = (isQualifying ? [schema, name] : [name]).map(quoteName).join('.')
   return {
     name: fullName(table),
-    select: `SELECT * FROM ${(isQualifying ? [schema, name] : [name]).map(quoteName).join('.')}`,
+    select: `SELECT * FROM ${sqlName}`,
+    table: sqlName,
     topic: topicPrefix + name,
     schemaName: name,
     partitions: [...(hasIds || hasTimes ? names : []).map((table) => ({ protocol: '1', table })), { table: name }]

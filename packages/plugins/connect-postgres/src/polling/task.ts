@@ -5,11 +5,20 @@ import { RetriableError, type SourceContext, type SourceRecord, sleep } from '@o
 import type { World } from '@odradek/world'
 import { type Database, loadDriver, SqlError } from '../database.ts'
 import { connect, SOURCE_SETTINGS } from '../session.ts'
+import { parseCheckpoint } from './lookback.ts'
 import { POLLING_APPLICATION } from './open-transactions.ts'
-import { databaseTimeUs, Poller } from './poller.ts'
+import { databaseTimeUs, lookbackPartition, Poller } from './poller.ts'
 import { formatPosition, type Position, parsePosition } from './position.ts'
 import { type PollingSettings, readPollingSettings } from './settings.ts'
-import { chooseTables, findTables, type Input, queryInput } from './tables.ts'
+import {
+  checkExcludedTables,
+  chooseTables,
+  type FoundTable,
+  findTables,
+  type Input,
+  queryInput,
+  tableInput
+} from './tables.ts'
 
 const WARNINGS_MAX = 10_000
 const RETRY_MS_MIN = 100
@@ -40,6 +49,7 @@ export class PollingTask {
   readonly #warnings = new Set<string>()
   #database: Database | undefined
   #initialTimeUs: bigint | undefined
+  #hasStarted = false
 
   constructor(world: World, context: SourceContext) {
     this.#world = world
@@ -96,10 +106,7 @@ export class PollingTask {
   async *#updateInputs(database: Database): AsyncGenerator<SourceRecord[]> {
     const settings = this.#settings
     this.#initialTimeUs ??= settings.startsNow ? await databaseTimeUs(database) : settings.initialTimeUs
-    const inputs =
-      settings.query === ''
-        ? chooseTables(await findTables(database, settings), settings, this.#warn)
-        : [queryInput(settings)]
+    const inputs = settings.query === '' ? await this.#findInputs(database) : [queryInput(settings)]
     const selects = new Set(inputs.map(({ select }) => select))
     for (const select of this.#polls.keys()) {
       if (!selects.has(select)) this.#polls.delete(select)
@@ -107,6 +114,23 @@ export class PollingTask {
     for (const input of inputs) {
       if (!this.#polls.has(input.select)) yield* this.#add(input)
     }
+  }
+
+  async #findInputs(database: Database): Promise<Input[]> {
+    const settings = this.#settings
+    const found = await findTables(database, settings)
+    const hasExclusions = settings.blacklist.length + settings.excluded.length > 0
+    if (!this.#hasStarted && hasExclusions && !(await this.#hasOffsets(found))) checkExcludedTables(found, settings)
+    this.#hasStarted = true
+    return chooseTables(found, settings, this.#warn)
+  }
+
+  /** Whether any task of the connector has stored an offset. */
+  async #hasOffsets(tables: readonly FoundTable[]): Promise<boolean> {
+    for (const partition of tables.flatMap((table) => tableInput(table, this.#settings).partitions)) {
+      if ((await this.#context.offsetOf(partition)) !== undefined) return true
+    }
+    return false
   }
 
   async *#add(input: Input): AsyncGenerator<SourceRecord[]> {
@@ -129,7 +153,10 @@ export class PollingTask {
     // Otherwise a restart before the first row would start at a later time, and skip the rows in between.
     if (stored === undefined && hasTimes && settings.startsNow)
       yield [{ isOffsetOnly: true, value: null, partition, offset: formatPosition(start) }]
-    const poller = new Poller({ input, settings, partition, start, clock: this.#world.clock, warn: this.#warn })
+    const covered = hasTimes ? await this.#context.offsetOf(lookbackPartition(input)) : undefined
+    const checkpoint = covered && parseCheckpoint(covered)
+    const { clock } = this.#world
+    const poller = new Poller({ input, settings, partition, start, checkpoint, clock, warn: this.#warn })
     this.#polls.set(input.select, {
       name: `the poll of ${input.name}`,
       get intervalMs() {

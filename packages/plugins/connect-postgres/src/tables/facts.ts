@@ -43,6 +43,8 @@ export interface TableFacts extends TableName, TableKeys, Findings {
   readonly unloggedPartitions?: readonly string[]
   /** Whether PostgreSQL rejects updates and deletes, because it must publish them and has no replica identity. */
   readonly rejectsUpdates: boolean
+  /** The qualified names of its ancestors, and of its partitions. */
+  readonly relatives?: readonly string[]
   readonly topicId?: string | undefined
   /** Looked up only for a requested snapshot. */
   readonly topicPartitionCount?: number | undefined
@@ -60,6 +62,12 @@ const LABELS = `ARRAY(
     SELECT e.oid::int8, enumlabel::text FROM used JOIN pg_enum e ON enumtypid = type
     UNION ALL SELECT 0, t.oid || '.' || attnum FROM used JOIN pg_type t ON t.oid = type JOIN pg_attribute ON attrelid = typrelid
       WHERE attnum > 0 AND NOT attisdropped) labels (id, label) ORDER BY id, label)`
+
+const RELATIVES = `ARRAY(
+  WITH RECURSIVE above (id) AS (SELECT c.oid UNION SELECT inhparent FROM pg_inherits JOIN above ON inhrelid = above.id),
+    below (id) AS (SELECT c.oid UNION SELECT inhrelid FROM pg_inherits JOIN below ON inhparent = below.id AND c.relkind = 'p')
+  SELECT s.nspname || '.' || other.relname FROM (TABLE above UNION TABLE below) related
+    JOIN pg_class other ON other.oid = related.id JOIN pg_namespace s ON s.oid = other.relnamespace WHERE other.oid <> c.oid ORDER BY 1)`
 
 /** A published schema depends on the table's link to it, which SET SCHEMA updates and GRANT does not. */
 const SCHEMA_ENTRIES = `SELECT s.oid || '.' || d.xmin FROM pg_depend d JOIN pg_publication_namespace s ON pnnspid = refobjid AND pnpubid = o.oid
@@ -85,6 +93,7 @@ const publishing = (schemaEntries: string): string => `json_build_object(
 const facts = (schemaEntries: string): string => `
   SELECT ${TABLE_NAME}, ${TABLE_KEYS}, concat_ws(':', c.oid, r.oid) AS mark, c.relfilenode::int8 AS file, c.relnatts AS "lastColumn",
     c.reltoastrelid::int8 AS toast, ${publishing(schemaEntries)} AS publishing, to_jsonb(r) ->> 'prattrs' IS NOT NULL AS "hasColumnList",
+    ${RELATIVES} AS relatives,
     ARRAY(SELECT json_build_object('number', attnum, 'name', attname, 'typeId', atttypid::int8, 'modifier', atttypmod,
             'alteredBy', a.xmin::text, 'isGenerated', ${isGeneratedColumn('$2')}, 'labels', ${LABELS},
             'isVirtual', attgenerated = 'v',

@@ -4,6 +4,7 @@
 
 import type { SourceSettings } from '../source-settings.ts'
 import type { TableFacts } from './facts.ts'
+import { listHidingPatterns } from './restrictions.ts'
 import { Drift, digest } from './shape.ts'
 import { qualifiedName } from './state.ts'
 
@@ -56,8 +57,7 @@ export function checkLegacyRestrictions(
   tables: readonly TableFacts[]
 ): void {
   const names = tables.flatMap((table) => table.columns.map(({ name }) => `${qualifiedName(table)}.${name}`))
-  const patterns = [...settings.patterns.excludedColumns, ...settings.masks.flatMap((mask) => mask.patterns)]
-  const unmatched = patterns.find(({ matches }) => !names.some(matches))
+  const unmatched = listHidingPatterns(settings).find(({ matches }) => !names.some(matches))
   const renamed = unmatched && tables.find((table) => readLegacyTable(settings, versions, table)?.hasOtherNames)
   if (unmatched === undefined || renamed === undefined) return
 

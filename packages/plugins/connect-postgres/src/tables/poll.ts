@@ -385,7 +385,10 @@ function reportHazards({ settings, warn }: Session, position: Position, table: T
     warn(`the table ${name} has a foreign partition, whose changes PostgreSQL does not publish`)
   for (const column of table.columns) {
     const current = `${name}.${column.name}`
-    const former = restrictedNames(position, table.id, column.number).find((one) => isRestricted(settings, one))
+    const isFormer = (one: string): boolean => !table.relatives?.some((other) => one === `${other}.${column.name}`)
+    const former = restrictedNames(position, table.id, column.number).find(
+      (one) => isFormer(one) && isRestricted(settings, one)
+    )
     if (former !== undefined && !isRestricted(settings, current))
       warn(
         `the column ${current} stays excluded or masked, because the settings restrict its former name ${former}. Update them to the new name: only the connector's offsets record the rename`

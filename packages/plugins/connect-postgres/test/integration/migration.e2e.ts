@@ -62,7 +62,7 @@ postgresTest(
 
 postgresTest('the events of a new table arrive once, and a newly listed table gets a snapshot', async (database) => {
   await database.sql(`${ITEMS}; CREATE TABLE later (id int PRIMARY KEY); INSERT INTO later VALUES (7)`)
-  const settings = { ...database.debezium, 'table.exclude.list': 'public.later', 'table.poll.interval.ms': '1' }
+  const settings = { ...database.debezium, 'table.exclude.list': '.*public.later', 'table.poll.interval.ms': '1' }
   const offset = await afterSnapshot(settings)
   await database.sql(
     'CREATE TABLE outbox (id int PRIMARY KEY); INSERT INTO outbox VALUES (2), (3); DELETE FROM outbox WHERE id = 2'
@@ -85,7 +85,7 @@ postgresTest(
     )
     const lists = {
       'table.include.list': 'public.items,public.secrets,orders',
-      'column.mask.with.1.chars': 'items.pin'
+      'column.mask.with.1.chars': '.*items.pin'
     }
     await using reader = new Reader({ ...database.debezium, ...lists, 'snapshot.mod': 'never' })
     await reader.expect('r 1 - 1')

@@ -37,7 +37,7 @@ async function run(
   for await (const batch of batches)
     for (const record of [batch].flat()) {
       offsets.set(formatOffset(record.partition), formatOffset(record.offset))
-      if (await isDone(record)) return
+      if (!record.isOffsetOnly && (await isDone(record))) return
     }
   assert.fail(`the source has ended; its warnings: ${warnings}`)
 }
@@ -152,8 +152,7 @@ async function pollOverlap(
   const settings = { ...polled.sink, 'connector.class': 'PostgresPollingSource', 'poll.interval.ms': '10', ...given }
   const ids: unknown[] = []
   const commit = async (): Promise<void> => {
-    const isPolling =
-      "SELECT count(*) > 0 FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND query ~ 'pg_prepared_xacts'"
+    const isPolling = "SELECT count(*) > 0 FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND query ~ 'pg_locks'"
     await polled.shows(isPolling, ['t'])
     await slow.sql(`${finish}; COMMIT`)
   }
@@ -163,10 +162,17 @@ async function pollOverlap(
 }
 
 postgresTest(
-  'a row that commits after a later row is delivered, in each mode',
+  'ids and queries wait for a row that commits after a later row',
   async (database) => {
     await database.sql(ORDERS)
-    const times = { 'timestamp.column.name': 'at', 'transaction.isolation.mode': 'REPEATABLE_READ' }
+    const times = {
+      query: 'SELECT * FROM orders',
+      'topic.prefix': 'orders',
+      'incrementing.column.name': 'id',
+      'timestamp.column.name': 'at',
+      'timestamp.delay.interval.ms': '0',
+      'transaction.isolation.mode': 'REPEATABLE_READ'
+    }
     for (const [given, begin, finish] of [
       [{ mode: 'incrementing' }, INSERT, ''],
       [{ mode: 'incrementing' }, "SELECT nextval('orders_id_seq')", 'INSERT INTO orders VALUES (1)'],

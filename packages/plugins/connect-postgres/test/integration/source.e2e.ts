@@ -460,20 +460,23 @@ postgresTest(
   }
 )
 
-postgresTest('a pattern that still hides a renamed column is not reported as unmatched', async (database) => {
-  await database.sql(`${ITEMS}; ALTER TABLE items ADD pin text`)
-  const settings = { ...database.source, 'column.exclude.list': 'public.items.name,public.items.pin' }
-  await using before = new Reader(settings)
-  await before.expect('r 1 - 1')
-  const offset = await before.stop()
+postgresTest(
+  'a pattern that has matched a renamed or dropped column is not reported as unmatched',
+  async (database) => {
+    await database.sql(`${ITEMS}; ALTER TABLE items ADD pin text`)
+    const settings = { ...database.source, 'column.exclude.list': 'public.items.name,public.items.pin' }
+    await using before = new Reader(settings)
+    await before.expect('r 1 - 1')
+    const offset = await before.stop()
 
-  await database.sql(
-    "ALTER TABLE items RENAME name TO title; ALTER TABLE items DROP pin; INSERT INTO items VALUES (2, 'b')"
-  )
-  await using after = new Reader(settings, offset)
-  await after.expect('c 2 - 2')
-  assert.deepEqual(after.warnings.join().match(/(?<=the pattern )public\S+/g), ['public.items.pin'])
-})
+    await database.sql(
+      "ALTER TABLE items RENAME name TO title; ALTER TABLE items DROP pin; INSERT INTO items VALUES (2, 'b')"
+    )
+    await using after = new Reader(settings, offset)
+    await after.expect('c 2 - 2')
+    assert.doesNotMatch(after.warnings.join(), /the pattern public/)
+  }
+)
 
 postgresTest('a row with a new key keeps its large value if the column is widened afterwards', async (database) => {
   const large = randomBytes(4000).toString('hex')

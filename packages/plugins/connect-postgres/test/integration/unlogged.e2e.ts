@@ -243,7 +243,7 @@ postgresTest('snapshot mode truncates only where rows would otherwise remain', a
 })
 
 postgresTest('a masked string stays hidden when it is retyped', async (database) => {
-  const after = await follow(database, { ...COPIES, 'column.mask.with.3.chars': 'public.t.pin' })
+  const after = await follow(database, { ...COPIES, 'column.mask.with.3.chars': '.*public.t.pin' })
   await after("CREATE TABLE t (id int PRIMARY KEY, pin text, n int); INSERT INTO t VALUES (1, '4711', 5)")
   const { records } = await after(`ALTER TABLE t ALTER pin TYPE int USING pin::int, ALTER n TYPE bigint;
     ALTER TABLE t RENAME pin TO code; INSERT INTO t VALUES (2, 4712, 6)`)

@@ -1,0 +1,47 @@
+// The checkpoint by which the polling source finds the rows of a table that were committed behind its offset.
+import { postgresPrograms, toolchain } from '../../../support/toolchains.ts'
+import { archived } from '../archive.ts'
+import { startPostgres } from '../repeatable-postgres.ts'
+import { assertTopic, withSources } from '../sources.ts'
+import { startNode, type TestNode } from '../test-node.ts'
+
+/** `verify` repeats these statements, so that the transaction ids are the same. */
+const SCHEMA = `CREATE TABLE orders (id int PRIMARY KEY, at timestamptz NOT NULL);
+  INSERT INTO orders VALUES (1, '2020-01-01 12:00Z'), (2, '2020-01-01 12:02Z')`
+
+export const lookbacks = archived({
+  name: 'lookbacks',
+  title: 'a row that was committed behind the offset is sent, and no other row is repeated',
+
+  async record() {
+    using database = await startPostgres()
+    await using node = await startNode({ dataDir: 'data', topics: ['polled.orders'] })
+    database.sql(SCHEMA)
+    await assertPolled(node, database.port, ['1', '2'])
+  },
+
+  async verify(_, t) {
+    if (toolchain(t, 'PostgreSQL', postgresPrograms) === undefined) return
+
+    using database = await startPostgres()
+    database.sql(SCHEMA)
+    database.sql("INSERT INTO orders VALUES (3, '2020-01-01 12:01Z')")
+    await using node = await startNode({ dataDir: 'data' })
+    await assertPolled(node, database.port, ['1', '2', '3'])
+  }
+})
+
+function assertPolled(node: TestNode, port: number, ids: readonly string[]): Promise<void> {
+  const polled = {
+    'connector.class': 'PostgresPollingSource',
+    'connection.url': `jdbc:postgresql://127.0.0.1:${port}/postgres`,
+    'connection.user': 'postgres',
+    mode: 'timestamp',
+    'timestamp.column.name': 'at',
+    'poll.interval.ms': '200',
+    'topic.prefix': 'polled.'
+  }
+  return withSources(node, { polled }, () =>
+    assertTopic(node, 'polled.orders', ids, ({ id }: { id: number }) => `${id}`)
+  )
+}
