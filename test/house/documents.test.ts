@@ -73,6 +73,7 @@ test('every page for users is two clicks from the index, in the list of its fold
 test('the runbook has an entry for each check of odradek doctor, and no other', () => {
   const sources = find(
     'packages/services/operations/src/checkup/*.ts',
+    'packages/services/operations/src/apply/connector-findings.ts',
     'packages/programs/odradek/src/examine-directory.ts'
   ).map(read)
   const checks = Array.from(sources.join().matchAll(/'([a-z-]+)',\s+(?:severity: |\w+ \? )?'(?:error|warning)'/g))

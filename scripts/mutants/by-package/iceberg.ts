@@ -265,7 +265,7 @@ export const icebergMutants: readonly Mutant[] = [
     name: 'iceberg: dynamic routing skips a row without the route field',
     breaks: 'dynamic routing stores or rejects every row',
     file: 'packages/plugins/iceberg/src/changes.ts',
-    edits: [["'write' && routes.length > 0", "'write'"]],
+    edits: [["'write' || routes.length === 0", "'write'"]],
     killedBy: {
       file: 'packages/plugins/iceberg/test/integration/task.sim.ts',
       title: 'a missing table of dynamic routing rejects its rows until it exists, and a row or delete needs a route'
