@@ -53,11 +53,31 @@ export const icebergMutants: readonly Mutant[] = [
   {
     name: 'iceberg: the command uses a cached partition count after a failed lookup',
     breaks: 'a truncate is applied only in its order',
-    file: 'packages/plugins/iceberg/src/command/topic-reader.ts',
-    edits: [['error !== undefined && !mayBeStale', 'false']],
+    file: 'packages/services/connect/src/keyed/table-reader.ts',
+    edits: [['await this.findPartial(whole)', 'await this.findPartial(whole).catch(() => new Set<string>())']],
     killedBy: {
       file: 'packages/plugins/iceberg/test/integration/grown-topic.sim.ts',
       title: 'the command does not take a failed lookup'
+    }
+  },
+  {
+    name: 'iceberg: the command trusts the loss note of a deleted topic',
+    breaks: 'a table resumes only at an intact snapshot',
+    file: 'packages/plugins/iceberg/src/command/table-store.ts',
+    edits: [['(note?.topicId ?? topicId) === topicId ? note : undefined', 'note']],
+    killedBy: {
+      file: 'packages/plugins/iceberg/test/integration/readers.sim.ts',
+      title: 'command: the end offsets of a deleted topic'
+    }
+  },
+  {
+    name: 'iceberg: a foreign record within a snapshot hides the rows before it',
+    breaks: 'a table resumes only at the start of a snapshot',
+    file: 'packages/services/connect/src/keyed/generations/recovery.ts',
+    edits: [['count < FOREIGN_RECORDS_MAX', 'count < 0']],
+    killedBy: {
+      file: 'packages/plugins/iceberg/test/integration/readers.sim.ts',
+      title: 'worker: a bad record in the snapshot'
     }
   },
   {

@@ -76,10 +76,11 @@ export {
   type Shape,
   type ShapeColumn
 } from './keyed/generations/headers.ts'
-export { findRecoveryOffsets, type LossNote, surveyTopic } from './keyed/generations/recovery.ts'
+export { type LossNote, surveyTopic } from './keyed/generations/recovery.ts'
 export { skipsRepeat } from './keyed/generations/repeats.ts'
 export { diffShapes, restrictShape, type ShapeChange } from './keyed/generations/shapes.ts'
-export { type Checkpoint, type Loss, LossWatch, readTombstoneMs, recreatedTopicLoss } from './keyed/loss-watch.ts'
+export type { Recovery, TableStore } from './keyed/loss-recovery.ts'
+export { type Checkpoint, type Loss, type LossWatch, recreatedTopicLoss } from './keyed/loss-watch.ts'
 export {
   acceptsLoss,
   FOLLOW_COLUMNS_SETTING,
@@ -88,7 +89,7 @@ export {
   keyedCopySettings,
   sharesTopics
 } from './keyed/settings.ts'
-export { TimeOrder } from './keyed/time-order.ts'
+export { TableReader } from './keyed/table-reader.ts'
 export { hasOwnTimestamp } from './keyed/truncates.ts'
 export { lagMetrics, type Metric, withLabels } from './metrics/task-metrics.ts'
 export { heartbeatAgeMetric } from './metrics/worker-metrics.ts'

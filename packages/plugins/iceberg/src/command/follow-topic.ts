@@ -1,7 +1,14 @@
 // Runs the sink for one topic and one table without a worker, or shows the columns that the table would get.
 
 import { copyReason, errorText, OdradekError, type ReasonOptions, topicPartitionKey } from '@odradek/base'
-import { ConfigError, hasOwnTimestamp, RetriableError, type Settings, skipsRepeat } from '@odradek/connect'
+import {
+  ConfigError,
+  formatResnapshot,
+  hasOwnTimestamp,
+  RetriableError,
+  type Settings,
+  skipsRepeat
+} from '@odradek/connect'
 import { Retries } from '@odradek/connectors/shared'
 import { sleep, type World } from '@odradek/world'
 import { type Advise, newTableReason } from '../columns/rules.ts'
@@ -9,6 +16,7 @@ import { icebergSink } from '../connector.ts'
 import { describesSpec } from '../data/partitions.ts'
 import { openStaging } from '../generations/staging.ts'
 import { readGenerations } from '../generations/state.ts'
+import type { Source } from '../offsets.ts'
 import type { Reload } from '../reload.ts'
 import type { IcebergSink } from '../sink.ts'
 import { loadTable, type TableContext } from '../sink-environment.ts'
@@ -18,8 +26,8 @@ import { storeRules } from '../table-changes.ts'
 import { CREATED_PROPERTY, TableColumns } from '../table-columns.ts'
 import { type BadRecordOptions, BadRecords } from './bad-records.ts'
 import { type Preview, previewColumns } from './preview.ts'
-import { recover } from './recovery.ts'
 import { RememberedOptions } from './remembered-options.ts'
+import { LostRecordsError } from './table-losses.ts'
 import { type ReaderOptions, type ReadRecord, TopicReader } from './topic-reader.ts'
 import { lockTable } from './writer-lock.ts'
 
@@ -41,34 +49,26 @@ interface Run {
   readonly reader: TopicReader
   readonly badRecords: BadRecords
   readonly remembered: RememberedOptions
+  readonly resumedAt: Map<Source, number>
 }
 
 export async function followTopic(world: World, options: FollowOptions): Promise<{ read: number; skipped: number }> {
-  let run = await open(world, options)
-  const earlier = { read: 0, skipped: 0 }
+  const run = await open(world, options)
   const { catalog } = run.sink.environment
   await using _lock =
     catalog instanceof FolderCatalog ? await lockTable(world, catalog.files, catalog.location(run.table)) : undefined
 
   await checkTable(run)
   try {
-    await follow(world, run, options).catch(async (error) => {
-      const resumedAt = await recover(run.sink.environment, {
-        error,
-        table: run.table,
-        topic: options.topic,
-        losses: options.losses
-      })
-      await run.sink.maintenance.finish()
-      await run.sink.close()
-      earlier.read = run.reader.count
-      earlier.skipped = run.badRecords.count
-
-      options.consumer.assign([])
-      options.losses?.takeResets()
-      run = { ...(await open(world, options, resumedAt)), remembered: run.remembered }
-      await follow(world, run, options)
-    })
+    // Each recovery needs a newer generation.
+    for (let isDone = false; !isDone;) {
+      try {
+        await follow(world, run, options)
+        isDone = true
+      } catch (error) {
+        await recover(error, run, options)
+      }
+    }
   } catch (error) {
     const reason = copyReason(error)
     if (reason.reason !== 'NEW_TABLE_ADVISED') throw error
@@ -81,11 +81,41 @@ export async function followTopic(world: World, options: FollowOptions): Promise
     await run.sink.close()
   }
 
-  if (run.reader.losses?.hasPassedLoss)
+  if (run.reader.losses.hasPassedLoss)
     throw new Error(
       `${run.table} lacks records that have expired unread. It has the later ones, and the next run continues`
     )
-  return { read: earlier.read + run.reader.count, skipped: earlier.skipped + run.badRecords.count }
+  return { read: run.reader.count, skipped: run.badRecords.count }
+}
+
+const isCausedByRecords = (error: unknown): boolean =>
+  error instanceof LostRecordsError ||
+  error instanceof ConfigError ||
+  (error instanceof OdradekError && error.code === 'SERIALIZATION_FAILED')
+
+/** Resumes an upsert table at a newer generation after a bad or lost record. Otherwise throws the error, with advice. */
+async function recover(error: unknown, { sink, table, reader, resumedAt }: Run, options: FollowOptions): Promise<void> {
+  const { topic, signal, consumer } = options
+  const { settings, context } = sink.environment
+  if (!settings.upserts || signal.aborted || !isCausedByRecords(error)) throw error
+
+  const isLoss = error instanceof LostRecordsError
+  sink.release(consumer.assignment())
+  const recovery = await reader.recover({ isLoss }).catch(() => Promise.reject(error))
+  if (recovery.action === 'resume') {
+    const { topicId, offsets } = recovery
+    resumedAt.clear()
+    for (const { offset, partition } of offsets) resumedAt.set({ topic, topicId, partition }, offset)
+    const cause = isLoss ? 'are lost' : 'cannot be applied'
+    return context.log(`${table} resumes at the newest snapshot in ${topic}, because earlier records ${cause}`)
+  }
+  if (recovery.reason !== 'needs-snapshot') throw error
+
+  const advice = `run ${formatResnapshot(topic)}, and then repeat this command`
+  const message = isLoss
+    ? `${error.problem}. To recover, ${advice}. To continue without the lost records, add --accept-loss`
+    : `${errorText(error)}\nIf you have corrected the source table, ${advice}.`
+  throw new OdradekError('CONNECTOR_FAILED', message, { ...(!isLoss && copyReason(error)), cause: error })
 }
 
 /** Writes nothing. */
@@ -95,7 +125,7 @@ export async function previewTable(world: World, options: FollowOptions): Promis
   return await previewColumns(run.sink.environment, run.table, await run.reader.read({ isSample: true }))
 }
 
-async function open(world: World, options: FollowOptions, resumedAt?: TableContext['resumedAt']): Promise<Run> {
+async function open(world: World, options: FollowOptions): Promise<Run> {
   const { consumer, settings, signal, advise, deadLetters } = options
   const connector = icebergSink(world, '')
   connector.check?.(settings)
@@ -105,6 +135,7 @@ async function open(world: World, options: FollowOptions, resumedAt?: TableConte
     warn: (message: string, reason: ReasonOptions = {}) => options.reporter.warn(remembered.addTo(message, reason))
   }
   const badRecords = new BadRecords({ ...options, reporter })
+  const resumedAt = new Map<Source, number>()
   const context: TableContext = {
     settings,
     signal,
@@ -121,14 +152,14 @@ async function open(world: World, options: FollowOptions, resumedAt?: TableConte
     isInOrder: (record) => hasOwnTimestamp(consumer, record, consumer.assignment()),
     endOffset: async (partition) =>
       (await consumer.endOffsets([partition])).get(topicPartitionKey(partition)) ?? Infinity,
-    checkpoint: (partition, offset) => reader.losses?.watch.earlierCheckpoint(partition, offset),
+    checkpoint: (partition, offset) => reader.watch.earlierCheckpoint(partition, offset),
     progress: {
       ends: () => reader.readEnds(),
       positions: (topic) => (topic === options.topic ? reader.readPositions() : []),
-      skips: (topic) => reader.losses?.watch.skips(topic) ?? {}
+      skips: (topic) => reader.watch.skips(topic)
     },
     copyWatch: {
-      check: async (source, state) => reader.losses?.checkTopic(source, state),
+      check: async (source, state) => reader.losses.checkTopic(source, state),
       note: async () => undefined
     },
     rewind: () => reader.rewind()
@@ -137,8 +168,8 @@ async function open(world: World, options: FollowOptions, resumedAt?: TableConte
 
   const { routes } = sink.environment.settings
   if (routes.length !== 1) throw new ConfigError('The command writes one table; Connect can route to several')
-  const reader = new TopicReader(sink.environment, routes[0].name, options)
-  return { sink, table: routes[0].name, reader, badRecords, remembered }
+  const reader = new TopicReader(sink, routes[0].name, options)
+  return { sink, table: routes[0].name, reader, badRecords, remembered, resumedAt }
 }
 
 /** A wrong address or login fails here, without retries. */
@@ -215,7 +246,7 @@ async function follow(world: World, run: Run, options: FollowOptions): Promise<v
 
 function withoutRepeats({ sink, reader }: Run, records: readonly ReadRecord[]): readonly ReadRecord[] {
   if (sink.environment.settings.upserts || records.length === 0) return records
-  const gapMs = reader.losses?.watch.skips(records[0].topic).lostAtMs ?? 0
+  const gapMs = reader.watch.skips(records[0].topic).lostAtMs ?? 0
   return records.filter((record) => !skipsRepeat(record, { appending: {}, gapMs }))
 }
 

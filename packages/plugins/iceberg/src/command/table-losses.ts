@@ -1,4 +1,5 @@
-// Watches the topic of a table for lost records. The checkpoints are stored beside the table's offsets.
+// Decides what a loss that the reader has found means for the table. The reader's checkpoints are stored beside the
+// table's offsets.
 //
 // An upsert table stops at a loss. An append-only table continues, since waiting would lose more records, and the
 // command fails at the end.
@@ -8,10 +9,9 @@ import type { Admin, Consumer, TopicPartitionOffset } from '@odradek/client'
 import {
   type CopyState,
   type Loss,
-  LossWatch,
-  readTombstoneMs,
   recreatedTopicLoss,
   type SinkPartition,
+  type TableReader,
   type TopicIdentity
 } from '@odradek/connect'
 import type { TableRecord } from '../changes.ts'
@@ -20,7 +20,7 @@ import { openStaging } from '../generations/staging.ts'
 import { type Source, TableOffsets } from '../offsets.ts'
 import { loadTable, type SinkEnvironment } from '../sink-environment.ts'
 import { countOrphanRows } from './orphan-rows.ts'
-import type { TopicConsumer, TopicRecord } from './topic-consumer.ts'
+import type { TopicRecord } from './topic-consumer.ts'
 import { findUnknownRow } from './unknown-rows.ts'
 
 /** One comparison of the table with its topic covers the gaps found within this time. */
@@ -50,7 +50,7 @@ export class LostRecordsError extends OdradekError {
 }
 
 export interface LossOptions {
-  readonly admin: Admin
+  readonly admin: Pick<Admin, 'describeTopics' | 'describeConfigs'>
   readonly isAccepted: boolean
   /** The positions that the consumer has not found in their logs since the last call. */
   takeResets(): readonly TopicPartitionOffset[]
@@ -60,49 +60,42 @@ export interface LossOptions {
 
 interface Options extends LossOptions {
   readonly topic: string
-  readonly consumer: TopicConsumer
+  readonly reader: TableReader<TopicRecord>
   decode(record: TopicRecord): Promise<TableRecord>
 }
 
 export class TableLosses {
-  readonly watch: LossWatch
   /** Whether an append-only table has passed a loss without `--accept-loss`. */
   hasPassedLoss = false
   readonly #environment: SinkEnvironment
   readonly #table: string
   readonly #options: Options
   readonly #sources = new Map<number, Source>()
-  readonly #warnings = new Set<string>()
   /** A loss of tombstones that the table must still be searched for. */
   #suspected: Loss | undefined
   #comparedUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(environment: SinkEnvironment, table: string, options: Options) {
-    const { admin, consumer } = options
-    const warn = (message: string): void => this.#warnOnce(message)
     this.#environment = environment
     this.#table = table
     this.#options = options
-    this.watch = new LossWatch({
-      clock: environment.world.clock,
-      consumer,
-      beginningOffsets: (partitions) => consumer.beginningOffsets(partitions),
-      readTombstoneMs: async (topic) =>
-        environment.settings.upserts ? await readTombstoneMs(admin, topic, { warn }) : undefined,
-      onLoss: (loss) => this.#onLoss(loss),
-      warn
-    })
   }
 
   /** Begins before the first record, since a partition may have lost all of them. */
   async begin(partitions: readonly SinkPartition[]): Promise<void> {
-    const { admin, topic } = this.#options
-    const topicId = (await admin.describeTopics([topic])).get(topic)?.topicId
+    const { reader, topic } = this.#options
+    const { topicId } = await reader.describe(topic)
     const sources = partitions.map((partition) => ({ ...partition, topicId }))
 
     // The new topic may have no record that would show it.
     const offsets = await this.#begin(sources)
     if (offsets !== undefined && sources.length > 0) this.checkTopic(sources[0], offsets.copyState(sources[0]))
+  }
+
+  /** The reader skips to a newer generation, which replaces all rows. */
+  onResumed(): void {
+    this.#suspected = undefined
+    this.#options.takeResets()
   }
 
   /** The offset at which this run has resumed the partition after a failure. */
@@ -113,7 +106,7 @@ export class TableLosses {
 
   checkTopic(source: TopicIdentity, { table, hasRows, hasEarlierTopic }: CopyState): void {
     const isResumed = this.findResumed({ ...source, partition: 0 }) !== undefined
-    if (hasRows && hasEarlierTopic && !isResumed) this.#onLoss(recreatedTopicLoss(source.topic, table))
+    if (hasRows && hasEarlierTopic && !isResumed) this.onLoss(recreatedTopicLoss(source.topic, table))
   }
 
   /**
@@ -121,10 +114,11 @@ export class TableLosses {
    * compaction may have removed the insert of a row.
    */
   checkFirstRecords(records: readonly TableRecord[]): void {
-    const change = this.#environment.settings.upserts && !this.watch.hasGaps ? findUnknownRow(records) : undefined
+    const change =
+      this.#environment.settings.upserts && !this.#options.reader.losses.hasGaps ? findUnknownRow(records) : undefined
     if (change === undefined) return
 
-    this.#warnOnce(
+    this.#options.reader.warnOnce(
       `${topicPartitionKey(change)} has no snapshot, and changes a row at offset ${change.offset} that it has not inserted. The table lacks any rows that have not changed since the topic began; to get them, have the source send all rows`
     )
   }
@@ -135,15 +129,15 @@ export class TableLosses {
   }
 
   async check(records: readonly TopicRecord[]): Promise<void> {
-    for (const position of this.#options.takeResets()) this.watch.onReset(position)
-    await this.watch.check(records)
+    for (const position of this.#options.takeResets()) this.#options.reader.losses.onReset(position)
+    await this.#options.reader.losses.check(records)
     if (this.#suspected !== undefined) await this.#compare(this.#suspected)
   }
 
   /** After a commit. A partition whose records still wait keeps its checkpoint. */
-  async store(isWaiting: (partition: SinkPartition) => boolean): Promise<void> {
+  async store(): Promise<void> {
     const settled = [...this.#sources.values()].flatMap((source) => {
-      const checkpoint = isWaiting(source) ? undefined : this.watch.checkpoint(source)
+      const checkpoint = this.#options.reader.settledCheckpoint(source)
       return checkpoint === undefined ? [] : [[source, checkpoint] as const]
     })
 
@@ -163,21 +157,21 @@ export class TableLosses {
       const [stored, offset] = [offsets?.checkpoint(source), this.findResumed(source)]
       return offset === undefined || offset < (stored?.offset ?? 0) ? stored : { offset }
     }
-    await this.watch.begin(sources.map((source) => ({ ...source, stored: findCheckpoint(source) })))
+    await this.#options.reader.losses.begin(sources.map((source) => ({ ...source, stored: findCheckpoint(source) })))
     for (const source of sources) this.#sources.set(source.partition, source)
     return offsets
   }
 
-  #onLoss(loss: Loss): void {
+  onLoss(loss: Loss): void {
     const { kind, cause } = loss
     const { settings, world } = this.#environment
     // A table has its own offsets, so an emptied one begins again.
     if (kind === 'emptied' || (!settings.upserts && kind !== 'changes')) return
 
     if (this.#options.isAccepted) {
-      this.#warnOnce(cause)
+      this.#options.reader.warnOnce(cause)
     } else if (!settings.upserts) {
-      this.#warnOnce(cause)
+      this.#options.reader.warnOnce(cause)
       this.hasPassedLoss = true
     } else if (kind !== 'tombstones') {
       throw new LostRecordsError(kind, cause)
@@ -187,8 +181,8 @@ export class TableLosses {
   }
 
   async #compare({ cause }: Loss): Promise<void> {
-    const { createConsumer, decode } = this.#options
-    const partitions = this.#options.consumer.assignment()
+    const { createConsumer, decode, reader, topic } = this.#options
+    const partitions = reader.assigned(topic)
     await using consumer = createConsumer()
     const visible = await loadTable(this.#environment, this.#table)
     const table = visible && (openStaging(visible, this.#environment.settings.forTable(this.#table).branch) ?? visible)
@@ -199,10 +193,5 @@ export class TableLosses {
     if (count !== 0) throw new LostRecordsError('tombstones', cause + evidence)
     this.#suspected = undefined
     this.#comparedUntilMs = this.#environment.world.clock.monotonicMs() + COMPARED_MS
-  }
-
-  #warnOnce(message: string): void {
-    if (!this.#warnings.has(message)) this.#environment.context.log(message, 'WARN')
-    this.#warnings.add(message)
   }
 }

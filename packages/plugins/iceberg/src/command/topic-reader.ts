@@ -1,13 +1,24 @@
 // Reads and decodes the records that a table lacks. There is no consumer group: reading starts at the table's offsets.
 
 import { topicPartitionKey } from '@odradek/base'
-import { DataError, type SchemaAndValue, type SinkPartition, TimeOrder, type TopicEnds } from '@odradek/connect'
+import {
+  DataError,
+  type LossWatch,
+  type Recovery,
+  type SchemaAndValue,
+  type SinkPartition,
+  surveyTopic,
+  TableReader,
+  type TopicEnds
+} from '@odradek/connect'
 import type { TableRecord } from '../changes.ts'
 import { TableOffsets } from '../offsets.ts'
+import type { IcebergSink } from '../sink.ts'
 import { loadTable, type SinkEnvironment } from '../sink-environment.ts'
 import { TableColumns } from '../table-columns.ts'
 import { Decoder, type SchemaLookup } from './decoder.ts'
 import { type LossOptions, TableLosses } from './table-losses.ts'
+import { createTableStore } from './table-store.ts'
 import type { TopicConsumer, TopicRecord } from './topic-consumer.ts'
 
 const POLL_MS = 200
@@ -21,8 +32,7 @@ export interface ReaderOptions {
   readonly topic: string
   readonly consumer: TopicConsumer
   readonly signal: AbortSignal
-  /** Lets the table notice that its topic has lost records. */
-  readonly losses?: LossOptions | undefined
+  readonly losses: LossOptions
   readonly reporter: {
     warn(message: string): void
     progress(step: string, state: { done: number; total: number }): void
@@ -37,40 +47,58 @@ export interface ReadRecord extends TableRecord {
 export class TopicReader {
   /** The number of different records that were read. */
   count = 0
-  readonly losses: TableLosses | undefined
+  readonly losses: TableLosses
+  readonly watch: LossWatch
   readonly #environment: SinkEnvironment
   readonly #table: string
   readonly #options: ReaderOptions
   readonly #decoder: Decoder
-  readonly #order: TimeOrder<TopicRecord>
+  readonly #reader: TableReader<TopicRecord>
   /** The topic id for which each partition was set to the table's offset. */
   readonly #placed = new Map<number, string | undefined>()
   /** The last offsets that were counted, since records are redelivered after a failure. */
   readonly #counted = new Map<string, number>()
   #ends: Map<string, number> | undefined
-  #topicId: string | undefined
   #assignAtMs = 0
   #isTableMissing = true
   #needsKeys: boolean
   /** Set while the table may lack records that the loss watch has seen. */
   #isRewound = false
 
-  constructor(environment: SinkEnvironment, table: string, options: ReaderOptions) {
+  constructor(sink: IcebergSink, table: string, options: ReaderOptions) {
+    const { environment } = sink
     this.#environment = environment
     this.#table = table
     this.#options = options
     this.#needsKeys = environment.settings.upserts
     this.#decoder = new Decoder(options.openRegistry)
 
-    const { consumer, losses } = options
-    this.#order = new TimeOrder(environment.world.clock, {
-      assignment: () => consumer.assignment(),
-      position: (partition) => consumer.position(partition),
-      endOffsets: (partitions) => consumer.endOffsets(partitions),
-      findGrown: () => this.#findGrown()
-    })
+    const { consumer, losses, signal } = options
     const decode = (record: TopicRecord) => this.#decode(record)
-    this.losses = losses && new TableLosses(environment, table, { ...options, ...losses, decode })
+    this.#reader = new TableReader({
+      clock: environment.world.clock,
+      consumer,
+      asker: consumer,
+      admin: losses.admin,
+      appliesTombstones: environment.settings.upserts,
+      store: {
+        ...createTableStore(environment, table),
+        async replacesRows(record) {
+          const decoded = await decode(record)
+          return decoded.failure === undefined && (await sink.replacesRows(decoded))
+        }
+      },
+      async survey(partitions) {
+        await using other = losses.createConsumer()
+        return await surveyTopic(other, partitions, { signal })
+      },
+      isWhole: () => true,
+      onGrown: () => (this.#assignAtMs = 0),
+      onLoss: (loss) => this.losses.onLoss(loss),
+      warn: (message) => environment.context.log(message, 'WARN')
+    })
+    this.watch = this.#reader.losses
+    this.losses = new TableLosses(environment, table, { ...losses, topic: options.topic, reader: this.#reader, decode })
   }
 
   get hasSeenRecords(): boolean {
@@ -78,7 +106,7 @@ export class TopicReader {
   }
 
   get hasUndecidedLoss(): boolean {
-    return this.losses?.watch.hasUndecidedLoss(this.#options.topic) === true
+    return this.watch.hasUndecidedLoss(this.#options.topic)
   }
 
   /** The next records. Before the table exists, reads a full sample for type inference. */
@@ -98,7 +126,7 @@ export class TopicReader {
     }
 
     // A topic with further records may yet have a snapshot.
-    if (this.#isTableMissing && (await this.isAtEnd())) this.losses?.checkFirstRecords(records)
+    if (this.#isTableMissing && (await this.isAtEnd())) this.losses.checkFirstRecords(records)
     if (records.length > 0) this.#isTableMissing = false
     return records
   }
@@ -110,43 +138,52 @@ export class TopicReader {
     for (const partition of consumer.assignment()) {
       const end = this.#ends?.get(topicPartitionKey(partition)) ?? 0
       state.total += end
-      state.done += Math.min(end, this.#order.waitingFrom(partition) ?? (await consumer.position(partition)))
+      state.done += Math.min(end, this.#reader.waitingFrom(partition) ?? (await consumer.position(partition)))
     }
     reporter.progress(topic, state)
     return state.done === state.total
   }
 
-  /** The current end offsets, including those of partitions that are not assigned yet. */
   async readEnds(): Promise<TopicEnds> {
-    const { consumer } = this.#options
-    const partitions = (await this.#listPartitions()).sort((a, b) => a.partition - b.partition)
-    if (partitions.length > consumer.assignment().length) this.#assignAtMs = 0
-
-    const ends = await consumer.endOffsets(partitions)
-    const offsets = partitions.map((each) => ends.get(topicPartitionKey(each)) ?? Number.MAX_SAFE_INTEGER)
-    return { topicId: this.#topicId, offsets }
+    const { consumer, topic } = this.#options
+    const ends = await this.#reader.readEnds(topic)
+    if (ends.offsets.length > consumer.assignment().length) this.#assignAtMs = 0
+    return ends
   }
 
-  /** By partition, the offset below which `read` has returned every record that the table lacks. */
   async readPositions(): Promise<number[]> {
-    const { consumer } = this.#options
-    const positions: number[] = []
-    for (const each of this.#isRewound || this.hasUndecidedLoss ? [] : consumer.assignment())
-      positions[each.partition] = this.#order.waitingFrom(each) ?? (await consumer.position(each))
-    return positions
+    return this.#isRewound ? [] : await this.#reader.readPositions(this.#options.topic)
   }
 
   /** After the commit of all records that were read. */
   async storeCheckpoints(): Promise<void> {
-    const isWaiting = (partition: SinkPartition) => this.#order.waitingFrom(partition) !== undefined
-    if (!this.#isRewound) await this.losses?.store(isWaiting)
+    if (!this.#isRewound) await this.losses.store()
+  }
+
+  /** If the result is to resume, the reader starts over, and the caller must put its offsets into `resumedAt`. */
+  async recover({ isLoss }: { isLoss: boolean }): Promise<Recovery> {
+    const { consumer, topic } = this.#options
+    const recovery = await this.#reader.recover({
+      topic,
+      needsSwap: true,
+      // The errors of the table do not identify their record, so any jump may pass it.
+      isPassedAt: (offsets, stored) => isLoss || offsets.some((offset, partition) => offset > stored[partition])
+    })
+    if (recovery.action === 'stop') return recovery
+
+    this.rewind()
+    consumer.assign([])
+    this.losses.onResumed()
+    this.#assignAtMs = 0
+    this.#ends = undefined
+    return recovery
   }
 
   /** Goes back to the table's offsets. */
   rewind(): void {
     this.#placed.clear()
     this.#isRewound = true
-    this.#order.drop(this.#options.consumer.assignment())
+    this.#reader.drop(this.#options.consumer.assignment())
     this.#options.consumer.seekToBeginning()
   }
 
@@ -155,12 +192,11 @@ export class TopicReader {
     const { clock } = this.#environment.world
     if (clock.monotonicMs() < this.#assignAtMs) return
 
-    // The command outlasts the deletion of its topic, and a later lookup finds the partitions that this one misses.
-    const partitions = await this.#listPartitions({ mayBeStale: true })
+    const partitions = await this.#listPartitions()
     const known = new Set(consumer.assignment().map(({ partition }) => partition))
     const added = partitions.filter(({ partition }) => !known.has(partition))
     if (added.length > 0) {
-      await this.losses?.begin(added)
+      await this.losses.begin(added)
       consumer.assign(partitions)
       consumer.seekToBeginning(added)
       // The first check for losses needs the positions.
@@ -170,47 +206,36 @@ export class TopicReader {
     this.#assignAtMs = clock.monotonicMs() + NEW_PARTITIONS_MS
   }
 
-  /** The consumer's own list may be minutes old, so it cannot show that the topic has not grown. */
-  async #listPartitions({ mayBeStale = false } = {}): Promise<SinkPartition[]> {
-    const { consumer, losses, topic } = this.#options
-    const isFirst = consumer.assignment().length === 0
-    const described = isFirst ? undefined : await losses?.admin.describeTopics([topic]).outcomes()
-    const error = described?.errors.get(topic)
-    if (error !== undefined && !mayBeStale) throw error
-
-    const partitions = described?.values.get(topic)?.partitions ?? (await consumer.partitionsFor(topic))
-    return partitions.map(({ partition }) => ({ topic, partition }))
-  }
-
-  async #findGrown(): Promise<Set<string>> {
+  /** The command outlasts the deletion of its topic, and a later lookup finds the partitions that this one misses. */
+  async #listPartitions(): Promise<readonly SinkPartition[]> {
     const { consumer, topic } = this.#options
-    const hasGrown = (await this.#listPartitions()).length > consumer.assignment().length
-    if (hasGrown) this.#assignAtMs = 0
-    return new Set(hasGrown ? [topic] : [])
+    const isFirst = consumer.assignment().length === 0
+    const described = isFirst ? undefined : await this.#reader.describe(topic).catch(() => undefined)
+    return described?.partitions ?? (await consumer.partitionsFor(topic)).map(({ partition }) => ({ topic, partition }))
   }
 
   async #poll(): Promise<ReadRecord[]> {
     const { consumer } = this.#options
-    if (this.#isRewound) await this.losses?.begin(consumer.assignment())
+    if (this.#isRewound) await this.losses.begin(consumer.assignment())
     this.#isRewound = false
 
     if (this.#environment.settings.upserts) {
       consumer.resume(consumer.assignment())
-      consumer.pause(this.#order.fullPartitions())
+      this.#reader.pauseFull()
     }
     const polled = (await consumer.poll({ timeoutMs: POLL_MS })).toArray()
     const moved = await this.#place(polled)
 
     const placed = polled.filter(({ partition }) => !moved.has(partition))
-    await this.losses?.check(placed)
-    const due = this.#environment.settings.upserts ? await this.#order.merge(placed) : placed
+    await this.losses.check(placed)
+    const due = this.#environment.settings.upserts ? await this.#reader.merge(placed) : placed
 
     const records: ReadRecord[] = []
     for (const original of due) {
       records.push(await this.#decode(original))
       this.#count(original)
     }
-    this.losses?.watch.checkDecoded()
+    this.watch.checkDecoded()
     return records
   }
 
@@ -226,7 +251,7 @@ export class TopicReader {
       failure = error
     }
 
-    this.losses?.watch.see(topic, key, value)
+    this.watch.see(topic, key, value)
 
     const headers = original.headers.map((header) => ({ name: header.key, schema: null, value: header.value }))
     const content = { keySchema: key.schema, key: key.value, valueSchema: value.schema, value: value.value, headers }
@@ -260,14 +285,13 @@ export class TopicReader {
         table === undefined
           ? 0
           : new TableOffsets(table, this.#environment.settings).next({ topic, partition, topicId })
-      this.#order.drop([{ topic, partition }])
-      await this.losses?.place({ topic, partition, topicId })
+      this.#reader.drop([{ topic, partition }])
+      await this.losses.place({ topic, partition, topicId })
       await this.#seek(
         { topic, partition },
-        Math.max(next, this.losses?.findResumed({ topic, partition, topicId }) ?? 0)
+        Math.max(next, this.losses.findResumed({ topic, partition, topicId }) ?? 0)
       )
       this.#placed.set(partition, topicId)
-      this.#topicId = topicId
       moved.add(partition)
     }
     return moved

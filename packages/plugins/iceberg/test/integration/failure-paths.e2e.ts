@@ -11,6 +11,7 @@ import type { IcebergSink } from '../../src/sink.ts'
 import { DiskFiles } from '../../src/table/disk-files.ts'
 import { ignoreMissing } from '../../src/table/files.ts'
 import { BUCKET, FakeLake, findTable, REST, readTable, reply, withRequests } from './support/fake-lake.ts'
+import { acceptLosses } from './support/fake-topic.ts'
 
 const node = createNodeWorld({ logLevel: 'OFF' })
 const UPSERTS = { 'iceberg.tables.upsert-mode-enabled': 'true', 'iceberg.tables.default-id-columns': 'id' }
@@ -250,6 +251,7 @@ async function follow(values: (string | Buffer)[], schema?: object, failures: Er
     beginningOffsets: async () => new Map([['t-0', 0]]),
     endOffsets: async () => new Map([['t-0', values.length]]),
     position: async () => position,
+    consumedOffsets: () => [],
     seek: (_: unknown, offset: number) => (position = offset),
     seekToBeginning: () => (position = 0),
     async poll() {
@@ -272,6 +274,7 @@ async function follow(values: (string | Buffer)[], schema?: object, failures: Er
     topic: 't',
     settings: { ...task.sink.environment.context.settings, ...Object.fromEntries(flags), 'max.retries': '2' },
     consumer: consumer as never,
+    losses: acceptLosses(() => ({ partitions: [0] })),
     signal: new AbortController().signal,
     stopsAtEnd: true,
     skipsMisfits: true,

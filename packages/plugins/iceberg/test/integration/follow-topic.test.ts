@@ -7,6 +7,7 @@ import { pass } from '@odradek/testkit/virtual-time'
 import { Decoder, type SchemaLookup } from '../../src/command/decoder.ts'
 import type { TopicConsumer } from '../../src/command/topic-consumer.ts'
 import { BUCKET, reply } from './support/fake-lake.ts'
+import { acceptLosses } from './support/fake-topic.ts'
 import { BASE, isCommit, UPSERTS, VirtualLake } from './support/virtual-task.ts'
 
 type Partition = { topic: string; partition: number }
@@ -43,6 +44,7 @@ class Topic {
         ...settings
       },
       consumer: this.#consumer(),
+      losses: acceptLosses(() => ({ topicId: this.id, partitions: this.logs })),
       signal: this.abort.signal,
       stopsAtEnd: true,
       skipsMisfits: false,
@@ -80,7 +82,7 @@ class Topic {
       resume: (partitions: readonly Partition[]) => partitions.map(({ partition }) => paused.delete(partition)),
       beginningOffsets: async () => new Map([['t-0', this.startOffset]]),
       offsetsForTimes: () => assert.fail('no test has a truncate'),
-      consumedOffsets: () => [],
+      consumedOffsets: () => assigned.map((each) => ({ ...each, offset: positions[each.partition] })),
       caughtUpAgoMs: () => 0,
       endOffsets: async () => new Map(this.logs.map((log, partition) => [`t-${partition}`, log.length])),
       position: async ({ partition }: Partition) => positions[partition],

@@ -1,5 +1,5 @@
-// Reads for an upsert sink: each topic in one task, in timestamp order, and with loss detection. The checkpoints of
-// `LossWatch` are stored as the metadata of the group's committed offsets.
+// Runs a `TableReader` for an upsert sink in a worker, with each topic in one task. Its checkpoints are stored as the
+// metadata of the group's committed offsets, and its notes in the worker's offset store.
 
 import { topicPartitionKey } from '@odradek/base'
 import {
@@ -13,6 +13,7 @@ import {
   type TopicPartitionOffset
 } from '@odradek/client'
 import { START_OFFSETS } from '@odradek/client/internal'
+import { ConnectError } from '../connect-error.ts'
 import { type KeyedCopy, RetriableError, type SinkRecord, type TopicProgress } from '../connector.ts'
 import { toCommittedFormats } from '../offsets/committed-formats.ts'
 import { list, type Settings } from '../settings.ts'
@@ -21,20 +22,18 @@ import { BadRecordError } from '../worker/failures.ts'
 import { SinkConversion } from '../worker/sink-conversion.ts'
 import { createSinkNotes } from '../worker/sink-notes.ts'
 import { clientSettings, createAdminLike, type TaskHost } from '../worker/task.ts'
-import type { TopicEnds } from './generations/decision.ts'
-import { readFirst } from './generations/recovery.ts'
-import { LossError, LossRecovery } from './loss-recovery.ts'
-import { type Checkpoint, type Loss, LossWatch, readTombstoneMs } from './loss-watch.ts'
-import { acceptsLoss, formatConsent, sharesTopics } from './settings.ts'
+import { type LossNote, readFirst, surveyTopic } from './generations/recovery.ts'
+import type { DescribedTopic, Interruption, Recovery, TableStore } from './loss-recovery.ts'
+import type { Checkpoint, Loss, LossWatch } from './loss-watch.ts'
+import { acceptsLoss, formatConsent, formatResnapshot, sharesTopics } from './settings.ts'
 import { TableNotes } from './table-notes.ts'
-import { TimeOrder } from './time-order.ts'
+import { TableReader } from './table-reader.ts'
 import { hasOwnTimestamp } from './truncates.ts'
 import { wholeTopicsAssignor } from './whole-topics.ts'
 
 const NEW_PARTITIONS_MS = 30_000
 const REFRESH_MS = 2000
 const CHECKPOINTS_MAX = 1000
-const WARNINGS_MAX = 1000
 
 const METADATA = 'odradek:'
 /** The metadata of offsets that the task has moved to the start of an intact snapshot. They have no checkpoint. */
@@ -58,6 +57,16 @@ interface Options {
   warn(message: string): void
 }
 
+/** Its message has the advice for a topic without generations. */
+class LossError extends ConnectError {
+  readonly loss: Loss
+
+  constructor(message: string, loss: Loss) {
+    super(message, { reason: 'SINK_RECORDS_LOST', details: { topic: loss.topic, kind: loss.kind } })
+    this.loss = loss
+  }
+}
+
 /** The settings of the task's consumer, with an assignor that keeps each topic in one task. */
 export function withWholeTopics(consumer: Settings, connector: Settings): ConsumerOptions {
   const prompt = { 'metadata.max.age.ms': NEW_PARTITIONS_MS }
@@ -77,56 +86,43 @@ export class KeyedReading {
   readonly losses: LossWatch
   readonly notes: TableNotes
   readonly progress: TopicProgress = {
-    ends: (topic) => this.#readEnds(topic).catch(rethrowForSink),
-    positions: (topic) => this.#readPositions(topic).catch(rethrowForSink),
+    ends: (topic) => this.#reader.readEnds(topic).catch(rethrowForSink),
+    positions: (topic) => this.#reader.readPositions(topic).catch(rethrowForSink),
     skips: (topic) => this.losses.skips(topic),
     reread: (position) => this.#reread(position).catch(rethrowForSink)
   }
   readonly #options: Options
   readonly #admin: Admin
-  readonly #order: TimeOrder
-  readonly #recovery: LossRecovery
+  readonly #reader: TableReader<ConsumerRecord>
   /** By partition, starting with the oldest checkpoint that a commit may need. */
   readonly #checkpoints = new Map<string, Checkpoint[]>()
   readonly #committed = new Map<string, OffsetAndMetadata>()
-  readonly #warnings = new Set<string>()
   /** The topics whose partitions have all been assigned to this task. */
   readonly #wholeTopics = new Set<string>()
   /** The topics that this task started at offsets that an earlier task committed. */
   readonly #continuedTopics = new Set<string>()
   #refreshAtMs = 0
-  #positions = new Map<string, number>()
 
   constructor(options: Options) {
     const { host, connector, settings, consumer, asker, signal } = options
     this.#options = options
     this.#admin = createAdminLike(host, settings, 'consumer')
 
-    this.#order = new TimeOrder(host.world.clock, {
-      assignment: () => consumer.assignment(),
-      position: (partition) => this.#positions.get(topicPartitionKey(partition)) ?? 0,
-      endOffsets: (partitions) => asker.endOffsets(partitions, { signal }),
-      findGrown: (topics) => this.#findGrown(topics)
-    })
-    this.losses = new LossWatch({
-      clock: host.world.clock,
-      consumer,
-      beginningOffsets: (partitions) => asker.beginningOffsets(partitions, { signal }),
-      readTombstoneMs: (topic) => this.#readTombstoneMs(topic),
-      onLoss: (loss) => this.#onLoss(loss),
-      warn: (message) => this.#warnOnce(message)
-    })
-    this.#recovery = new LossRecovery({
+    this.#reader = new TableReader({
       clock: host.world.clock,
       signal,
       consumer,
-      reader: asker,
-      notes: createSinkNotes(host.offsets, connector, options.warn),
+      asker,
+      admin: this.#admin,
       appliesTombstones: options.copy.appliesTombstones,
-      replacesRows: options.replacesRows,
-      missingForSwap: options.copy.missingForSwap,
-      describe: (topic) => this.#describe(topic)
+      store: createStore(options),
+      survey: (partitions) => surveyTopic(asker, partitions, { signal }),
+      isWhole: (topic) => this.#wholeTopics.has(topic),
+      onGrown: () => this.#refreshMetadata(),
+      onLoss: (loss) => this.#onLoss(loss),
+      warn: options.warn
     })
+    this.losses = this.#reader.losses
     this.notes = new TableNotes({
       offsets: host.offsets,
       connector,
@@ -134,13 +130,13 @@ export class KeyedReading {
       isWhole: (topic) => this.#wholeTopics.has(topic),
       isContinued: (topic) => this.#continuedTopics.has(topic),
       onLoss: (loss) => this.#onLoss(loss),
-      warn: (message) => this.#warnOnce(message)
+      warn: (message) => this.#reader.warnOnce(message)
     })
   }
 
   /** Call before each poll. */
   pauseFull(): void {
-    this.#options.consumer.pause(this.#order.fullPartitions())
+    this.#reader.pauseFull()
   }
 
   /** Takes the records of a poll, and returns those that are next in order. Unavailable brokers only delay records. */
@@ -156,8 +152,7 @@ export class KeyedReading {
       return this.#waitAfter(error)
     }
 
-    this.#positions = new Map(consumer.consumedOffsets().map((each) => [topicPartitionKey(each), each.offset]))
-    return await this.#order.merge(polled).catch((error) => this.#waitAfter(error))
+    return await this.#reader.merge(polled).catch((error) => this.#waitAfter(error))
   }
 
   /**
@@ -167,8 +162,8 @@ export class KeyedReading {
   settledPositions(): TopicPartitionOffset[] {
     return this.#options.consumer.consumedOffsets().flatMap(({ topic, partition, offset }) => {
       const source = { topic, partition }
-      const checkpoint = this.losses.checkpoint(source)
-      if (checkpoint?.offset !== offset || this.#order.waitingFrom(source) !== undefined) return []
+      const checkpoint = this.#reader.settledCheckpoint(source)
+      if (checkpoint?.offset !== offset) return []
 
       const committed = this.#committed.get(topicPartitionKey(source))
       const isStored =
@@ -193,7 +188,7 @@ export class KeyedReading {
 
   async isInOrder(record: TopicPartition & { readonly timestamp: number | null }): Promise<boolean> {
     try {
-      const owned = this.#owned(record.topic)
+      const owned = this.#reader.assigned(record.topic)
       return this.#wholeTopics.has(record.topic) && (await hasOwnTimestamp(this.#options.asker, record, owned))
     } catch (error) {
       return rethrowForSink(error)
@@ -206,18 +201,16 @@ export class KeyedReading {
    */
   async recover(error: unknown, rewind: () => void): Promise<void> {
     if (!(error instanceof LossError || error instanceof BadRecordError)) throw error
-    const { consumer, host, copy, warn } = this.#options
+    const { consumer, copy, warn } = this.#options
     const { topic, cause } = error instanceof LossError ? error.loss : { ...error.position, cause: error.message }
     if (!this.#wholeTopics.has(topic) || copy.emptying === undefined || copy.ignoresGenerations) throw error
 
-    const finding =
-      error instanceof LossError
-        ? this.#recovery.resumeAfterLoss(error, formatConsent(host.world.clock.now()))
-        : this.#recovery.resumeAfterBadRecord(error)
-    const offsets = await finding.catch((failure) => {
-      throw failure instanceof LossError || failure instanceof BadRecordError ? failure : error
+    const recovery = await this.#reader.recover(describeInterruption(error, copy)).catch((failure) => {
+      throw failure instanceof BadRecordError ? failure : error
     })
+    if (recovery.action === 'stop') throw addAdvice(error, recovery, this.#options)
 
+    const { offsets } = recovery
     rewind()
     await consumer.commitSync(offsets.map((position) => ({ ...position, metadata: RECOVERY_METADATA })))
     this.revoke(offsets)
@@ -231,12 +224,12 @@ export class KeyedReading {
 
   /** The partitions are read again from their last commits. */
   rewind(partitions: readonly TopicPartition[]): void {
-    this.#order.drop(partitions)
+    this.#reader.drop(partitions)
   }
 
   /** The task no longer has the partitions. */
   revoke(partitions: readonly TopicPartition[]): void {
-    this.#order.drop(partitions)
+    this.#reader.drop(partitions)
     this.losses.forget(partitions)
     this.notes.forget()
     for (const { topic } of partitions) {
@@ -272,41 +265,8 @@ export class KeyedReading {
     })
     await this.losses.begin(partitions)
     for (const topic of new Set(added.map(({ topic }) => topic))) {
-      if (this.losses.hasUndecidedLoss(topic)) await this.#recovery.noteIfExpired(topic)
+      if (this.losses.hasUndecidedLoss(topic)) await this.#reader.noteIfExpired(topic)
     }
-  }
-
-  async #describe(topic: string): Promise<{ topicId: string | undefined; partitions: TopicPartition[] }> {
-    const described = (await this.#admin.describeTopics([topic], { signal: this.#options.signal })).get(topic)
-    if (described === undefined) throw new RetriableError(`the topic ${topic} does not exist`)
-    return {
-      topicId: described.topicId,
-      partitions: described.partitions.map((_, partition) => ({ topic, partition }))
-    }
-  }
-
-  async #readEnds(topic: string): Promise<TopicEnds> {
-    const { asker, signal } = this.#options
-    const { topicId, partitions } = await this.#describe(topic)
-    const ends = await asker.endOffsets(partitions, { signal })
-    return { topicId, offsets: partitions.map((each) => ends.get(topicPartitionKey(each)) ?? Number.MAX_SAFE_INTEGER) }
-  }
-
-  /** For the partitions of other tasks, the position is the committed offset. */
-  async #readPositions(topic: string): Promise<number[]> {
-    const { consumer, signal } = this.#options
-    const { partitions } = await this.#describe(topic)
-    if (this.losses.hasUndecidedLoss(topic)) return []
-
-    const isShared = this.#owned(topic).length < partitions.length
-    const committed = isShared ? await consumer.committed(partitions, { signal }) : undefined
-    const consumed = new Map(consumer.consumedOffsets().map((each) => [topicPartitionKey(each), each.offset]))
-
-    const positions = partitions.map((partition) => {
-      const key = topicPartitionKey(partition)
-      return this.#order.waitingFrom(partition) ?? consumed.get(key) ?? committed?.get(key)?.offset ?? 0
-    })
-    return this.#recovery.isResuming(topic, positions) ? [] : positions
   }
 
   async #reread({ topic, partition, offset }: TopicPartitionOffset): Promise<SinkRecord | undefined> {
@@ -325,49 +285,27 @@ export class KeyedReading {
     return await conversion.convert(raw, { name: 'KEY_CONVERTER', type: '' })
   }
 
-  #owned(topic: string): TopicPartition[] {
-    return this.#options.consumer.assignment().filter((each) => each.topic === topic)
-  }
-
-  /** The topics that have partitions which are not assigned to this task. */
-  async #findPartial(topics: readonly string[]): Promise<Set<string>> {
-    const described = await this.#admin.describeTopics(topics, { signal: this.#options.signal })
-    const isPartial = (topic: string) => this.#owned(topic).length < (described.get(topic)?.partitions.length ?? 0)
-    return new Set(topics.filter(isPartial))
-  }
-
   /** If other group members also read a topic, its partitions cannot be merged in order. */
   async #noteWholeTopics(topics: readonly string[]): Promise<void> {
     if (sharesTopics(this.#options.settings)) return
-    const partial = await this.#findPartial(topics)
+    const partial = await this.#reader.findPartial(topics)
 
     for (const topic of topics) {
       if (!partial.has(topic)) this.#wholeTopics.add(topic)
       else if (!this.#wholeTopics.has(topic))
-        this.#warnOnce(
+        this.#reader.warnOnce(
           `other members of the group have partitions of ${topic}, so a key that moves there may keep an older row`
         )
     }
   }
 
-  async #findGrown(topics: readonly string[]): Promise<Set<string>> {
-    const whole = topics.filter((topic) => this.#wholeTopics.has(topic))
-    const grown = whole.length === 0 ? new Set<string>() : await this.#findPartial(whole)
-
-    // Refreshing the metadata makes the consumer request a rebalance for the new partitions.
+  /** Makes the consumer request a rebalance for new partitions. */
+  async #refreshMetadata(): Promise<void> {
     const { consumer, signal, host } = this.#options
     const nowMs = host.world.clock.monotonicMs()
-    if (grown.size > 0 && nowMs >= this.#refreshAtMs) {
-      this.#refreshAtMs = nowMs + REFRESH_MS
-      await consumer.listTopics({ signal })
-    }
-    return grown
-  }
-
-  async #readTombstoneMs(topic: string): Promise<number | undefined> {
-    const { copy, signal } = this.#options
-    const warn = (message: string): void => this.#warnOnce(message)
-    return copy.appliesTombstones ? await readTombstoneMs(this.#admin, topic, { warn, signal }) : undefined
+    if (nowMs < this.#refreshAtMs) return
+    this.#refreshAtMs = nowMs + REFRESH_MS
+    await consumer.listTopics({ signal })
   }
 
   get #startsAtEarliest(): boolean {
@@ -384,7 +322,7 @@ export class KeyedReading {
     // A table without deletes may be a staging table, which its users empty.
     const isRoutine = !copy.appliesTombstones && (kind === 'emptied' || kind === 'recreated')
     if (startsLater || isRoutine || copy.emptying === undefined || acceptsLoss(settings, nowMs)) {
-      this.#warnOnce(cause)
+      this.#reader.warnOnce(cause)
       return
     }
 
@@ -415,12 +353,53 @@ export class KeyedReading {
     warn(`delivery is delayed, because the offsets of their topics are unknown: ${error.message}`)
     return []
   }
+}
 
-  #warnOnce(message: string): void {
-    if (this.#warnings.has(message) || this.#warnings.size === WARNINGS_MAX) return
-    this.#warnings.add(message)
-    this.#options.warn(message)
+function createStore({ host, connector, consumer, signal, replacesRows, warn }: Options): TableStore {
+  const notes = createSinkNotes(host.offsets, connector, warn)
+  const subject = ({ topic, topicId }: DescribedTopic): string => `loss ${topic} ${topicId}`
+  return {
+    async readOffsets({ partitions }) {
+      const committed = await consumer.committed(partitions, { signal })
+      return partitions.map((partition) => committed.get(topicPartitionKey(partition))?.offset ?? 0)
+    },
+    readNote: async (topic) => (await notes.get(subject(topic))) as LossNote | undefined,
+    writeNote: (topic, note) => notes.put(subject(topic), note),
+    replacesRows
   }
+}
+
+function describeInterruption(error: LossError | BadRecordError, copy: KeyedCopy): Interruption {
+  if (error instanceof BadRecordError) {
+    const { topic, partition, offset } = error.position
+    return { topic, needsSwap: true, isPassedAt: (offsets) => offset < offsets[partition] }
+  }
+
+  const { topic, kind } = error.loss
+  const needsSwap = copy.appliesTombstones && kind !== 'snapshot' && kind !== 'emptied'
+  return { topic, needsSwap, isSwapDisabled: copy.missingForSwap !== undefined, isPassedAt: () => true }
+}
+
+/** The error that fails the task. */
+function addAdvice(
+  error: LossError | BadRecordError,
+  { reason }: Extract<Recovery, { action: 'stop' }>,
+  { copy, host }: Options
+): Error {
+  if (reason === 'rows-stay') return error
+  if (error instanceof BadRecordError) {
+    if (reason === 'no-generations' || copy.missingForSwap !== undefined) return error
+    const advice = `If the source table is correct now, run \`${formatResnapshot(error.position.topic)}\``
+    return new BadRecordError(`${error.message}. ${advice}`, error.position, error.cause)
+  }
+
+  const { loss, message } = error
+  const missing = describeInterruption(error, copy).needsSwap ? copy.missingForSwap : undefined
+  const remedy = `${missing === undefined ? '' : `set ${missing}, and `}run \`${formatResnapshot(loss.topic)}\``
+  if (reason === 'no-generations')
+    return new LossError(`${message}. If PostgresSource writes the topic, ${remedy} instead`, loss)
+  const consent = formatConsent(host.world.clock.now())
+  return new LossError(`${loss.cause}. To recover, ${remedy}. To accept the loss instead, set ${consent}`, loss)
 }
 
 const isTemporary = (error: unknown): error is KafkaError => error instanceof KafkaError && error.retriable

@@ -1,85 +1,89 @@
-// Handles a bad or lost record in a worker. A sink that swaps needs no record from before the topic's newest
-// generation, so the task resumes there if that generation is intact, and fails otherwise. Before it fails, it stores
-// the topic's end offsets, which later prove that a new generation is intact.
+// Decides how a table continues after a bad or lost record. A table that swaps needs no record from before the topic's
+// newest generation, so its reader resumes there if that generation is intact, and stops otherwise. Before it stops, it
+// stores the topic's end offsets, which later prove that a new generation is intact.
 
-import { topicPartitionKey } from '@odradek/base'
-import type { Consumer, ConsumerRecord, TopicPartition, TopicPartitionOffset } from '@odradek/client'
-import { ConnectError } from '../connect-error.ts'
-import type { SinkNotes } from '../connector.ts'
-import { BadRecordError } from '../worker/failures.ts'
-import { findRecoveryOffsets, type LossNote, surveyTopic, type TopicSurvey } from './generations/recovery.ts'
-import type { Loss } from './loss-watch.ts'
-import { formatResnapshot } from './settings.ts'
+import type { ConsumerRecord, TopicPartition, TopicPartitionOffset } from '@odradek/client'
+import { findRecoveryOffsets, type LossNote, type TopicSurvey } from './generations/recovery.ts'
 
-/** Its message has the advice for a topic without generations. */
-export class LossError extends ConnectError {
-  readonly loss: Loss
-
-  constructor(message: string, loss: Loss) {
-    super(message, { reason: 'SINK_RECORDS_LOST', details: { topic: loss.topic, kind: loss.kind } })
-    this.loss = loss
-  }
+export interface DescribedTopic {
+  readonly topic: string
+  readonly topicId: string | undefined
+  readonly partitions: readonly TopicPartition[]
 }
 
-interface Options {
-  readonly clock: { now(): number }
-  readonly signal: AbortSignal
-  readonly consumer: Pick<Consumer, 'committed'>
-  readonly reader: Consumer
-  readonly notes: SinkNotes
-  readonly appliesTombstones: boolean
-  /** The settings that the sink lacks for a new generation to replace its rows. */
-  readonly missingForSwap: string | undefined
+/** What is stored for a table: in a worker's group and offset store, or in the table itself. */
+export interface TableStore {
+  /** By partition, the offset of the first record that the table lacks. */
+  readOffsets(topic: DescribedTopic): Promise<number[]>
+  /** A note of an earlier topic with the same name proves nothing, and is not returned. */
+  readNote(topic: DescribedTopic): Promise<LossNote | undefined>
+  writeNote(topic: DescribedTopic, note: LossNote): Promise<void>
+  /**
+   * The generation that the table shows, and whether a new one would replace it. A store that has this method can give
+   * the right advice even if all records of the topic have expired.
+   */
+  readGeneration?(topic: string, survey: TopicSurvey): Promise<{ visible: number | undefined; canSwap: boolean }>
+  /** Whether the generation of this record would replace the table's rows. */
   replacesRows(record: ConsumerRecord): Promise<boolean>
-  describe(topic: string): Promise<{ topicId: string | undefined; partitions: TopicPartition[] }>
+}
+
+export interface Interruption {
+  readonly topic: string
+  /** False for a table without stale rows, such as a new or emptied one. */
+  readonly needsSwap: boolean
+  /** Whether the sink lacks a setting that a swap needs. */
+  readonly isSwapDisabled?: boolean
+  /** Whether a jump from the table's offsets to these passes the failure. */
+  isPassedAt(offsets: readonly number[], stored: readonly number[]): boolean
+}
+
+export type Recovery =
+  | { readonly action: 'resume'; readonly topicId: string | undefined; readonly offsets: TopicPartitionOffset[] }
+  /** The topic has no generations, they do not replace this table's rows, or it needs a new one. */
+  | { readonly action: 'stop'; readonly reason: 'no-generations' | 'rows-stay' | 'needs-snapshot' }
+
+export interface RecoveryOptions {
+  readonly clock: { now(): number }
+  readonly store: TableStore
+  /** Calls `surveyTopic` with a consumer other than the reader's. */
+  survey(partitions: readonly TopicPartition[]): Promise<TopicSurvey>
 }
 
 export class LossRecovery {
-  readonly #options: Options
-  /** By topic: the last generation that the task has resumed at. A failure within it is final. */
+  readonly #options: RecoveryOptions
+  /** By topic: the last generation that the reader has resumed at. A failure within it is final. */
   readonly #resumed = new Map<string, number>()
-  /** By topic: its end offsets when the task resumed, until the task has reached them. */
+  /** By topic: its end offsets when the reader resumed, until the reader has reached them. */
   readonly #resumedEnds = new Map<string, readonly number[]>()
 
-  constructor(options: Options) {
+  constructor(options: RecoveryOptions) {
     this.#options = options
   }
 
-  /** Returns the offsets to resume at, or throws the error that fails the task. */
-  async resumeAfterLoss(error: LossError, consent: string): Promise<TopicPartitionOffset[]> {
-    const { loss, message } = error
-    const { topic, kind, cause } = loss
-    const { subject, survey, offsets } = await this.#survey(topic)
+  async decide(described: DescribedTopic, { needsSwap, isSwapDisabled, isPassedAt }: Interruption): Promise<Recovery> {
+    const { store } = this.#options
+    const { topic, topicId, partitions } = described
+    const survey = await this.#options.survey(partitions)
+    const shown = await store.readGeneration?.(topic, survey)
+    if (shown?.canSwap === false) return { action: 'stop', reason: 'rows-stay' }
 
-    // A new or emptied table has no stale rows, so it needs no swap.
-    const needsSwap = this.#options.appliesTombstones && kind !== 'snapshot' && kind !== 'emptied'
-    const missing = needsSwap ? this.#options.missingForSwap : undefined
-    if (offsets !== undefined && missing === undefined) {
-      if (needsSwap && !(await this.#replacesRows(survey))) throw error
-      return this.#resume(topic, survey, offsets)
+    const positions = await store.readOffsets(described)
+    const isNew = survey.newest !== this.#resumed.get(topic) && survey.newest > (shown?.visible ?? -1)
+    const offsets = isNew
+      ? findRecoveryOffsets(survey, { positions, note: await store.readNote(described) })
+      : undefined
+
+    if (offsets === undefined || !isPassedAt(offsets, positions)) {
+      await this.note(described, survey)
+      return { action: 'stop', reason: survey.newest < 0 && shown === undefined ? 'no-generations' : 'needs-snapshot' }
     }
+    if (needsSwap && isSwapDisabled) return { action: 'stop', reason: 'needs-snapshot' }
+    if (needsSwap && !(await this.#replacesRows(survey))) return { action: 'stop', reason: 'rows-stay' }
 
-    if (offsets === undefined) await this.#note(subject, survey)
-    const remedy = `${missing === undefined ? '' : `set ${missing}, and `}run \`${formatResnapshot(topic)}\``
-    if (survey.newest < 0)
-      throw new LossError(`${message}. If PostgresSource writes the topic, ${remedy} instead`, loss)
-    throw new LossError(`${cause}. To recover, ${remedy}. To accept the loss instead, set ${consent}`, loss)
-  }
-
-  /** Returns the offsets to resume at, or throws the error that fails the task. */
-  async resumeAfterBadRecord(error: BadRecordError): Promise<TopicPartitionOffset[]> {
-    const { position, message, cause } = error
-    const { topic, partition, offset } = position
-    const { subject, survey, offsets } = await this.#survey(topic)
-    if (offsets !== undefined && offset < offsets[partition]) {
-      if (!(await this.#replacesRows(survey))) throw error
-      return this.#resume(topic, survey, offsets)
-    }
-
-    await this.#note(subject, survey)
-    if (survey.newest < 0 || this.#options.missingForSwap !== undefined) throw error
-    const advice = `If the source table is correct now, run \`${formatResnapshot(topic)}\``
-    throw new BadRecordError(`${message}. ${advice}`, position, cause)
+    const ends = survey.partitions.map(({ end }) => end)
+    this.#resumed.set(topic, survey.newest)
+    this.#resumedEnds.set(topic, ends)
+    return { action: 'resume', topicId, offsets: offsets.map((offset, partition) => ({ topic, partition, offset })) }
   }
 
   /** A generation that was staged before a skip lacks records. It must not pass its barrier before it is discarded. */
@@ -89,45 +93,15 @@ export class LossRecovery {
     return this.#resumedEnds.has(topic)
   }
 
-  /** A new sink on a topic whose records have all expired notices its loss only with the next record. */
-  async noteIfExpired(topic: string): Promise<void> {
-    const { reader, describe, signal } = this.#options
-    const { topicId, partitions } = await describe(topic)
-    const starts = await reader.beginningOffsets(partitions, { signal })
-    const ends = await reader.endOffsets(partitions, { signal })
-    if (ends.entries().some(([key, end]) => end !== starts.get(key))) return
-    await this.#note(`loss ${topic} ${topicId}`, await surveyTopic(reader, partitions, this.#options))
-  }
-
-  async #survey(topic: string): Promise<{ subject: string; survey: TopicSurvey; offsets: number[] | undefined }> {
-    const { consumer, reader, notes, describe, signal } = this.#options
-    const { topicId, partitions } = await describe(topic)
-    const subject = `loss ${topic} ${topicId}`
-    const survey = await surveyTopic(reader, partitions, this.#options)
-    const committed = await consumer.committed(partitions, { signal })
-    const offsets = findRecoveryOffsets(survey, {
-      positions: partitions.map((partition) => committed.get(topicPartitionKey(partition))?.offset ?? 0),
-      note: (await notes.get(subject)) as LossNote | undefined
-    })
-    return { subject, survey, offsets: this.#resumed.get(topic) === survey.newest ? undefined : offsets }
+  note(topic: DescribedTopic, { newest, partitions }: TopicSurvey): Promise<void> {
+    const { store, clock } = this.#options
+    return store.writeNote(topic, { atMs: clock.now(), newest, ends: partitions.map(({ end }) => end) })
   }
 
   async #replacesRows({ partitions }: TopicSurvey): Promise<boolean> {
     for (const record of partitions.flatMap(({ samples = [] }) => samples)) {
-      if (await this.#options.replacesRows(record)) return true
+      if (await this.#options.store.replacesRows(record)) return true
     }
     return false
-  }
-
-  #resume(topic: string, { newest, partitions }: TopicSurvey, offsets: readonly number[]): TopicPartitionOffset[] {
-    const ends = partitions.map(({ end }) => end)
-    this.#resumed.set(topic, newest)
-    this.#resumedEnds.set(topic, ends)
-    return offsets.map((offset, partition) => ({ topic, partition, offset }))
-  }
-
-  #note(subject: string, { newest, partitions }: TopicSurvey): Promise<void> {
-    const { notes, clock } = this.#options
-    return notes.put(subject, { atMs: clock.now(), newest, ends: partitions.map(({ end }) => end) } satisfies LossNote)
   }
 }

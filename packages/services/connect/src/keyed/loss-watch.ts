@@ -171,6 +171,11 @@ export class LossWatch {
     for (const partition of partitions) this.#partitions.delete(topicPartitionKey(partition))
   }
 
+  /** Call when the sink skips the records that it has seen of the topic. */
+  forgetMovedKeys(topic: string): void {
+    this.#movedKeys.forget(topic)
+  }
+
   /** Call when the consumer has fetched an offset that is out of range. */
   onReset(position: TopicPartition & { readonly offset: number }): void {
     const progress = this.#partitions.get(topicPartitionKey(position))
@@ -402,7 +407,7 @@ export class LossWatch {
 export async function readTombstoneMs(
   admin: Pick<Admin, 'describeConfigs'>,
   topic: string,
-  { warn, signal }: { warn(message: string): void; signal?: AbortSignal }
+  { warn, signal }: { warn(message: string): void; signal?: AbortSignal | undefined }
 ): Promise<number> {
   try {
     const names = ['cleanup.policy', 'delete.retention.ms']

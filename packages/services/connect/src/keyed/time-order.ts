@@ -25,7 +25,7 @@ const STALE_PRODUCER_MS = 300_000
 /** The part of the consumer that the merge uses. */
 export interface OrderedLog {
   assignment(): readonly TopicPartition[]
-  position(partition: TopicPartition): number | Promise<number>
+  position(partition: TopicPartition): number
   endOffsets(partitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, number>>
   /**
    * The topics that have new, still unassigned partitions. Their records wait, because those partitions may have
@@ -233,7 +233,7 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
     const unfinished = new Set<string>()
     for (const partition of partitions) {
       const key = topicPartitionKey(partition)
-      if ((await this.#log.position(partition)) < (this.#ends.get(key) ?? 0)) unfinished.add(key)
+      if (this.#log.position(partition) < (this.#ends.get(key) ?? 0)) unfinished.add(key)
     }
     return unfinished
   }

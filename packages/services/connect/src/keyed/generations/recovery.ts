@@ -8,6 +8,8 @@ import { RetriableError } from '../../connector.ts'
 import { readGeneration } from './headers.ts'
 
 const NO_GENERATION = -1
+/** A longer series of records without a generation counts as older than the newest generation. */
+const FOREIGN_RECORDS_MAX = 16
 
 export interface PartitionSurvey {
   readonly start: number
@@ -29,6 +31,8 @@ export interface TopicSurvey {
 
 /** The topic at the time of a loss. A generation that begins later has no record before `ends`. */
 export type LossNote = { readonly atMs: number; readonly newest: number; readonly ends: readonly number[] }
+
+type Log = { start: number; end: number; read(offset: number): Promise<ConsumerRecord | undefined> }
 
 type ReadOptions = { readonly signal?: AbortSignal }
 
@@ -68,7 +72,7 @@ export async function surveyTopic(
   const surveys: PartitionSurvey[] = []
   for (const log of logs) {
     const { start, end, read } = log
-    const older = newest === NO_GENERATION ? undefined : await findLast(log, (record) => generationId(record) < newest)
+    const older = newest === NO_GENERATION ? undefined : await findLastOlder(log, newest)
     const from = older === undefined ? start : older.offset + 1
     const first = await read(from)
     const second = first && classify(first) === 'opening' ? await read(first.offset + 1) : undefined
@@ -90,16 +94,32 @@ function classify(record: ConsumerRecord | undefined): PartitionSurvey['first'] 
   return record?.rawKey === null ? 'opening' : 'loading'
 }
 
+/**
+ * The last record before the generation. Another producer's record has no generation, and may lie within this one. The
+ * search then continues before it, because the snapshot's earlier rows would otherwise be skipped.
+ */
+async function findLastOlder(log: Log, id: number): Promise<ConsumerRecord | undefined> {
+  for (let { end } = log; ;) {
+    const older = await findLast({ ...log, end }, (record) => generationId(record) < id)
+    let before = older
+    for (let count = 0; before && generationId(before) === NO_GENERATION && count < FOREIGN_RECORDS_MAX; count++)
+      before = await findLast({ ...log, end: before.offset }, () => true)
+
+    if (before === undefined || generationId(before) < id) return older
+    end = before.offset
+  }
+}
+
 /** The last matching record, where all matching records precede the others. */
 async function findLast(
-  { start, end, read }: { start: number; end: number; read(offset: number): Promise<ConsumerRecord | undefined> },
+  { start, end, read }: Log,
   matches: (record: ConsumerRecord) => boolean
 ): Promise<ConsumerRecord | undefined> {
   let found: ConsumerRecord | undefined
   let [low, high] = [start, end]
   for (let probe = high - 1; low < high; probe = Math.floor((low + high) / 2)) {
     const record = await read(probe)
-    if (record !== undefined && matches(record)) [found, low] = [record, record.offset + 1]
+    if (record !== undefined && record.offset < end && matches(record)) [found, low] = [record, record.offset + 1]
     else high = probe
   }
   return found
