@@ -11,7 +11,6 @@ import {
   decodeInitialValue,
   diffShapes,
   encodeInitialValue,
-  findRecoveryOffsets,
   type Generation,
   GenerationBarrier,
   type GenerationState,
@@ -21,7 +20,7 @@ import {
   readGeneration,
   readShape
 } from '../../src/index.ts'
-import type { PartitionSurvey } from '../../src/keyed/generations/recovery.ts'
+import { findRecoveryOffsets, type PartitionSurvey } from '../../src/keyed/generations/recovery.ts'
 import { isLaterInLog } from '../../src/keyed/log-position.ts'
 
 const loading = (id: number): Generation => ({ id, isComplete: false })
