@@ -63,6 +63,8 @@ scenario(
     assert.equal((await fixture.backUp()).bytes, 0)
     await fixture.delete('orders')
     await fixture.backUp()
+    // The coordinator deletes the offsets of a deleted topic in the background.
+    await fixture.sleep(1000)
     assert.deepEqual(await fixture.positions('idle'), {})
     await fixture.restore(ONLY)
     await write(fixture, 'e')

@@ -1,6 +1,7 @@
 // What each form of the console changes, when it only asks, and where it stops after a refusal.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { DECLARE, deadLetterTopic } from '@odradek/client/internal'
 import { submit } from '../support/console.ts'
 import {
   APP,
@@ -46,6 +47,8 @@ const ACL_FORM = new URLSearchParams({ ...parseAcl(READ_ACL) })
 const SKIP = '/groups/billing/skip topic=orders&partition=0&offset=4'
 const SKIPPED_LETTER =
   'record dead-0 k=v4 dlq.original.topic:orders dlq.original.partition:0 dlq.original.offset:4 dlq.original.timestamp:1767218400000 dlq.group.id:billing dlq.error.message:Skipped by hand for the group billing'
+/** The first dead letter marks its topic, which is not the change that these tests are about. */
+const MARKED_DEAD: Setup = ({ admin }) => admin[DECLARE](deadLetterTopic('dead'), { timeoutMs: 5000 })
 const NO_ACL_DELETION = refusing('DeleteAcls')
 
 /** facts.ts has the words of the changes. They are listed in the order in which they happen. */
@@ -60,7 +63,7 @@ const GUARDED_CHANGES: Change[] = [
   ['/selected-topics selected=orders&selected=dead&confirmed', ['no topic orders', 'no topic dead']],
   ['/topics/orders/records key=k&value=v&headers=a:+1&partition=0', ['record orders-0 k=v a:1']],
   ['/topics/dead/records/0/0/edit key=k&value=w', ['record orders-0 k=w']],
-  [`${SKIP}&deadLetterTopic=dead`, [SKIPPED_LETTER, 'offset billing orders-0 5']],
+  [`${SKIP}&deadLetterTopic=dead`, [SKIPPED_LETTER, 'offset billing orders-0 5'], MARKED_DEAD],
   ['/groups/billing/delete', ['no group billing']],
   ['/selected-groups selected=billing&selected=jobs&confirmed', ['no group billing', 'no group jobs'], JOBS],
   ['/transactions/till/abort', ['no open transaction orders-0@10'], TILL, HANGING],
@@ -293,7 +296,7 @@ const UNCHANGED: [line: string, response: RegExp, ...setups: Setup[]][] = [
   ['GET /api/groups/none/checkup', /^404/],
   ['/transactions/none/abort', /^404/],
   ['/topics/orders/transactions/0/10/abort', /^409/, TILL],
-  [`${SKIP}&deadLetterTopic=dead`, /^400/, refusing('Produce')],
+  [`${SKIP}&deadLetterTopic=dead`, /^400/, MARKED_DEAD, refusing('Produce')],
   [`${SKIP}&deadLetterTopic=new`, /^400/, refusing('CreateTopics')],
   ['GET /api/topics/orders/records?after=0:x', /^400/],
   ['GET /api/topics/orders/records?partition=1', /^404/],
