@@ -175,7 +175,9 @@ export class Follower {
 
     if (unpublished !== undefined) {
       const omissions = [...unpublished, ...(await findOmissions(session, poll.tables))]
-      for (const { message, isLatent } of omissions) if (!isLatent) session.warn(message)
+      for (const { message, isLatent } of omissions) {
+        if (!isLatent) session.warn(message)
+      }
       changes.position = session.omissions.onPoll(changes.position, omissions)
     }
     changes.position = withRestrictions(settings, changes.position, poll.tables)
