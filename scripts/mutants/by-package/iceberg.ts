@@ -67,7 +67,7 @@ export const icebergMutants: readonly Mutant[] = [
     edits: [['(note?.topicId ?? topicId) === topicId ? note : undefined', 'note']],
     killedBy: {
       file: 'packages/plugins/iceberg/test/integration/readers.sim.ts',
-      title: 'command: the end offsets of a deleted topic'
+      title: 'the end offsets of a deleted topic'
     }
   },
   {
@@ -77,7 +77,7 @@ export const icebergMutants: readonly Mutant[] = [
     edits: [['count < FOREIGN_RECORDS_MAX', 'count < 0']],
     killedBy: {
       file: 'packages/plugins/iceberg/test/integration/readers.sim.ts',
-      title: 'worker: a bad record in the snapshot'
+      title: 'a bad record in the snapshot'
     }
   },
   {
