@@ -190,6 +190,16 @@ export const coordinatorMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'coordinators: an upgrade assigns a partition that its classic owner is still giving up',
+    breaks: 'G1',
+    file: 'packages/node/coordinator/src/consumer/upgrade.ts',
+    edits: [['owners.claim(holding.subscription.owned)', 'owners.claim(new Map())']],
+    killedBy: {
+      file: 'packages/node/coordinator/test/consumer/upgrade.test.ts',
+      title: 'moves a partition that its owner still consumes'
+    }
+  },
+  {
     name: 'coordinators: a former leader writes share state',
     breaks: 'G3',
     file: 'packages/node/coordinator/src/share-state/share-state-shard.ts',

@@ -35,6 +35,7 @@ import {
   MemberState,
   newMember
 } from './member.ts'
+import { SubscribedTopics } from './topics.ts'
 
 type Respond<T> = (response: T) => void
 type ClassicMember = ConsumerMember & { readonly classic: ClassicMetadata }
@@ -220,13 +221,14 @@ export function classicHeartbeat(
 }
 
 /**
- * True when there is a newer epoch, when the member has to give up partitions, or when partitions for it have become
- * free.
+ * True when there is a newer epoch, when the group's topics have changed, when the member has to give up partitions, or
+ * when partitions for it have become free.
  */
 function needsRejoin(state: GroupState, group: ConsumerGroup, member: ConsumerMember): boolean {
   // A JoinGroup within the assignment interval would only return the same epoch again.
   const nextEpoch = mayAssign(state, group) ? group.epoch : group.targetEpoch
   if (member.epoch < nextEpoch || member.state === MemberState.UNREVOKED_PARTITIONS) return true
+  if (hasChangedTopics(state, group)) return true
   if (member.state !== MemberState.UNRELEASED_PARTITIONS) return false
   for (const [topicId, partitions] of group.targetAssignment(member.memberId)) {
     for (const partition of partitions) {
@@ -234,6 +236,16 @@ function needsRejoin(state: GroupState, group: ConsumerGroup, member: ConsumerMe
     }
   }
   return true
+}
+
+/** Classic members of a consumer group have no leader that watches the metadata. Their JoinGroup starts the new epoch. */
+function hasChangedTopics(state: GroupState, group: ConsumerGroup): boolean {
+  const image = state.image()
+  if (state.metadataCache.isCurrent(group, image)) return false
+  const topics = new SubscribedTopics(state, group, (regex) => group.regexes.get(regex)?.topics)
+  if (topics.hash(group.members.values()) !== group.metadataHash) return true
+  state.metadataCache.note(group, image, group)
+  return false
 }
 
 /** Handles LeaveGroup for members of both protocols, because administrators remove any member with this request. */
