@@ -139,9 +139,9 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
       this.#negativeEpoch('state', stateEpoch) ?? this.#topicProblem(key) ?? stateEpochProblem(before, stateEpoch)
     if (problem !== undefined) return unchanged(problem)
     // A former group coordinator can repeat its creation of the state after members have begun to consume.
-    const isInUse = before?.stateEpoch === stateEpoch && (before.updatesSinceSnapshot > 0 || before.batches.length > 0)
+    const isRepeated = before?.stateEpoch === stateEpoch
     // A group coordinator of Kafka 4.3 also resets offsets without a new epoch.
-    if (isInUse && (startOffset === UNSET || this.#image().hasKafka44Rules)) return unchanged(SUCCESS)
+    if (isRepeated && (startOffset === UNSET || this.#image().hasKafka44Rules)) return unchanged(SUCCESS)
 
     const now = this.#environment.now()
     const value = ShareSnapshotValue.create({
@@ -293,8 +293,8 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
   #snapshotCold(): Result<void> {
     const before = this.#environment.now() - this.#config.coldSnapshotIntervalMs
     const states = [...this.states.values()]
-    // All states have already been rewritten, so new snapshots could not free any earlier records.
-    if (states.every(({ createdMs, writtenMs }) => createdMs !== writtenMs)) return DONE
+    // No state has changed since it was rewritten, so new snapshots could not free any earlier records.
+    if (states.every((state) => state.createdMs !== state.writtenMs && state.updatesSinceSnapshot === 0)) return DONE
     const records = states
       .filter(({ writtenMs }) => writtenMs <= before)
       .map((state) => this.#snapshot(state, state.createdMs))

@@ -190,6 +190,32 @@ test('from level 4.4, a repeated creation at offset 0 keeps the acknowledged rec
   assert.equal(await readStart(), 0)
 })
 
+test('a repeated creation keeps the progress after any number of writes, including those that end in a snapshot', async () => {
+  for (const startOffset of [-1, 0]) {
+    const { bench, shareState, finish } = await prepare()
+    if (startOffset === 0) bench.upgradeToKafka44()
+    const creation = { stateEpoch: 1, leaderEpoch: 0, startOffset, deliveryCompleteCount: 0, batches: [] }
+    await finish(shareState.initialize(KEYS[0], creation))
+    for (let offset = 1; offset <= 5; offset++) {
+      await finish(shareState.write(KEYS[0], { ...creation, startOffset: offset }))
+      await finish(shareState.initialize(KEYS[0], creation))
+      assert.equal((await finish(shareState.readSummary(KEYS[0]))).state?.startOffset, offset)
+    }
+  }
+})
+
+test('old records are deleted again when a state changes after all states have been idle', async () => {
+  const { bench, shareState, finish } = await prepare()
+  const creation = { stateEpoch: 1, leaderEpoch: 0, startOffset: 0, deliveryCompleteCount: 0, batches: [] }
+  for (const key of KEYS.slice(0, 2)) await finish(shareState.initialize(key, creation))
+  await bench.advance(900_000)
+  await finish(shareState.write(KEYS[0], { ...creation, startOffset: 1 }))
+  const endOffset = bench.shareLog.partition(0).nextOffset
+
+  await bench.advance(900_000)
+  assert.equal(bench.prunedTo, endOffset)
+})
+
 test('each change of the offsets fences the writers of the state before it', async () => {
   const { bench, shareState, finish } = await prepare()
   const alter = async (startOffset: number) => {
