@@ -12,7 +12,7 @@ import {
   StreamsGroupHeartbeatResponse,
   StreamsGroupTopologyValue
 } from '@odradek/protocol'
-import { holdsSame, LEAVE_EPOCH, STATIC_LEAVE_EPOCH } from '../consumer/member.ts'
+import { type HeldPartitions, holdsSame, LEAVE_EPOCH, type Partitions, STATIC_LEAVE_EPOCH } from '../consumer/member.ts'
 import { reconcile } from '../consumer/reconcile.ts'
 import type { GroupRequestContext } from '../group/context.ts'
 import type { GroupState } from '../group/group-state.ts'
@@ -244,7 +244,8 @@ function processHeartbeat(
   // Move the member towards its target.
   const isHeldByOther = (key: string, partition: number): boolean =>
     group.isTaken(key, partition, described.profile.processId)
-  const member = reconcile(described, { targetEpoch, target, isHeldByOther, owned: ownedTasks(request) })
+  const owned = ownedTasks(request)
+  const member = reconcile(described, { targetEpoch, target, isHeldByOther, owned })
   if (member !== described) {
     records.push(streamsRecord('held', groupId, memberId, progressValue(member)))
     scheduleRevocation(state, groupId, member)
@@ -256,12 +257,14 @@ function processHeartbeat(
   if ((hasNewAssignment && member.profile.userEndpoint !== null) || !hasSameEndpoint(before.profile, member.profile))
     softState.endpointEpoch++
 
+  // A member that reports other tasks may have missed a response.
+  const isBehind = owned !== undefined && !holdsSame<Partitions | HeldPartitions>(owned, member.assigned)
   const isStale = described.profile.topologyEpoch < topology.epoch
   const response = StreamsGroupHeartbeatResponse.create({
     memberId,
     memberEpoch: member.epoch,
     heartbeatIntervalMs: state.streamsSettings(groupId).heartbeatIntervalMs,
-    ...(hasNewAssignment ? describeTasks(member.assigned) : {}),
+    ...(hasNewAssignment || isBehind ? describeTasks(member.assigned) : {}),
     // A new group starts at 0, because `softState` may still belong to an earlier group of the same name.
     endpointInformationEpoch: isNew && group.members.size === 0 ? 0 : softState.endpointEpoch,
     partitionsByUserEndpoint:
@@ -291,12 +294,18 @@ function resolveTopology(group: StreamsGroup, { topology: requested }: Request):
   return value.epoch < topology.epoch || isSameTopology(value, topology) ? topology : undefined
 }
 
+/** The order of subtopologies, of copartition groups, and of the topics within such a group has no meaning. */
 function isSameTopology(a: StreamsGroupTopologyValue, b: StreamsGroupTopologyValue): boolean {
-  const text = ({ epoch, subtopologies }: StreamsGroupTopologyValue): string =>
-    JSON.stringify([
-      epoch,
-      [...subtopologies].sort((left, right) => (left.subtopologyId < right.subtopologyId ? -1 : 1))
-    ])
+  const unordered = (items: readonly unknown[]): string[] => items.map((item) => JSON.stringify(item)).sort()
+  const text = ({ epoch, subtopologies }: StreamsGroupTopologyValue): string => {
+    const normalized = subtopologies.map(({ copartitionGroups, ...others }) => {
+      const groups = copartitionGroups.map((group) =>
+        [group.sourceTopics, group.sourceTopicRegex, group.repartitionSourceTopics].map(unordered)
+      )
+      return [others, unordered(groups)]
+    })
+    return JSON.stringify([epoch, unordered(normalized)])
+  }
   return text(a) === text(b)
 }
 

@@ -422,3 +422,29 @@ test('assignment configs that Apache Kafka stored in another order start no epoc
   a.epoch = memberEpoch
   assertFields(await a.beat(), { errorCode: ErrorCode.NONE, memberEpoch })
 })
+
+test('a member whose response was lost gets its tasks with the next heartbeat', async () => {
+  const bench = await start()
+  const [a, b] = [new StreamsClient(bench, 'a'), new StreamsClient(bench, 'b')]
+  await settle(a, b)
+  await b.beat({ memberEpoch: -1 })
+  const { epoch, target } = a
+  await a.beat()
+  Object.assign(a, { epoch, target })
+
+  await settle(a)
+  assert.equal(a.owned.size, 8)
+  assert.equal((await a.beat()).activeTasks, null)
+})
+
+test('members have the same topology if only the order of its joined topics differs', async () => {
+  const bench = await start({}, { a: 2, b: 2, c: 2, d: 2 })
+  const join = async (memberId: string, ...groups: number[][]) => {
+    const copartitionGroups = groups.map((sourceTopics) => ({ sourceTopics }))
+    const topology = { subtopologies: [{ subtopologyId: '0', sourceTopics: [...'abcd'], copartitionGroups }] }
+    return (await new StreamsClient(bench, memberId, { topology }).beat()).errorCode
+  }
+  assert.equal(await join('first', [0, 1], [2, 3]), ErrorCode.NONE)
+  assert.equal(await join('reordered', [3, 2], [1, 0]), ErrorCode.NONE)
+  assert.equal(await join('other', [0, 2], [1, 3]), ErrorCode.INVALID_REQUEST)
+})

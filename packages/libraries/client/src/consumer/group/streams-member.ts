@@ -48,6 +48,8 @@ export class StreamsMember {
   #membershipVersion = 0
   #sentMembershipVersion = 0
   #sentOwned = nothing
+  /** The tasks in the last heartbeat, if it had any. */
+  #reported: StreamsTasks | undefined
 
   get isMember(): boolean {
     return this.memberEpoch > 0
@@ -84,8 +86,9 @@ export class StreamsMember {
     const isJoining = this.memberEpoch === 0 || this.#isResponseLost
     this.#sentMembershipVersion = this.#membershipVersion
     this.#sentOwned = this.#owned
+    this.#reported = isJoining || this.#isOwnedSent ? undefined : this.#owned
     if (isJoining) return { memberEpoch: 0, isJoining, owned: nothing }
-    return { memberEpoch: this.memberEpoch, isJoining, owned: this.#isOwnedSent ? null : this.#owned }
+    return { memberEpoch: this.memberEpoch, isJoining, owned: this.#reported ?? null }
   }
 
   onResponse(response: StreamsResponse): HeartbeatVerdict {
@@ -111,7 +114,7 @@ export class StreamsMember {
   }
 
   onBackgroundResponse(response: StreamsResponse): void {
-    if (response.memberEpoch >= this.memberEpoch) this.#takeAssignment(response)
+    if (response.memberEpoch >= this.memberEpoch) this.#takeAssignment(response, this.#owned)
     else this.#isResponseLost ||= response.activeTasks !== null
   }
 
@@ -135,18 +138,21 @@ export class StreamsMember {
     this.#isResponseLost = false
     // A joining member sends no tasks.
     if (this.#sentOwned === this.#owned) this.#isOwnedSent = !wasLost
-    this.#takeAssignment(response)
+    this.#takeAssignment(response, this.#reported)
     // A join would release the tasks that the member is still closing.
     const isSettled = this.#owned === this.#lastSent
     if (isSettled && this.#resyncHeartbeats > 0) this.#isResponseLost = --this.#resyncHeartbeats === 0
   }
 
-  #takeAssignment({ memberEpoch, activeTasks, standbyTasks, warmupTasks, status }: StreamsResponse): void {
+  #takeAssignment(response: StreamsResponse, reported: StreamsTasks | undefined): void {
+    const { memberEpoch, activeTasks, standbyTasks, warmupTasks, status } = response
     this.memberEpoch = memberEpoch
     const isReady = !(status ?? []).some(({ statusCode }: StreamsStatus) => notReady.has(statusCode))
-    if (activeTasks === null && isReady === this.#lastSent.isReady) return
-    const tasks = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks }
-    this.#lastSent = activeTasks === null ? { ...this.#lastSent, isReady } : { ...listed(tasks), isReady }
+    const tasks = listed({ active: activeTasks, standby: standbyTasks, warmup: warmupTasks })
+    // Apache Kafka 4.4.1 echoes the tasks that a heartbeat confirms. Applying them would cause another confirmation.
+    const isUnchanged = activeTasks === null || (reported === this.#lastSent && areSameTasks(tasks, reported))
+    if (isUnchanged && isReady === this.#lastSent.isReady) return
+    this.#lastSent = { ...(isUnchanged ? this.#lastSent : tasks), isReady }
     this.target = this.#lastSent
   }
 }
@@ -155,4 +161,13 @@ function listed(
   tasks: Readonly<Record<'active' | 'standby' | 'warmup', StreamsTaskIds | null>>
 ): Omit<StreamsTasks, 'isReady'> {
   return { active: tasks.active ?? [], standby: tasks.standby ?? [], warmup: tasks.warmup ?? [] }
+}
+
+function areSameTasks(a: Omit<StreamsTasks, 'isReady'>, b: Omit<StreamsTasks, 'isReady'>): boolean {
+  const names = (tasks: StreamsTaskIds): string =>
+    tasks
+      .flatMap(({ subtopologyId, partitions }) => partitions.map((partition) => `${subtopologyId}_${partition}`))
+      .sort()
+      .join()
+  return (['active', 'standby', 'warmup'] as const).every((kind) => names(a[kind]) === names(b[kind]))
 }

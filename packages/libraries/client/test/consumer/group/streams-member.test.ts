@@ -30,6 +30,27 @@ test('accepted tasks are confirmed once', () => {
   assert.equal(member.target, undefined)
 })
 
+test('tasks that the coordinator echoes to their confirmation are not applied again', () => {
+  const member = new StreamsMember()
+  member.next()
+  member.onResponse(respond(1, [0, 1]))
+  reconcile(member)
+  member.next()
+  member.onResponse(respond(1, [1, 0]))
+  assert.equal(member.target, undefined)
+  member.onBackgroundResponse(respond(1, [0, 1]))
+  assert.equal(member.target, undefined)
+
+  // After a heartbeat without tasks, the coordinator may be waiting for a confirmation.
+  assert.equal(member.next().owned, null)
+  member.onResponse(respond(1, [0, 1]))
+  assert.deepEqual(partitionsOf(member), [0, 1])
+  reconcile(member)
+  member.next()
+  member.onResponse(respond(1, [0]))
+  assert.deepEqual(partitionsOf(member), [0])
+})
+
 test('after a lost response the member asks for all its tasks and keeps those that it has', () => {
   const member = new StreamsMember()
   member.next()
