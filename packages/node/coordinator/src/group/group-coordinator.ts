@@ -78,7 +78,7 @@ import { createGroupMetrics } from './metrics.ts'
 import type { GroupRecord } from './records.ts'
 import { groupRecordSerde } from './records.ts'
 import { Reply } from './reply.ts'
-import { clientError } from './result.ts'
+import { clientError, commitErrorCode } from './result.ts'
 
 export interface GroupCoordinatorOptions {
   readonly world: CoordinatorWorld
@@ -334,7 +334,7 @@ export class GroupCoordinator {
       'OffsetCommit',
       this.#route(request.groupId),
       ({ state }) => commitOffsets(state.actingFor(context), context.apiVersion, request),
-      (errorCode) => commitError(request, clientError(errorCode))
+      (errorCode) => commitError(request, commitErrorCode(errorCode))
     )
   }
 
@@ -349,7 +349,7 @@ export class GroupCoordinator {
       this.#route(request.groupId),
       request,
       ({ state }) => commitTransactionalOffsets(state.actingFor(context), request, context.apiVersion),
-      (errorCode) => transactionalCommitError(request, clientError(errorCode))
+      (errorCode) => transactionalCommitError(request, commitErrorCode(errorCode))
     )
   }
 

@@ -40,6 +40,12 @@ export function clientError(errorCode: number): number {
   }
 }
 
+/** As `clientError`, for a commit of offsets, whose size the client controls. */
+export function commitErrorCode(errorCode: number): number {
+  const isTooLarge = errorCode === ErrorCode.MESSAGE_TOO_LARGE || errorCode === ErrorCode.RECORD_LIST_TOO_LARGE
+  return isTooLarge ? ErrorCode.INVALID_COMMIT_OFFSET_SIZE : clientError(errorCode)
+}
+
 export function invalid(errorMessage: string): GroupFailure {
   return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage }
 }

@@ -395,3 +395,14 @@ test('old offset records of type 0 are read', () => {
     value: { offset: 7, metadata: 'm', commitTimestamp: 9, leaderEpoch: -1 }
   })
 })
+
+test('a commit that is too large for the offsets topic is rejected as such', async () => {
+  const bench = await GroupBench.start()
+  bench.log.maxBytes = 2000
+  const { topics } = await bench
+    .group()
+    .commit({ 0: 1, 1: 1 }, { metadata: 'x'.repeat(1500) })
+    .value()
+  assert.equal(topics[0].partitions[0].errorCode, ErrorCode.INVALID_COMMIT_OFFSET_SIZE)
+  assert.equal(await bench.group().offset(0), -1)
+})

@@ -55,7 +55,7 @@ import { findRemovedMark } from './restore-mark.ts'
 
 export const MIN_IN_SYNC_REPLICAS = 'min.insync.replicas'
 export const CORDONED_LOG_DIRS = 'cordoned.log.dirs'
-const MAX_VALUE_LENGTH = 32_767
+const VALUE_BYTES_MAX = 32_767
 
 const definitions = new Map<number, ReadonlyMap<string, ConfigDefinition>>([
   [CONFIG_RESOURCE_TOPIC, topicConfigDefinitions],
@@ -302,7 +302,7 @@ function guardedConfigProblem(
   name: string,
   value: string | null
 ): ApiError | undefined {
-  if (value !== null && value.length > MAX_VALUE_LENGTH) {
+  if (value !== null && Buffer.byteLength(value) > VALUE_BYTES_MAX) {
     return apiError(
       'INVALID_CONFIG',
       'The configuration value cannot be added because it exceeds the maximum value size of 32767 bytes.'

@@ -128,6 +128,13 @@ test('an invalid change gets an error message, and its resource stays unchanged'
   assert.deepEqual(texts(controller, TOPIC, 't'), {})
 })
 
+test('a list cannot grow beyond the size that a record can store, counted in bytes', () => {
+  const controller = new TestController({ brokers: [1] })
+  const append = (letter: string) => alter(controller, CLIENT_METRICS, 'm', [APPEND, 'metrics', letter.repeat(6000)])[0]
+  assert.deepEqual([append('가'), append('나')], ['NONE', 'INVALID_CONFIG'])
+  controller.checkLaw()
+})
+
 test('a resource that is listed twice is not changed', () => {
   const controller = new TestController({ brokers: [1] })
   controller.createTopic('t')
