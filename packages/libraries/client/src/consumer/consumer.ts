@@ -833,6 +833,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
         const resets = this.#starts.isAutomatic ? this.#positions.awaitPendingResets(readTimeout(options)) : undefined
         return resets?.then(commit) ?? commit()
       },
+      hasLostPartitions: () => this.#membership?.hasLostPartitions ?? false,
       onRemoved: () => this.#fetcher.sweep(),
       onAssigned: () => {
         this.#metrics.assigned()

@@ -25,6 +25,7 @@ export interface HandoverOptions {
   /** Commits when commits are automatic, otherwise waits for running commits. */
   readonly commitFinished: (options: CommitOptions, only: readonly TopicPartition[]) => Promise<void>
   readonly maxPollIntervalMs: number
+  readonly hasLostPartitions: () => boolean
   readonly onRemoved: () => void
   readonly onAssigned: () => void
   readonly onError: (error: KafkaError) => void
@@ -74,10 +75,13 @@ export class Handover {
       if (!signal.aborted) log('The last commit of revoked partitions failed', error)
     })
     const listenerMs = shutdown?.leftMs ?? maxPollIntervalMs
-    const end = this.#track('onRevoked', partitions)
+    // A member that leaves will not poll again, so this is its only chance to learn of a loss.
+    const isLost = shutdown !== undefined && this.#options.hasLostPartitions()
+    const name = isLost && this.listener.onLost ? 'onLost' : 'onRevoked'
+    const end = this.#track(name, partitions)
     try {
-      const reported = Promise.resolve(this.listener.onRevoked?.(partitions))
-      await this.#await(reported, listenerMs, shutdown, `onRevoked did not finish within ${listenerMs} ms`)
+      const reported = Promise.resolve(this.listener[name]?.(partitions))
+      await this.#await(reported, listenerMs, shutdown, `${name} did not finish within ${listenerMs} ms`)
     } catch (error) {
       if (shutdown === undefined) onError(toListenerError(error))
       else log('A rebalance listener threw while the consumer left its group', error)

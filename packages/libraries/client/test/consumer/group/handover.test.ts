@@ -140,6 +140,30 @@ test('a poll returns no buffered record of a partition that was lost', async (t)
   assert.deepEqual([await poll(), onLost.mock.callCount(), consumer.assignment()], ['', 1, []])
 })
 
+for (const [event, responses] of [
+  ['onRevoked', []],
+  ['onLost', [refusal('FENCED_MEMBER_EPOCH')]]
+] as const)
+  test(`a close calls ${event} if the member was ${event === 'onLost' ? '' : 'not '}fenced since its last poll`, async (t) => {
+    const { brokers, consumer, deliver } = scriptedConsumer(t, { enableAutoCommit: false })
+    const pending: object[] = [heartbeat(1, [0])]
+    brokers.handlers[BEAT] = () => pending.shift() ?? heartbeat(1)
+    const events: string[] = []
+    consumer.subscribe('a', {
+      onRevoked: () => void events.push('onRevoked'),
+      onLost: () => void events.push('onLost')
+    })
+    const first = consumer.poll(500)
+    await deliver(batch(0, 'k'))
+    await first
+
+    pending.push(...responses)
+    await brokers.advance(1000)
+    watch(consumer.close())
+    await brokers.advance(1000)
+    assert.deepEqual(events, [event])
+  })
+
 test('a close during a revocation does not call the listener a second time', async (t) => {
   const { promise, resolve } = Promise.withResolvers<void>()
   const onRevoked = t.mock.fn(() => promise)
