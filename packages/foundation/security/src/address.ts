@@ -1,23 +1,27 @@
+import { addressBits } from './subnet.ts'
+
+/** The first 96 bits of an IPv4 address that is written as IPv6. */
+const IPV4_MAPPED = '1'.repeat(16).padStart(96, '0')
+
 /**
- * Converts an address to Java's format, which ACLs and quotas use for hosts: `::1` is `0:0:0:0:0:0:0:1`. Other texts
- * stay unchanged.
+ * Converts any spelling of an address to Java's format, which ACLs and quotas use for hosts: `::1` is
+ * `0:0:0:0:0:0:0:1`, and `::ffff:10.0.0.1` is `10.0.0.1`. Other strings stay unchanged.
  */
 export function javaAddress(text: string): string {
-  if (!text.includes(':')) return text
-  const [head, tail] = text.toLowerCase().split('%')[0].split('::')
-  const splitGroups = (part: string | undefined): string[] => (part === undefined || part === '' ? [] : part.split(':'))
-  const first = splitGroups(head)
-  const last = splitGroups(tail)
-  const zeros = tail === undefined ? [] : Array.from({ length: Math.max(0, 8 - first.length - last.length) }, () => '0')
-  return [...first, ...zeros, ...last].map((group) => group.replace(/^0+(?=.)/, '')).join(':')
+  const bytes = parseAddress(text)
+  if (bytes === undefined) return text
+  if (bytes.length === 4) return bytes.join('.')
+  return Array.from({ length: 8 }, (_, index) => bytes.readUInt16BE(2 * index).toString(16)).join(':')
 }
 
 /** The 4 or 16 bytes of an address, for requests. */
 export function addressBytes(text: string): Buffer {
-  const dotted = text.slice(text.lastIndexOf(':') + 1)
-  if (/^\d+(\.\d+){3}$/.test(dotted)) return Buffer.from(dotted.split('.').map(Number))
-  const bytes = Buffer.alloc(16)
-  for (const [index, group] of javaAddress(text).split(':').slice(0, 8).entries())
-    bytes.writeUInt16BE(Number.parseInt(group, 16) & 0xffff, index * 2)
-  return bytes
+  return parseAddress(text) ?? Buffer.alloc(16)
+}
+
+function parseAddress(text: string): Buffer | undefined {
+  const bits = addressBits(text.split('%')[0])
+  const own = bits?.startsWith(IPV4_MAPPED) ? bits.slice(IPV4_MAPPED.length) : bits
+  const bytes = own?.match(/.{8}/g)?.map((byte) => Number.parseInt(byte, 2))
+  return bytes && Buffer.from(bytes)
 }

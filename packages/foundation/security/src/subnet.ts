@@ -20,7 +20,7 @@ export function isInSubnet(address: string, { prefix, addressLength }: Subnet): 
   return bits?.length === addressLength && bits.startsWith(prefix)
 }
 
-function addressBits(text: string): string | undefined {
+export function addressBits(text: string): string | undefined {
   if (!text.includes(':')) return ipv4Bits(text)
   const halves = text.split('::').map((half) => (half === '' ? [] : half.split(':').map(groupBits)))
   if (halves.length > 2 || halves.flat().includes(undefined) || /\..*:/.test(text)) return undefined

@@ -71,6 +71,21 @@ test("entries are for one host or all hosts, with addresses in Java's format", (
   assert.equal(javaAddress('2001:db8::0a'), '2001:db8:0:0:0:0:0:a')
 })
 
+test('a deny entry applies to its address in every spelling, and to no other address', () => {
+  const addresses = [
+    ['10.0.0.1', '010.000.0.01', '::ffff:10.0.0.1', '::FFFF:a00:1', '0:0:0:0:0:ffff:a00:0001'],
+    ['64:ff9b::a00:1', '64:ff9b::10.0.0.1', '0064:FF9B:0:0:0:0:a00:1%eth0'],
+    ['::a00:1', '::10.0.0.1']
+  ]
+  for (const spellings of addresses) {
+    for (const host of spellings) {
+      const rules = authorizer([acl({}), deny({ host })])
+      const isDenied = (from: string) => !rules.decide(user('alice', from), READ, TOPIC, 'orders').isAllowed
+      assert.deepEqual(addresses.flat().filter(isDenied), spellings, host)
+    }
+  }
+})
+
 test('permission to write to any topic exists unless every allowed topic is denied as well', () => {
   const may = (...entries: AclEntry[]) => authorizer(entries).allowsSome(user('alice'), WRITE, TOPIC)
   const [allow, prefix] = [acl({ operation: WRITE }), { patternType: PatternType.PREFIXED, operation: WRITE }]

@@ -35,17 +35,13 @@ export function explainUserList(principal: string): string | undefined {
   return isList ? `${principal} is one name, not a list of users` : undefined
 }
 
-/** A broker compares the host string with the client's address. */
 function explainInvalidHost(host: string): string | undefined {
   if (host === '*' || host.includes('/')) return undefined
   const [address] = host.split('%')
-  if (parseSubnet(`${address}/0`) === undefined) return 'a host must be an IP address, without a port'
-
-  const ipv4 = /^(?:::ffff:)?([\d.]+)$/i.exec(address)?.[1].split('.').map(Number).join('.')
-  return ipv4 === undefined || ipv4 === address ? undefined : `a broker knows this address as ${ipv4}`
+  return parseSubnet(`${address}/0`) === undefined ? 'a host must be an IP address, without a port' : undefined
 }
 
-/** Odradek's brokers also match the short forms of IPv6, but Apache Kafka's match only Java's form. */
+/** Odradek's brokers match every spelling of an address, but Apache Kafka's up to 4.4.0 match only Java's form. */
 export function explainShortAddress(host: string): string | undefined {
   const [address] = host.split('%')
   const printed = host.includes('/') ? address : javaAddress(address)
