@@ -31,6 +31,8 @@ const READ_BYTES = 1 << 20
 const PART_BYTES = 500_000
 /** More than the header of a batch and the headers of a letter need, without the id of the group. */
 const HEADERS_BYTES = 600
+/** The most that the two length fields of a header need. */
+const HEADER_LENGTHS_BYTES = 10
 const BACKOFF = { initialMs: 50, maxMs: 1_000 }
 /** Longer than the election after the failure of a broker. */
 const RETRIES_MS = 60_000
@@ -46,7 +48,7 @@ const NEW_TOPIC_CONFIGS = [
 interface Letter {
   readonly key: Buffer | null
   readonly value: Buffer | null
-  readonly headers: readonly { readonly key: string; readonly value: string }[]
+  readonly headers: readonly { readonly key: string; readonly value: string | Buffer | null }[]
 }
 
 interface Destination {
@@ -217,7 +219,7 @@ async function* buildDeadLetters(
       let part: Letter[] = []
       let bytes = 0
       for (const record of decodeRecords(batch).filter(isMeant)) {
-        const wholeBytes = headersBytes + (record.key?.length ?? 0) + (record.value?.length ?? 0)
+        const wholeBytes = headersBytes + contentBytes(record)
         const isWhole = hasContent && wholeBytes <= batchBytesMax
         const size = isWhole ? wholeBytes : headersBytes
         if (bytes + size > Math.min(PART_BYTES, batchBytesMax) && part.length > 0) {
@@ -235,11 +237,18 @@ async function* buildDeadLetters(
   }
 }
 
+function contentBytes({ key, value, headers }: KafkaRecord): number {
+  return headers.reduce(
+    (sum, header) => sum + HEADER_LENGTHS_BYTES + Buffer.byteLength(header.key) + (header.value?.length ?? 0),
+    (key?.length ?? 0) + (value?.length ?? 0)
+  )
+}
+
 function deadLetterRecord(
   groupId: string,
   { topic, partition }: Partition,
   { deliveryCount, isRejected }: DeadLetter,
-  { offset, key, value }: KafkaRecord,
+  { offset, key, value, headers: original }: KafkaRecord,
   hasContent: boolean
 ): Letter {
   const details: Readonly<Record<string, string | number>> = {
@@ -251,5 +260,7 @@ function deadLetterRecord(
     message: isRejected ? REJECTED : DELIVERED_TOO_OFTEN
   }
   const headers = Object.entries(details).map(([name, text]) => ({ key: `__dlq.errors.${name}`, value: String(text) }))
-  return { key: hasContent ? key : null, value: hasContent ? value : null, headers }
+  if (!hasContent) return { key: null, value: null, headers }
+  const copied = original.filter((header) => !headers.some((own) => own.key === header.key))
+  return { key, value, headers: [...headers, ...copied] }
 }

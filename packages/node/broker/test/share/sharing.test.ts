@@ -5,6 +5,7 @@ import { CONFIG_RESOURCE_GROUP } from '@odradek/metadata'
 import {
   decodeRecords,
   ErrorCode,
+  encodeBatch,
   iterateBatches,
   ListOffsetsRequest,
   ListOffsetsResponse,
@@ -94,6 +95,49 @@ test('dead letters cover exactly the remaining records of their range, with thei
     assert.deepEqual(sent, expected)
     assert.ok(done.isDone)
     assert.equal(sharing.deadLetters.counts.get('g')?.failures, Number(expected.length === 0))
+  }
+})
+
+test('a dead letter with content has the original headers, except those that describe an earlier failure', async () => {
+  const { node, world, network, sharing } = await openSharing({
+    'errors.deadletterqueue.auto.create.topics.enable': 'true',
+    'errors.deadletterqueue.topic.name.prefix': ''
+  })
+  const partition = await node.addReplica({ replicas: [1] })
+  const headers = [
+    { key: 'trace', value: 'a' },
+    { key: '__dlq.errors.offset', value: '99' },
+    { key: 'trace', value: null }
+  ]
+  const large = [{ key: 'large', value: Buffer.alloc(1000) }]
+  for (const record of [{ headers }, { headers: large }])
+    partition.append(encodeBatch({ records: [record], timestamp: 1 }), { origin: 'client', now: 1 })
+  await world.settle()
+
+  const rows = [
+    [true, [['__dlq.errors.offset=0', 'trace=a', 'trace=null'], ['__dlq.errors.offset=1']]],
+    [false, [['__dlq.errors.offset=0'], ['__dlq.errors.offset=1']]]
+  ] as const
+  for (const [copies, expected] of rows) {
+    node.publish(
+      configRecord('errors.deadletterqueue.topic.name', 'dead', 'g', CONFIG_RESOURCE_GROUP),
+      configRecord('errors.deadletterqueue.copy.record.enable', String(copies), 'g', CONFIG_RESOURCE_GROUP)
+    )
+    const sent: string[][] = []
+    network.answers = [
+      answering(ProduceRequest, ProduceResponse, ({ topicData }) => {
+        const [batch] = iterateBatches(topicData[0].partitionData[0].records as Buffer)
+        for (const record of decodeRecords(batch)) {
+          const shown = record.headers.filter(({ key }) => /offset|trace|large/.test(key))
+          sent.push(shown.map(({ key, value }) => `${key}=${value}`))
+        }
+        return WRITTEN
+      })
+    ]
+    const letter = { firstOffset: 0, lastOffset: 1, deliveryCount: 1, isRejected: true }
+    watch(sharing.deadLetters.write('g', partition, [letter], () => true))
+    await world.advance(1000)
+    assert.deepEqual(sent, expected)
   }
 })
 

@@ -11,8 +11,8 @@ export interface DeadLetter {
   /** The record without the failure headers. */
   readonly record: RecordView
   /**
-   * The offset of the original record. Set for a share group's dead letters, which omit the original headers, and by
-   * default the key and value.
+   * The offset of the original record. Set for a share group's dead letters, which by default omit the original key,
+   * value and headers.
    */
   readonly originalOffset?: number | undefined
 }
