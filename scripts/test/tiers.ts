@@ -26,6 +26,7 @@ export const GATE_END_TO_END: readonly string[] = [
   'test/outbox/relay-progress.e2e.ts',
   'test/outbox/shortages.e2e.ts',
   'packages/plugins/connect-postgres/test/integration/administration.e2e.ts',
+  'packages/plugins/connect-postgres/test/integration/late-rows.e2e.ts',
   'test/http/service.e2e.ts',
   'test/deploy/chart.e2e.ts',
   'test/deploy/files.e2e.ts',
@@ -64,6 +65,10 @@ export const FULL_SUITE_TITLES: Readonly<Record<string, readonly string[] | unde
     'odradek resnapshot truncates only a topic with one partition: 3',
     'a worker without the package pg runs, and the task explains how to install it',
     'a distributed worker that is killed in a snapshot and in a transaction delivers exactly once'
+  ],
+  'packages/plugins/connect-postgres/test/integration/late-rows.e2e.ts': [
+    'concurrent writers that choose their timestamps lose and repeat no row',
+    "a standby's late rows are found, although it does not know their transactions"
   ],
   'packages/plugins/iceberg/test/integration/command.e2e.ts': [
     "the suggested commands omit the password in a catalog's URL",
