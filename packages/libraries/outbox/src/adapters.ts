@@ -66,6 +66,10 @@ export function toQuery(tx: unknown): Query {
     return async (text, values) => await given.$queryRawUnsafe(text, ...values)
   }
 
+  if ('orm' in given && typeof given.toSql === 'function') {
+    throw invalidConfig("The client of Prisma 8 is not supported: pass a transaction of pg, or of Prisma 7's client")
+  }
+
   if (typeof given.executeQuery === 'function') {
     if (!given.isTransaction) throw notInTransaction('a Kysely instance', 'db.transaction().execute(async (tx) => …)')
     return async (sql, parameters) => {
