@@ -7,7 +7,7 @@ export const mirrorMutants: readonly Mutant[] = [
     breaks: 'a copy keeps about as many records as its source',
     file: 'packages/services/mirror/src/source.ts',
     edits: [['compressesRecords: true', 'compressesRecords: false']],
-    killedBy: { file: 'packages/services/mirror/test/compression.sim.ts', title: 'is about as small as its source' }
+    killedBy: { file: 'test/mirror/compression.sim.ts', title: 'is about as small as its source' }
   },
   {
     name: 'missing entries: an offset sync of a deleted copy applies to its successor',

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { hash } from 'node:crypto'
 import type { Settings } from '@odradek/connect'
 import type { SimulatedCluster } from '@odradek/testkit/cluster'
-import { SourceTask } from '../../connect/src/worker/source-task.ts'
-import { createHost } from '../../connect/test/worker/host.ts'
-import { mirrorSource } from '../src/source.ts'
-import { EXACTLY_ONCE, type Flow, scenario } from './flow.ts'
+import { SourceTask } from '../../packages/services/connect/src/worker/source-task.ts'
+import { createHost } from '../../packages/services/connect/test/worker/host.ts'
+import { mirrorSource } from '../../packages/services/mirror/src/source.ts'
+import { EXACTLY_ONCE, type Flow, scenario } from '../../packages/services/mirror/test/flow.ts'
 
 const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 const ORDERS = Array.from({ length: 500 }, (_, id) =>
