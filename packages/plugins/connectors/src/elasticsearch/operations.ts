@@ -1,7 +1,15 @@
 // Turns a record into an operation of a bulk request: its index, id, version and document.
 
 import { parseExactJson } from '@odradek/base'
-import { DataError, formatValue, GENERATION_HEADER, isObject, JsonConverter, type SinkRecord } from '@odradek/connect'
+import {
+  DataError,
+  formatValue,
+  GENERATION_HEADER,
+  isChangeEvent,
+  isObject,
+  JsonConverter,
+  type SinkRecord
+} from '@odradek/connect'
 import { SUPERSEDED_HEADER } from '../placeholder.ts'
 import { checkTextKey } from '../text-keys.ts'
 import { hasEntryLists, withEntryLists } from './mapping.ts'
@@ -55,6 +63,8 @@ export function toOperation(record: SinkRecord, index: string, options: Options)
   const action = isUpsert ? 'update' : dataStream === undefined ? 'index' : 'create'
   return { record, action, index, id, version, document: toDocument(record, options) }
 }
+
+export const isTruncate = ({ value }: SinkRecord): boolean => isChangeEvent(value) && value.op === 't'
 
 /** A truncate that PostgresSource sends with a snapshot. That of a TRUNCATE statement has a transaction id. */
 export function isSnapshotTruncate({ value, headers }: SinkRecord): boolean {

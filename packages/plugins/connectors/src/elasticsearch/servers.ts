@@ -127,6 +127,12 @@ export class Servers {
     return parseBody(await this.#request('GET', `${encodeURIComponent(index)}/_count?terminate_after=1`)).count
   }
 
+  /** Whether the index is missing or has no documents. False if the user may not read it. */
+  async isEmpty(index: string): Promise<boolean> {
+    const response = await this.#request('GET', `${encodeURIComponent(index)}/_count?terminate_after=1`)
+    return response.status === NOT_FOUND || parseBody(response).count === 0
+  }
+
   /** The `@timestamp` of each document; undefined when the user may not read them. */
   async timestamps(documents: readonly { _index: string; _id: string }[]): Promise<unknown[] | undefined> {
     const path = `_mget?_source_includes=${encodeURIComponent(TIMESTAMP_FIELD)}`

@@ -4,13 +4,13 @@
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Sink, SinkConnector, SinkContext, SinkPartition, SinkRecord } from '@odradek/connect'
-import { RetriableError } from '@odradek/connect'
+import { DataError, RetriableError } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { loadHttpsOptions } from '../http-client.ts'
 import { Retries } from '../retries.ts'
 import { defineSink } from '../sink-class.ts'
 import { Conflicts } from './conflicts.ts'
-import { isSnapshotTruncate, type Operation, TIMESTAMP_FIELD, toOperation } from './operations.ts'
+import { isSnapshotTruncate, isTruncate, type Operation, TIMESTAMP_FIELD, toOperation } from './operations.ts'
 import { type BulkItem, classify, describeError, parseCurrentVersion, refusesIds } from './outcomes.ts'
 import { Servers } from './servers.ts'
 import { type Options, readOptions, sinkClasses } from './settings.ts'
@@ -72,6 +72,8 @@ class ElasticsearchSink implements Sink {
   readonly #redeliveryOffsets = new Map<string, number>()
   /** The index name for each topic. */
   readonly #indices = new Map<string, string>()
+  /** The indices that this task has written to. Their counts omit the documents since the last refresh. */
+  readonly #written = new Set<string>()
   #hasWarnedOfVersions = false
   #hasWarnedOfAliases = false
 
@@ -84,12 +86,13 @@ class ElasticsearchSink implements Sink {
 
   write(records: readonly SinkRecord[]): Promise<void> {
     return this.#retries.attempt(async () => {
-      const operations: Operation[] = []
+      let operations: Operation[] = []
       for (const record of records) {
         if (this.#finished.has(record)) continue
         const index = this.#indices.get(record.topic) ?? (await this.#chooseIndex(record.topic))
-        if (isSnapshotTruncate(record) && this.#options.idStrategy(record.topic) === 'record.key') {
-          this.#skipTruncate(record, index)
+        if (isTruncate(record) && this.#options.idStrategy(record.topic) === 'record.key') {
+          if (isSnapshotTruncate(record)) this.#skipTruncate(record, index)
+          else operations = await this.#passTruncate(record, index, operations)
           continue
         }
 
@@ -110,6 +113,26 @@ class ElasticsearchSink implements Sink {
       if (this.#conflicts.size > 0) await this.#writeDueConflicts(records)
       this.#trackRedeliveryOffsets(records)
     })
+  }
+
+  /**
+   * The sink deletes no documents for a TRUNCATE, so it passes one only if the user has emptied the index. Takes the
+   * unsent operations before the truncate, and returns those that still apply.
+   */
+  async #passTruncate(record: SinkRecord, index: string, unsent: Operation[]): Promise<Operation[]> {
+    const isInOrder = (await this.#context.isInOrder?.(record)) === true
+    if (isInOrder && !this.#written.has(index) && (await this.#servers.isEmpty(index))) {
+      const removed = new Set(unsent.filter((operation) => operation.record.topic === record.topic))
+      for (const each of [record, ...removed.values().map((operation) => operation.record)]) this.#finished.add(each)
+      return unsent.filter((operation) => !removed.has(operation))
+    }
+
+    const removal = isInOrder
+      ? `To remove its documents too, empty the index ${index} if no other topic writes to it, and restart the task`
+      : 'To remove its documents too, write a new snapshot to a new topic and index'
+    const message = `the table of ${record.topic} was truncated. ${removal}. To keep them, set errors.tolerance=all`
+    await this.#reject(record, new DataError(message), this.#options.skipsInvalid)
+    return unsent
   }
 
   #skipTruncate(record: SinkRecord, index: string): void {
@@ -245,6 +268,8 @@ class ElasticsearchSink implements Sink {
 
   #settle(operation: Operation): void {
     this.#finished.add(operation.record)
+    if (this.#written.size >= TOPICS_MAX) this.#written.clear()
+    this.#written.add(operation.index)
     // Check all partitions: the key may have moved to another one, and the held record is the earlier one.
     for (const conflicts of this.#conflicts.values()) conflicts.settle(operation)
   }
