@@ -7,6 +7,7 @@ import { mirrorNotes } from './connect/mirror-notes.ts'
 import { newConnectors } from './connect/new-connectors.ts'
 import { newTables } from './connect/new-tables.ts'
 import { sinkFormats } from './connect/sink-formats.ts'
+import { sinkGaps } from './connect/sink-gaps.ts'
 import { sourceFormats } from './connect/source-formats.ts'
 import { toleratedOmissions } from './connect/tolerated-omissions.ts'
 import { cursors } from './cursors.ts'
@@ -140,6 +141,7 @@ export const dataFormats = [
   lookbacks,
   ...sourceFormats,
   toleratedOmissions,
-  ...sinkFormats
+  ...sinkFormats,
+  sinkGaps
 ]
 export const allFormats = [...dataFormats, names]
