@@ -245,7 +245,14 @@ export const ExtensionTag = {
    * Writer: a client asks, and the controller responds. Reader: the controller and the client.
    * Without it: no declaration is recorded, so the client changes only the settings that the topic inherits.
    */
-  DECLARATION: 20_390
+  DECLARATION: 20_390,
+  /**
+   * A topic of a CreateTopics request: the user has not chosen its replication factor, or it was capped (JSON). An
+   * AlterPartitionReassignments request: its replica counts are no choice of a factor.
+   * Writer: our components that create topics, and our commands that move replicas. Reader: the controller.
+   * Without it: a factor other than -1, and a reassignment to another number of replicas, count as chosen.
+   */
+  GROWTH: 20_396
 } as const
 
 export type ExtensionTag = (typeof ExtensionTag)[keyof typeof ExtensionTag]

@@ -17,6 +17,7 @@ export {
 } from './admin/configs.ts'
 export { findDifferences, findLackingAcls, ownSettings, toPresent } from './admin/differences.ts'
 export { drive, leaderRetries, toLeaders } from './admin/driver.ts'
+export { GROWTH_ONLY, growing, readGrowth } from './admin/growth.ts'
 export { alterConfigOps, configResourceTypes } from './admin/names.ts'
 export { DELETE_RECORDS_BY_ID, deleteRecordsChecked, listOffsets } from './admin/offsets.ts'
 export { openAdmin, openCluster } from './admin/open-admin.ts'

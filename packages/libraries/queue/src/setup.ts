@@ -12,9 +12,11 @@ import {
   describeTopics,
   ensureTopics,
   findDifferences,
+  GROWTH_ONLY,
   illegalState,
   incrementalAlterConfigs,
   ownSettings,
+  readGrowth,
   readPermissions,
   TRAITS
 } from '@odradek/client/internal'
@@ -460,6 +462,12 @@ export class Setup {
     }
   }
 
+  /** The number of replicas to which the jobs topic grows with the cluster. */
+  async #readReplicaGoal(): Promise<number | undefined> {
+    const { values } = await describeConfigs(this.#context.cluster, [this.#jobs], GROWTH_ONLY).outcomes()
+    return readGrowth(values.values().next().value)?.replicas
+  }
+
   /** Warns once if the options specify a partition count or replication factor that differs from the queue's. */
   async #compareShape(): Promise<void> {
     const { cluster, layout } = this.#context
@@ -474,6 +482,7 @@ export class Setup {
     this.#hasComparedShape = true
 
     for (const name of asked.filter((each) => actual[each] !== this.#shape[each])) {
+      if (name === 'replicationFactor' && (await this.#readReplicaGoal()) === this.#shape[name]) continue
       const fact = `The queue ${layout.name} has ${name} ${actual[name]}, not ${this.#shape[name]}`
       warn(this.#context, `${fact}. The option applies to a new queue: change the topic ${layout.topic} instead`)
     }

@@ -11,6 +11,7 @@ export type { ControllerApi, ControllerRequest, ControllerResponse } from './con
 export { isExpired, type Requester, type Signed, tokenOwner, tokenSecret } from './controller/delegation-tokens.ts'
 export { encodeLinkReport, type LinkReport } from './controller/failover/link-reports.ts'
 export { FAILOVER } from './controller/failover/thresholds.ts'
+export { findGrowth, findWantedReplicas, isAnyTopicGrowing } from './controller/growth.ts'
 export {
   DISK_DECISIONS_MAX,
   encodeDiskDecisions,

@@ -1,12 +1,20 @@
 // The single planner of replica moves, used by the controller, a broker's disk balancing, the CLI and the console. It
 // is pure, and needs no running cluster.
 //
-// It first replaces leaving replicas, and then spreads replicas over machines and racks. When balancing, it also
-// relieves nearly full disks and evens out the load. A plan never changes a partition's replica count.
+// It first replaces leaving replicas and adds one to each growing partition, and then spreads replicas over machines
+// and racks. When balancing, it also relieves nearly full disks and evens out the load.
 
 import { assert, OdradekError } from '@odradek/base'
 import { runAtOnce, type Steps } from '@odradek/world'
-import { type BalancedBroker, type BalancedPartition, type Holder, Layout, type Move, type Placed } from './layout.ts'
+import {
+  type BalancedBroker,
+  type BalancedPartition,
+  type Holder,
+  Layout,
+  type Move,
+  NO_BROKER,
+  type Placed
+} from './layout.ts'
 import { Levelling } from './levelling.ts'
 import { countBeside, machineId } from './machines.ts'
 import { type Disk, isNegligible, USED, usedShare } from './space.ts'
@@ -14,8 +22,8 @@ import { type Disk, isNegligible, USED, usedShare } from './space.ts'
 export interface Plan {
   /** The most urgent first. */
   readonly moves: Move[]
-  /** Partitions with a leaving replica that no broker can take, and the missing resource. */
-  readonly blocked: { readonly partition: BalancedPartition; readonly lack: 'broker' | 'space' }[]
+  /** Partitions with a leaving or missing replica that no broker can take, and the missing resource. */
+  readonly blocked: { readonly partition: BalancedPartition; readonly lack: 'broker' | 'space' | 'room to grow' }[]
 }
 
 interface PlanOptions {
@@ -35,15 +43,15 @@ export function* planSteps(
   const byUrgency: Placed[][] = []
   for (const partition of partitions) {
     layout.add(partition)
-    const { leaving, inSync = 0 } = partition
+    const { leaving, isGrowing, inSync = 0 } = partition
     byUrgency[inSync] ??= []
-    if (leaving?.length) byUrgency[inSync].push(layout.placed[layout.placed.length - 1])
+    if (leaving?.length || isGrowing) byUrgency[inSync].push(layout.placed[layout.placed.length - 1])
     if (layout.placed.length % 256 === 0) yield
   }
 
   const blocked: Plan['blocked'] = []
   for (const placed of byUrgency.flat()) {
-    const lack = replaceLeaving(layout, placed, keepsMachines)
+    const lack = placed.source.isGrowing ? addReplica(layout, placed) : replaceLeaving(layout, placed, keepsMachines)
     if (lack !== undefined) blocked.push({ partition: placed.source, lack })
     yield
   }
@@ -130,6 +138,19 @@ function replaceLeaving(layout: Layout, placed: Placed, keepsMachines: boolean):
   }
   return undefined
 }
+
+/** Growth waits silently for a machine that is down or closed. */
+function addReplica(layout: Layout, placed: Placed): 'room to grow' | undefined {
+  const target = findTarget(layout, placed, NO_BROKER, (to) => countBeside(to, placed.replicas) === 0)
+  if (typeof target === 'string') return target === 'space' ? 'room to grow' : undefined
+
+  const extraSlots = placed.source.bytes < SMALL_BYTES ? SMALL_COPIES_MAX : 0
+  if (target.slots + extraSlots > 0) layout.move(placed, NO_BROKER, target, 'growth')
+  return undefined
+}
+
+/** Small partitions grow in larger numbers, because their copies spend most of their time waiting for a round trip. */
+const SMALL_COPIES_MAX = 100
 
 /** Returns the best broker for the replica on `from`, or the missing resource. */
 function findTarget(

@@ -27,6 +27,8 @@ export interface BalancedPartition {
   readonly readRate?: number | undefined
   /** Replicas that need another broker. */
   readonly leaving?: readonly number[]
+  /** The partition needs a replica on a further machine. */
+  readonly isGrowing?: boolean
   /** Brokers that must not receive this partition. */
   readonly barred?: readonly number[]
   /** The number of replicas in sync. Partitions with the fewest go first. */
@@ -37,8 +39,10 @@ export interface BalancedPartition {
   readonly maySpread?: boolean
 }
 
+export const NO_BROKER = -1
+
 export const MEASURES = ['bytes', 'traffic', 'replicas', 'leaders'] as const
-export type MoveReason = 'leaving' | FailureDomain | 'space' | (typeof MEASURES)[number]
+export type MoveReason = 'leaving' | 'growth' | FailureDomain | 'space' | (typeof MEASURES)[number]
 
 export interface Move {
   readonly topic: string
@@ -120,8 +124,11 @@ export class Layout {
     return this.spread.countInRack(to, others) <= this.spread.countInRack(from, others)
   }
 
+  /** Adds a replica if `from` is NO_BROKER. */
   move(placed: Placed, from: number, to: Holder, reason: MoveReason): void {
-    const disks = this.change(placed, placed.replicas.with(placed.replicas.indexOf(from), to.id), reason)
+    const { replicas } = placed
+    const target = from === NO_BROKER ? [...replicas, to.id] : replicas.with(replicas.indexOf(from), to.id)
+    const disks = this.change(placed, target, reason)
     const held = this.holders.get(from)?.held
     held?.splice(held.indexOf(placed), 1)
     to.held.push(placed)

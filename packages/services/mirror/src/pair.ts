@@ -12,7 +12,7 @@ import {
   type Producer,
   type TopicPartition
 } from '@odradek/client'
-import { ACCEPT_EXISTING, readRanges } from '@odradek/client/internal'
+import { ACCEPT_EXISTING, growing, readRanges } from '@odradek/client/internal'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import { ConfigError, flag, list, oneOf, required, type Settings, wholePattern } from '@odradek/connect'
 import { countMachines } from '@odradek/placement'
@@ -21,6 +21,10 @@ import { DefaultPolicy, IdentityPolicy, type ReplicationPolicy } from './policy.
 import { mirrorSettings, type ReplicasSetting, SELECTIONS, taskSettings, topicSettings } from './settings.ts'
 
 const REPLICAS = 3
+
+export interface Replication {
+  readonly replicationFactor?: number
+}
 const CLIENTS = {
   admin: adminConfigDefinitions,
   consumer: consumerConfigDefinitions,
@@ -197,21 +201,21 @@ export class ClusterPair {
   ): Promise<void> {
     await using admin = this.admin(kafka)
     if ((await admin.listTopics()).has(name)) return
-    const replicationFactor = await this.replicationFactor(replicasSetting, async () =>
+    const replication = await this.chooseReplication(replicasSetting, async () =>
       Math.min(REPLICAS, countMachines((await admin.describeCluster()).nodes))
     )
     const configs = { 'cleanup.policy': 'compact' } as const
-    await admin.createTopics([{ name, numPartitions: partitions, replicationFactor, configs }], ACCEPT_EXISTING)
+    await admin.createTopics([{ name, numPartitions: partitions, ...replication, configs }], ACCEPT_EXISTING)
   }
 
   /**
-   * The configured replication factor, or the result of `choose` if none is set. Undefined selects the brokers'
-   * default.
+   * The configured replication factor, or the result of `choose` if none is set, which then grows with the cluster.
+   * Without a factor, the brokers' default applies.
    */
-  async replicationFactor(setting: ReplicasSetting, choose: () => Promise<number>): Promise<number | undefined> {
+  async chooseReplication(setting: ReplicasSetting, choose: () => Promise<number>): Promise<Replication> {
     const wanted = topicSettings.get(this.settings, setting)
-    if (wanted !== 0) return wanted < 0 ? undefined : wanted
-    return await choose()
+    if (wanted !== 0) return wanted < 0 ? {} : { replicationFactor: wanted }
+    return { replicationFactor: await choose(), ...growing() }
   }
 
   async close(): Promise<void> {

@@ -5,6 +5,7 @@ import type { Admin, KafkaError, NewTopic } from '@odradek/client'
 import { DELETE_RETENTION_MS, explainError, QUEUE_SETTINGS } from '@odradek/client/internal'
 import type { SourceContext } from '@odradek/connect'
 import { type Configs, chooseReplicationFactor, findUnsafeSettings, isLeftToTarget } from './copy-safety.ts'
+import type { Replication } from './pair.ts'
 import { type ClusterPair, patternMatcher, unmatchedPatterns } from './pair.ts'
 import { mirrorSettings } from './settings.ts'
 import { readBrokerDefaults, readReplicationDefaults, toConfigs } from './topic-facts.ts'
@@ -173,7 +174,7 @@ export class Topics {
       .map(({ topic, name, partitions }) => ({
         name,
         numPartitions: partitions,
-        replicationFactor: factors.get(topic),
+        ...factors.get(topic),
         configs: Object.fromEntries(
           (configs.get(topic) ?? []).flatMap(([setting, value]) => (value === null ? [] : [[setting, value]]))
         )
@@ -192,7 +193,7 @@ export class Topics {
   }
 
   async #chooseReplicationFactors(missing: readonly { topic: string; name: string }[]) {
-    const factors = new Map<string, number | undefined>()
+    const factors = new Map<string, Replication>()
     let defaults: Awaited<ReturnType<typeof readReplicationDefaults>> | undefined
     for (const { topic } of missing) {
       const choose = async (): Promise<number> => {
@@ -202,7 +203,7 @@ export class Topics {
         )
         return chooseReplicationFactor(this.#replicationFactors.get(topic) ?? 1, defaults)
       }
-      factors.set(topic, await this.#pair.replicationFactor('replication.factor', choose))
+      factors.set(topic, await this.#pair.chooseReplication('replication.factor', choose))
     }
     return factors
   }

@@ -4,6 +4,7 @@
 // commits. Each committed record is therefore based on all earlier records. Confluent's registry also reads aborted
 // records, so each transaction first rewrites the keys of preceding aborted records with their committed values. A
 // write is confirmed after it is replayed, so a reader at the last stable offset has all confirmed writes.
+
 import { assert, registryRetentionMs, SCHEMAS_TOPIC, SerialQueue } from '@odradek/base'
 import {
   type Admin,
@@ -13,7 +14,14 @@ import {
   type Producer,
   type TopicDescription
 } from '@odradek/client'
-import { ACCEPT_EXISTING, FULL_COVERAGE, GuardedReader, ReadDeadline, RebuildHistory } from '@odradek/client/internal'
+import {
+  ACCEPT_EXISTING,
+  FULL_COVERAGE,
+  GuardedReader,
+  growing,
+  ReadDeadline,
+  RebuildHistory
+} from '@odradek/client/internal'
 import { countMachines } from '@odradek/placement'
 import { exactBackoffMs, type World } from '@odradek/world'
 import { canonicalKey, type Key, type RegistryRecord } from './records.ts'
@@ -37,6 +45,7 @@ export interface Decision<T> {
   readonly response: T
 }
 
+const DEFAULT_REPLICAS = 3
 const CALL = { timeoutMs: 10_000 }
 const WRITE_MS = 30_000
 const WRITES_WAITING_MAX = 1000
@@ -196,10 +205,12 @@ export class Store {
 
   async #newTopic() {
     const { nodes } = await this.#admin.describeCluster(CALL)
+    const { replicationFactor = DEFAULT_REPLICAS } = this.#options
     return {
       name: this.#partition.topic,
       numPartitions: 1,
-      replicationFactor: Math.min(this.#options.replicationFactor ?? 3, countMachines(nodes)),
+      replicationFactor: Math.min(replicationFactor, countMachines(nodes)),
+      ...growing(replicationFactor === DEFAULT_REPLICAS ? {} : { declared: replicationFactor }),
       // Odradek's controller protects a topic with this retention.
       configs: { 'cleanup.policy': 'compact', 'retention.ms': registryRetentionMs(this.#partition.topic) }
     } as const

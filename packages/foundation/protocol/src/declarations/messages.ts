@@ -90,7 +90,7 @@ export function formatRecordedDeclarations({ settings, hasDeadLetters }: Recorde
   return [Infinity, 1, 0].map(format).find((text) => Buffer.byteLength(text) <= TEXT_LENGTH_MAX) ?? null
 }
 
-function parseObject(text: string | undefined): Record<string, unknown> | undefined {
+export function parseObject(text: string | undefined): Record<string, unknown> | undefined {
   if (text === undefined) return undefined
   try {
     const parsed: unknown = JSON.parse(text)

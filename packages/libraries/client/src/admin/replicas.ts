@@ -1,4 +1,5 @@
 // Log directories, reassignments and elections.
+
 import {
   AlterPartitionReassignmentsRequest,
   AlterPartitionReassignmentsResponse,
@@ -10,6 +11,7 @@ import {
   ElectLeadersRequest,
   ElectLeadersResponse,
   ErrorCode,
+  growthField,
   ListPartitionReassignmentsRequest,
   ListPartitionReassignmentsResponse
 } from '@odradek/protocol'
@@ -19,6 +21,7 @@ import { invalidConfig } from '../options.ts'
 import { type CallOptions, partitionKey, type TopicPartition } from '../types.ts'
 import { drive, toController, toNodes } from './driver.ts'
 import { partitionErrors } from './group-offsets.ts'
+import { GROWTH } from './growth.ts'
 import { KeyedResult } from './keyed-result.ts'
 import { byTopic, groupByTopic, keyed } from './partitions.ts'
 import { SingleWrite } from './writes.ts'
@@ -231,7 +234,8 @@ export function alterPartitionReassignments(
         const body = {
           timeoutMs: cluster.requestTimeoutMs,
           topics,
-          ...(allowReplicationFactorChange ? {} : { allowReplicationFactorChange })
+          ...(allowReplicationFactorChange ? {} : { allowReplicationFactorChange }),
+          ...(GROWTH in options && { unknownTaggedFields: [growthField()] })
         }
         const minVersion = allowReplicationFactorChange ? undefined : 1
         const response = await write(

@@ -9,6 +9,7 @@ import {
   DescribeTopicPartitionsRequest,
   DescribeTopicPartitionsResponse,
   ErrorCode,
+  growthField,
   MetadataRequest,
   MetadataResponse
 } from '@odradek/protocol'
@@ -23,6 +24,7 @@ import { creationNames, type TopicCreation } from '../topic.ts'
 import { type CallOptions, type NamedTopic, type TopicName, toTopicName } from '../types.ts'
 import { describeConfigs } from './configs.ts'
 import { controllerRetries, drive, type Router, sharedDeadline, toAnyNode, toController } from './driver.ts'
+import { GROWTH } from './growth.ts'
 import { KeyedResult, type Outcomes } from './keyed-result.ts'
 import { type AclOperationName, authorizedOperations, type ConfigSourceName, configSourceName } from './names.ts'
 import { awaitTopicPropagation } from './propagation.ts'
@@ -264,9 +266,11 @@ function makeTopics(
 
 function creatable(topic: NewTopic & { readonly [TAGGED_FIELDS]?: CreateTopicsRequest['unknownTaggedFields'] }) {
   const assignments = ownEntries(topic.replicasAssignments ?? {})
+  const fields = topic[TAGGED_FIELDS]
+  const growth = Reflect.get(topic, GROWTH)
   return {
     name: topic.name,
-    unknownTaggedFields: topic[TAGGED_FIELDS],
+    unknownTaggedFields: growth === undefined ? fields : [...(fields ?? []), growthField(growth)],
     numPartitions: assignments.length > 0 ? -1 : (topic.numPartitions ?? -1),
     replicationFactor: assignments.length > 0 ? -1 : (topic.replicationFactor ?? -1),
     assignments: assignments.map(([partition, brokerIds]) => ({ partitionIndex: Number(partition), brokerIds })),

@@ -10,6 +10,7 @@ import {
   type CreateTopicsResponse,
   ErrorCode,
   errorByCode,
+  growthField,
   type Input
 } from '@odradek/protocol'
 import { RateLimitedLog } from '@odradek/transport'
@@ -30,6 +31,8 @@ export interface DeclaredTopic {
   readonly name: string
   readonly partitions?: number | undefined
   readonly replicas?: number | undefined
+  /** The declared number, if `replicas` had to be lower. */
+  readonly uncappedReplicas?: number | undefined
   readonly configs: readonly { readonly name: string; readonly value: string }[]
 }
 
@@ -70,6 +73,9 @@ export class TopicCreation {
       ...usual,
       numPartitions: declared?.partitions ?? usual.numPartitions,
       replicationFactor: declared?.replicas ?? usual.replicationFactor,
+      ...(declared?.uncappedReplicas && {
+        unknownTaggedFields: [growthField({ declared: declared.uncappedReplicas })]
+      }),
       configs: [...new Map(all.map((config) => [config.name, config])).values()]
     }
   }

@@ -15,6 +15,7 @@ import {
   CONFIG_RESOURCE_CLIENT_METRICS,
   CONFIG_RESOURCE_GROUP,
   CONFIG_RESOURCE_TOPIC,
+  findGrowth,
   topicNameProblem
 } from '@odradek/metadata'
 import {
@@ -24,9 +25,11 @@ import {
   ExtensionTag,
   errorByCode,
   extensionField,
+  formatGrowth,
   hasExtension,
   type Input,
   QueueReport,
+  RECORDED_GROWTH,
   timeField
 } from '@odradek/protocol'
 import { runInSlices, type Steps } from '@odradek/world'
@@ -34,7 +37,7 @@ import { CLUSTER_ACTION, configsCode, DESCRIBE_CONFIGS, forEachItem, unlessClust
 import { createGate } from '../access/gate.ts'
 import { describeLoggers } from '../cluster/broker-loggers.ts'
 import type { NodeContext } from '../context/node-context.ts'
-import { describeClusterMetrics } from '../history/describe-metrics.ts'
+import { describeClusterMetrics, reportEntry } from '../history/describe-metrics.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 import { limitRepeats } from '../request/request-limits.ts'
 
@@ -161,7 +164,7 @@ function configEntries(node: NodeContext, { resourceType, resourceName }: Resour
       if (problem !== undefined) return { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION, errorMessage: problem }
       if (image.topic(resourceName) === undefined)
         return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: '' }
-      return describeTopicConfig(config, overrides, names, level)
+      return [...describeTopicConfig(config, overrides, names, level), ...describeGrowth(node, resourceName, names)]
     }
     case CONFIG_RESOURCE_BROKER:
       if (resourceName === '') return describeClusterConfig(config, names)
@@ -188,6 +191,13 @@ function configEntries(node: NodeContext, { resourceType, resourceName }: Resour
     default:
       return { errorCode: ErrorCode.INVALID_REQUEST }
   }
+}
+
+/** Only our own tools ask for this entry. Others would take it for a setting, and copy or delete it. */
+function describeGrowth({ config, image }: NodeContext, name: string, names: ConfigNames): ConfigEntry[] {
+  const topic = names?.has(RECORDED_GROWTH) ? image.topic(name) : undefined
+  const growth = topic && findGrowth(image, config, topic)
+  return growth === undefined ? [] : [reportEntry(RECORDED_GROWTH, formatGrowth(growth))]
 }
 
 function wrongBroker(resourceName: string, unexpected: string): Found {

@@ -54,19 +54,23 @@ export function* describeClusterMetrics(
   const entries: ConfigEntry[] = []
   for (const name of wanted) {
     const metric = yield* readClusterMetric(node, name, gate)
-    if (metric === undefined) continue
-    entries.push({
-      name,
-      value: JSON.stringify(metric),
-      source: DEFAULT_CONFIG,
-      synonyms: [],
-      type: STRING,
-      documentation: null,
-      readOnly: true,
-      isSensitive: false
-    })
+    if (metric !== undefined) entries.push(reportEntry(name, JSON.stringify(metric)))
   }
   return entries
+}
+
+/** An entry of DescribeConfigs that is not a setting. */
+export function reportEntry(name: string, value: string): ConfigEntry {
+  return {
+    name,
+    value,
+    source: DEFAULT_CONFIG,
+    synonyms: [],
+    type: STRING,
+    documentation: null,
+    readOnly: true,
+    isSensitive: false
+  }
 }
 
 /**

@@ -1,6 +1,6 @@
 // The broker's part of self-healing and load balancing. It measures its replicas and disks for the controller, and
 // balances its own disks, one log at a time. Heartbeats drive this class, and it does nothing while both features are
-// disabled.
+// disabled and no topic grows.
 import type { BrokerConfig } from '@odradek/config'
 import {
   DISK_DECISIONS_MAX,
@@ -23,6 +23,7 @@ interface BrokerLoadsOptions {
   readonly config: BrokerConfig
   readonly logs: LogManager
   readonly replicas: ReplicaManager
+  isAnyTopicGrowing(): boolean
 }
 
 interface Sample {
@@ -60,9 +61,10 @@ export class BrokerLoads {
 
   /** The report that has become ready since the last heartbeat. A heartbeat never waits for a disk. */
   takeFields(): UnknownTaggedField[] {
-    const { world, config } = this.#options
+    const { world, config, isAnyTopicGrowing } = this.#options
     const isOn = config.get('odradek.heal.after.ms') >= 0 || config.get('odradek.balance.enable')
-    if (isOn && world.clock.monotonicMs() - this.#measuredAtMs >= REPORT_INTERVAL_MS) void this.#review()
+    const isDue = world.clock.monotonicMs() - this.#measuredAtMs >= REPORT_INTERVAL_MS
+    if (isDue && (isOn || isAnyTopicGrowing())) void this.#review()
     return [...this.#fields.splice(0), ...encodeDiskDecisions(this.#decisions.splice(0))]
   }
 

@@ -2,7 +2,7 @@
 // node with the broker role has one.
 
 import { hasRemoteStorage } from '@odradek/config'
-import { checkTieredTopics, type MetadataImage } from '@odradek/metadata'
+import { checkTieredTopics, isAnyTopicGrowing, type MetadataImage } from '@odradek/metadata'
 import { QUEUE_LIMITS_FEATURE, QUEUE_LIMITS_VERSIONS } from '@odradek/protocol'
 import type { RemoteStorage } from '@odradek/remote'
 import type { PartitionLog } from '@odradek/storage'
@@ -109,7 +109,13 @@ export class Membership {
       imageListeners: cluster.imageListeners
     })
 
-    this.#loads = new BrokerLoads({ world, config, logs, replicas })
+    this.#loads = new BrokerLoads({
+      world,
+      config,
+      logs,
+      replicas,
+      isAnyTopicGrowing: () => isAnyTopicGrowing(metadata.image, config)
+    })
     this.lifecycle = new BrokerLifecycle({
       world,
       config,

@@ -24,10 +24,12 @@ export interface Quotas {
   readonly nodeId: number
   readonly leaderQuota: Quota
   readonly followerQuota: Quota
-  readonly moveQuotas?: MoveQuotas | undefined
+  /** Undefined if the new replicas of the topic are not throttled. */
+  findMoveQuotas?(topic: string): MoveQuotas | undefined
 }
 
 interface Throttled {
+  readonly topic: string
   readonly throttles: { readonly asLeader: boolean; readonly asFollower: boolean }
   isAdding(replicaId: number): boolean
 }
@@ -37,7 +39,9 @@ export function findQuota(quotas: Quotas, partition: Throttled, replicaId = quot
   const isOwn = replicaId === quotas.nodeId
   if (isOwn && partition.throttles.asFollower) return quotas.followerQuota
   if (!isOwn && partition.throttles.asLeader) return quotas.leaderQuota
-  return partition.isAdding(replicaId) ? quotas.moveQuotas?.[isOwn ? 'received' : 'sent'] : undefined
+  return partition.isAdding(replicaId)
+    ? quotas.findMoveQuotas?.(partition.topic)?.[isOwn ? 'received' : 'sent']
+    : undefined
 }
 
 export class ReplicationQuota {

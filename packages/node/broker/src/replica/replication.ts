@@ -1,7 +1,7 @@
 // Replication between this broker and the others: the services that partitions use, changes of in-sync replicas that
 // are sent to the controller, and the fetchers that copy partitions led by other brokers.
 import type { BrokerConfig } from '@odradek/config'
-import { LOG_END_PENDING, type LogEnd, type MetadataNode, NO_LEADER } from '@odradek/metadata'
+import { findWantedReplicas, LOG_END_PENDING, type LogEnd, type MetadataNode, NO_LEADER } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
 import type { LogConfig } from '@odradek/storage'
 import type { TimerHandle, World } from '@odradek/world'
@@ -90,11 +90,12 @@ export class Replication implements PartitionHost {
     this.#scheduleReview()
   }
 
-  get moveQuotas(): MoveQuotas | undefined {
-    const { config } = this.#options
-    return config.get('odradek.heal.after.ms') >= 0 || config.get('odradek.balance.enable')
-      ? this.#moveQuotas
-      : undefined
+  findMoveQuotas(name: string): MoveQuotas | undefined {
+    const { config, metadata } = this.#options
+    if (config.get('odradek.heal.after.ms') >= 0 || config.get('odradek.balance.enable')) return this.#moveQuotas
+
+    const topic = metadata.image.topic(name)
+    return topic !== undefined && findWantedReplicas(metadata.image, config, topic) > 0 ? this.#moveQuotas : undefined
   }
 
   get fetchers(): Pick<ReplicaFetchers, 'all'> {

@@ -54,6 +54,7 @@ function createLoads(overrides: Record<string, string> = { 'odradek.balance.enab
   } satisfies Some<ReplicaManager>
   const config = configWith({ 'log.dirs': '/data,/second', ...overrides })
   const loads = new BrokerLoads({
+    isAnyTopicGrowing: () => false,
     world,
     config,
     logs: partial(logs),

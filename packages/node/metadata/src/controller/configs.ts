@@ -21,8 +21,9 @@ import {
   ExtensionTag,
   extensionField,
   hasExtension,
+  isTopicRecord,
   PAUSE_SETTINGS,
-  RECORDED_DECLARATIONS,
+  RECORDED_GROWTH,
   REMOVED_LIMIT,
   readDeclarationRequest
 } from '@odradek/protocol'
@@ -44,6 +45,7 @@ import {
   MAX_RECORDS_PER_OPERATION
 } from './controller-state.ts'
 import { applyDeclaration } from './declarations/apply.ts'
+import { recordChoice } from './growth.ts'
 import { isElrEnabled, partitionsWhere } from './leadership.ts'
 import {
   keepLimitRemovals,
@@ -118,7 +120,7 @@ function declare(
 
 /**
  * The old API: settings that the request leaves out are deleted, except a pause, which a deployment must not end, and
- * the recorded declarations.
+ * the records that are not settings.
  */
 export function alterConfigs(
   state: ControllerState,
@@ -127,7 +129,7 @@ export function alterConfigs(
   return alterEach(state, request, (resource, configs) => {
     const changes = new Map<string, string | null>()
     for (const name of state.image.configs(resource.type, resource.name).keys()) {
-      if (!PAUSE_SETTINGS.includes(name) && name !== RECORDED_DECLARATIONS) changes.set(name, null)
+      if (!PAUSE_SETTINGS.includes(name) && !isTopicRecord(name)) changes.set(name, null)
     }
     for (const { name, value } of configs) changes.set(name, value)
 
@@ -194,7 +196,14 @@ function alterOne<Change>(
 ): MetadataRecord[] | ApiError {
   if (!definitions.has(resource.type)) return apiError('UNSUPPORTED_VERSION', `Unknown resource type ${resource.type}.`)
   const changes = changesOf(resource, configs)
-  return 'errorCode' in changes ? changes : changedConfigRecords(state, resource, changes, { isNewResource: false })
+  if ('errorCode' in changes) return changes
+
+  // Deleting the record of a topic's growth is a command, which keeps its replication factor as it is.
+  const settings = new Map(changes)
+  const endsGrowth = resource.type === CONFIG_RESOURCE_TOPIC && changes.get(RECORDED_GROWTH) === null
+  if (endsGrowth) settings.delete(RECORDED_GROWTH)
+  const records = changedConfigRecords(state, resource, settings, { isNewResource: false })
+  return 'errorCode' in records || !endsGrowth ? records : [...records, ...recordChoice(state, resource.name, 'factor')]
 }
 
 const operations = ['SET', 'DELETE', 'APPEND', 'SUBTRACT'] as const
@@ -257,6 +266,7 @@ export function changedConfigRecords(
     (isTopic ? queueProblem(image, resource.name, resolved) : undefined)
   if (problem !== undefined) return problem
   const records = changed.map(([name, value]) => configRecord(resource, { name, value }))
+  if (isTopic && changes.has(MIN_IN_SYNC_REPLICAS)) records.push(...recordChoice(state, resource.name, 'minIsr'))
   // Replicas that were eligible under the old `min.insync.replicas` are no longer eligible under the new value.
   if (isElrEnabled(image) && changed.some(([name]) => name === MIN_IN_SYNC_REPLICAS)) {
     records.push(

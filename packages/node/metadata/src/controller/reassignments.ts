@@ -1,15 +1,18 @@
 // Partitions move to other brokers (KIP-455): AlterPartitionReassignments and ListPartitionReassignments.
-import type {
-  AlterPartitionReassignmentsRequest,
-  AlterPartitionReassignmentsResponse,
-  ListPartitionReassignmentsRequest,
-  ListPartitionReassignmentsResponse
+import {
+  type AlterPartitionReassignmentsRequest,
+  type AlterPartitionReassignmentsResponse,
+  ExtensionTag,
+  hasExtension,
+  type ListPartitionReassignmentsRequest,
+  type ListPartitionReassignmentsResponse
 } from '@odradek/protocol'
 import type { MetadataImage, TopicImage } from '../image/metadata-image.ts'
 import { isReassigning } from '../image/partition-registration.ts'
 import type { MetadataRecord } from '../records.ts'
 import { type ApiError, apiError, NO_ERROR } from './api-error.ts'
 import { type ControllerOutcome, type ControllerState, MAX_RECORDS_PER_OPERATION } from './controller-state.ts'
+import { recordChoice } from './growth.ts'
 import { isUncleanElectionEnabled, type PartitionAt, partitionChange } from './leadership.ts'
 import {
   type PartitionChange,
@@ -25,20 +28,34 @@ export function alterPartitionReassignments(
 ): ControllerOutcome<AlterPartitionReassignmentsResponse> {
   // Each record contains only the differences from the current state, so two records for one partition would conflict.
   const lastRecords = new Map<string, MetadataRecord | undefined>()
+  const resized = new Set<string>()
   const responses = request.topics.map(({ name, partitions }) => ({
     name,
     partitions: partitions.map(({ partitionIndex, replicas }) => {
       const change = reassign(state, name, partitionIndex, replicas, request.allowReplicationFactorChange)
       if ('errorCode' in change) return { partitionIndex, ...change }
       lastRecords.set(`${name}-${partitionIndex}`, partitionChangeRecord(change))
+      if (changesReplicaCount(change)) resized.add(name)
       return { partitionIndex, ...NO_ERROR }
     })
   }))
   const records = [...lastRecords.values()].filter((record) => record !== undefined)
   if (records.length > MAX_RECORDS_PER_OPERATION)
     return apiError('POLICY_VIOLATION', 'Unable to perform excessively large batch operation.')
+
+  const chosen = hasExtension(request, ExtensionTag.GROWTH) ? [] : [...resized]
+  const choices = chosen.flatMap((name) => recordChoice(state, name, 'factor'))
   const { allowReplicationFactorChange } = request
-  return { records, response: { throttleTimeMs: 0, allowReplicationFactorChange, ...NO_ERROR, responses } }
+  return {
+    records: [...choices, ...records],
+    response: { throttleTimeMs: 0, allowReplicationFactorChange, ...NO_ERROR, responses }
+  }
+}
+
+/** A running reassignment counts as completed. */
+function changesReplicaCount({ partition, targetReplicas = [], targetRemoving = [] }: PartitionChange): boolean {
+  const current = partition.replicas.length - partition.removingReplicas.length
+  return targetReplicas.length - targetRemoving.length !== current
 }
 
 export function refusedReassignments(

@@ -26,10 +26,10 @@ import { type MetadataRecord, metadataRecord } from '../records.ts'
 import { firstEpoch, imageGeneration } from '../recovery/generation.ts'
 import { hasCollisionCharacters, topicNameProblem, unifyCollisionCharacters } from '../topic-name.ts'
 import { type ApiError, apiError, NO_ERROR } from './api-error.ts'
-import { changedConfigRecords } from './configs.ts'
+import { changedConfigRecords, MIN_IN_SYNC_REPLICAS } from './configs.ts'
 import { type ControllerOutcome, type ControllerState, MAX_RECORDS_PER_OPERATION } from './controller-state.ts'
 import { recordCreation } from './declarations/apply.ts'
-import { grownMinIsr, placeOnMachines } from './growth.ts'
+import { growthRecord, mayRaiseMinIsr, placeOnMachines, planNewGrowth } from './growth.ts'
 import { internalDeletionProblem, internalPartitionsProblem } from './internal-topics.ts'
 import { defaultDirectory } from './leadership.ts'
 import { queuePartitionsProblem } from './queue-settings.ts'
@@ -59,7 +59,7 @@ export function createTopics(
       duplicates.push(
         failedTopic(name, apiError('INVALID_REQUEST', `Creation of internal topic ${METADATA_TOPIC} is prohibited.`))
       )
-    } else topics.push(createTopic(state, withPossibleReplicas(state, topic), records))
+    } else topics.push(createTopic(state, topic, records))
   }
   if (records.length > MAX_RECORDS_PER_OPERATION)
     return apiError('POLICY_VIOLATION', `Unable to perform excessively large batch operation. ${CREATION_LIMIT}`)
@@ -102,7 +102,8 @@ function withPossibleReplicas({ options, image, voters }: ControllerState, topic
 }
 
 /** The result of one topic; its records are appended to `records` when it can be created. */
-function createTopic(state: ControllerState, topic: NewTopic, records: MetadataRecord[]): TopicResult {
+function createTopic(state: ControllerState, requested: NewTopic, records: MetadataRecord[]): TopicResult {
+  const topic = withPossibleReplicas(state, requested)
   const nameError = newTopicNameError(state, topic.name)
   if (nameError !== undefined) return failedTopic(topic.name, nameError)
 
@@ -116,7 +117,9 @@ function createTopic(state: ControllerState, topic: NewTopic, records: MetadataR
 
   const given = new Map(topic.configs.map((config) => [config.name, config.value as string]))
   const grown = grownPartitions(state, topic)
-  const minIsr = grown === undefined ? [] : grownMinIsr(state, grown, { replicas: grown[0].replicas.length })
+  const growth = planNewGrowth(state, topic, { replicationFactor: requested.replicationFactor, given })
+  const isRaised = growth?.minIsr === 'low' && grown !== undefined && mayRaiseMinIsr(state, topic.name, grown)
+  const minIsr = isRaised ? [[MIN_IN_SYNC_REPLICAS, '2'] as const] : []
   const configs = state.options.configRules.newTopicOverrides(topic.name, new Map([...minIsr, ...given]), state.image)
   const changes = new Map<string, string | null>(configs)
   const configRecords = changedConfigRecords(state, { type: CONFIG_RESOURCE_TOPIC, name: topic.name }, changes, {
@@ -134,6 +137,7 @@ function createTopic(state: ControllerState, topic: NewTopic, records: MetadataR
 
   const topicId = randomUuid((size) => state.randomBytes(size))
   records.push(metadataRecord('TopicRecord', 0, { name: topic.name, topicId }), ...configRecords)
+  if (growth !== undefined) records.push(growthRecord(topic.name, isRaised ? { ...growth, minIsr: 'raised' } : growth))
   const declaration = readDeclarationRequest(topic)
   if (declaration !== undefined) records.push(...recordCreation(topic.name, declaration, configs))
   records.push(

@@ -4,8 +4,8 @@ import {
   AclOperation,
   AclPermissionType,
   ConfigResourceType,
+  isTopicRecord,
   PatternType,
-  RECORDED_DECLARATIONS,
   ResourceType
 } from '@odradek/protocol'
 import type { MetadataDelta } from '../image/metadata-delta.ts'
@@ -65,7 +65,7 @@ export function* settingEvents(delta: MetadataDelta, image: MetadataImage): Iter
 
 function differences<T>(before: ReadonlyMap<string, T>, after: ReadonlyMap<string, T>, hasSecrets: boolean): string[] {
   return [...new Set([...before.keys(), ...after.keys()])]
-    .filter((name) => name !== RECORDED_DECLARATIONS)
+    .filter((name) => !isTopicRecord(name))
     .filter((name) => before.get(name) !== after.get(name))
     .map((name) => {
       // Names with a listener's prefix are unknown here, and count as secrets.

@@ -1,7 +1,7 @@
 // Writes the response for each record to a result topic or an error topic, like Confluent's HTTP sink.
 
 import { Kafka, type Producer } from '@odradek/client'
-import { ACCEPT_EXISTING } from '@odradek/client/internal'
+import { ACCEPT_EXISTING, growing } from '@odradek/client/internal'
 import { definePluginSettings, required, type Settings, setting, withPrefix } from '@odradek/connect'
 import { countMachines } from '@odradek/placement'
 import type { HttpResponse, World } from '@odradek/world'
@@ -147,7 +147,7 @@ async function createTopics(kafka: Kafka, settings: Settings, topics: readonly R
   for (const { name, numPartitions, replicas } of topics) {
     if (existing.has(name)) continue
     const replicationFactor = replicas || Math.min(REPLICAS, countMachines((await admin.describeCluster()).nodes))
-    await admin.createTopics([{ name, numPartitions, replicationFactor }], ACCEPT_EXISTING)
+    await admin.createTopics([{ name, numPartitions, replicationFactor, ...(!replicas && growing()) }], ACCEPT_EXISTING)
   }
 }
 

@@ -9,7 +9,7 @@ import {
   type MetadataImage,
   type TopicImage
 } from '@odradek/metadata'
-import { RECORDED_DECLARATIONS, SecurityProtocol } from '@odradek/protocol'
+import { isTopicRecord, SecurityProtocol } from '@odradek/protocol'
 
 /** The children of these znodes mirror the metadata. */
 export const MIRRORED_PATHS: readonly string[] = ['/config/topics', '/config/brokers', '/brokers/topics']
@@ -51,7 +51,7 @@ export function buildBranches(image: MetadataImage, controllerEpoch: number): Ma
     addConfig(
       `/config/topics/${topic.name}`,
       image.configs(CONFIG_RESOURCE_TOPIC, topic.name),
-      (name) => name !== RECORDED_DECLARATIONS
+      (name) => !isTopicRecord(name)
     )
     branches.set(path, { source: topic, znodes: () => topicZnodes(path, topic, controllerEpoch) })
   }

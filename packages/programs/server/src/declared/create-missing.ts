@@ -9,7 +9,8 @@ import {
   formatProblem,
   NOTHING,
   type Problem,
-  planApply
+  planApply,
+  queueTopics
 } from '@odradek/operations/apply'
 import { countMachines } from '@odradek/placement'
 import type { Logger } from '@odradek/world'
@@ -81,7 +82,10 @@ export async function createMissing(
   const nodes = countMachines((await clients.admin.describeCluster({ includeFencedBrokers: true, signal })).nodes)
   const fitting = <T extends DeclaredQueue>(declared: T): T =>
     allowsFewerReplicas && (declared.replicas ?? 0) > nodes ? { ...declared, replicas: nodes } : declared
-  await apply({ queues: declarations.queues.map(fitting) })
+  // The controller caps the replicas of a new queue, and records the declared number for later growth.
+  const earlier = await clients.admin.listTopics({ signal })
+  const exists = (queue: DeclaredQueue): boolean => queueTopics(queue).every((name) => earlier.has(name))
+  await apply({ queues: declarations.queues.map((queue) => (exists(queue) ? fitting(queue) : queue)) })
   await apply({ subjects: declarations.subjects })
 
   // The brokers create the topics, so the planner only compares those that exist.

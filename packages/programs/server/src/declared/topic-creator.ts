@@ -71,7 +71,8 @@ export class TopicCreator implements NonNullable<BrokerServerOptions['declared']
 
   topic(name: string): DeclaredTopic | undefined {
     const topic = this.#topics.get(name)
-    return topic?.replicas === undefined ? topic : { ...topic, replicas: Math.min(topic.replicas, this.#replicasMax) }
+    if (topic?.replicas === undefined || topic.replicas <= this.#replicasMax) return topic
+    return { ...topic, replicas: this.#replicasMax, uncappedReplicas: topic.replicas }
   }
 
   /** Rejects if the controller returns a non-retriable error for a topic. Having too few brokers is retriable. */

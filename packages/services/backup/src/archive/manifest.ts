@@ -42,6 +42,8 @@ export interface SavedTopic {
   readonly replicationFactor: number
   /** Every partition had its replicas on at least this many machines. */
   readonly machines?: number
+  /** Present if the replicas followed the number of machines, with the declared limit if there was one. */
+  readonly growth?: { readonly declared?: number }
   readonly configs: Configs
   /** The values that the topic inherited from the broker settings, excluding Kafka's built-in defaults. */
   readonly inherited?: Configs

@@ -9,8 +9,9 @@ import {
   ZERO_UUID
 } from '@odradek/base'
 import { KafkaError, type TopicDescription } from '@odradek/client'
-import { configResourceKey } from '@odradek/client/internal'
+import { configResourceKey, GROWTH_ONLY, readGrowth } from '@odradek/client/internal'
 import { findTopicGap } from '@odradek/operations/whole-lists'
+import type { Growth } from '@odradek/protocol'
 import { isRestoreMark } from '@odradek/protocol'
 import { COORDINATOR_TOPICS, type LeftOut, type LeftOutTopic, type SavedTopic } from '../archive/manifest.ts'
 import { type TopicChoice, whyUnwanted } from '../catalog/coverage.ts'
@@ -83,7 +84,8 @@ async function describeWanted(job: Job, names: readonly string[]) {
     admin.describeTopics(names, { includeAuthorizedOperations: true }).outcomes()
   )
   const configs = await admin.describeConfigs(resources).outcomes()
-  for (const [name, { code, errorCode, message }] of [...described.errors, ...configs.errors]) {
+  const growths = await admin.describeConfigs(resources, GROWTH_ONLY).outcomes()
+  for (const [name, { code, errorCode, message }] of [...described.errors, ...configs.errors, ...growths.errors]) {
     if (!isAbsentOrDenied(code)) throw new KafkaError(errorCode, { message: `${name}: ${message}` })
   }
 
@@ -99,12 +101,19 @@ async function describeWanted(job: Job, names: readonly string[]) {
     const mayRead = topic?.authorizedOperations?.includes('READ') ?? true
     if (topic === undefined || entries === undefined || !mayRead) unreadable.push({ name, reason: 'noRight' })
     else if (isBeingRestored(entries)) unreadable.push({ name, reason: 'beingRestored' })
-    else topics.push(toSourceTopic(topic, entries, moves))
+    else
+      topics.push(
+        toSourceTopic(topic, entries, { moves, growth: readGrowth(growths.values.get(configResourceKey(resource))) })
+      )
   }
   return { topics, unreadable }
 }
 
-function toSourceTopic(topic: TopicDescription, entries: ConfigEntries, moves: Moves): SourceTopic {
+function toSourceTopic(
+  topic: TopicDescription,
+  entries: ConfigEntries,
+  { moves, growth }: { readonly moves: Moves; readonly growth: Growth | undefined }
+): SourceTopic {
   const { name, topicId, partitions } = topic
   if (topicId === ZERO_UUID)
     throw new OdradekError('USAGE', 'A backup needs topic ids, which require Kafka 2.8 or later.')
@@ -120,7 +129,11 @@ function toSourceTopic(topic: TopicDescription, entries: ConfigEntries, moves: M
     movesRecords: hasOwnGaps || delays?.source === 'DYNAMIC_TOPIC_CONFIG',
     hasOwnGaps
   }
-  return { saved: { name, topicId, ...countReplicas(topic, moves), ...topicSettings(entries) }, traits, partitions }
+  const replicas = {
+    ...countReplicas(topic, moves),
+    ...(growth && { growth: growth.isDeclared ? { declared: growth.replicas } : {} })
+  }
+  return { saved: { name, topicId, ...replicas, ...topicSettings(entries) }, traits, partitions }
 }
 
 const isPortable = (name: string): boolean => !holdsBrokerState(name) && name !== LAST_APPLIED_TOPIC

@@ -2,7 +2,7 @@
 // the topics if auto-creation is enabled.
 
 import type { NewTopic } from '@odradek/client'
-import { ACCEPT_EXISTING, DECLARE, deadLetterTopic } from '@odradek/client/internal'
+import { ACCEPT_EXISTING, DECLARE, deadLetterTopic, growing } from '@odradek/client/internal'
 import { Pattern } from '@odradek/java'
 import { countMachines } from '@odradek/placement'
 import type { Settings } from '../settings.ts'
@@ -88,10 +88,9 @@ export async function createDeadLetterQueue(host: TaskHost, settings: Settings):
   if (name === '') return
   await using admin = createAdmin(host, settings)
   if ((await admin.listTopics()).has(name)) return await admin[DECLARE](deadLetterTopic(name), DECLARING)
-  const replicas = Number(
-    settings['errors.deadletterqueue.topic.replication.factor'] ??
-      Math.min(3, countMachines((await admin.describeCluster()).nodes))
-  )
+  const chosen = settings['errors.deadletterqueue.topic.replication.factor']
+  const replicas = Number(chosen ?? Math.min(3, countMachines((await admin.describeCluster()).nodes)))
   const replicationFactor = replicas === -1 ? undefined : replicas
-  await admin.createTopics([deadLetterTopic(name, { numPartitions: 1, replicationFactor })], { ifNotExists: true })
+  const shape = { numPartitions: 1, replicationFactor, ...(chosen === undefined && growing()) }
+  await admin.createTopics([deadLetterTopic(name, shape)], { ifNotExists: true })
 }

@@ -14,7 +14,7 @@ import { errorsFirst, type Finding, type Notice } from './finding.ts'
 import { groupFindings } from './groups.ts'
 import { majorityFindings } from './majority.ts'
 import { openServiceFindings } from './open-services.ts'
-import { partitionFindings, unreachableLeaderFindings } from './partitions.ts'
+import { partitionFindings, singleCopyFindings, unreachableLeaderFindings } from './partitions.ts'
 import { passwordHashNotices } from './password-hashes.ts'
 import { pauseFindings } from './queue-limits.ts'
 import { queueNotices } from './queues.ts'
@@ -82,6 +82,7 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
     'the metadata quorum': () => quorumFindings(clients, down),
     'some topics': reportGap(() => findTopicGap(admin, topics)),
     partitions: () => partitionFindings(clients, partitions),
+    'topics on one disk': () => singleCopyFindings(clients, partitions, nodes),
     'machines and racks': () => spreadFindings(clients, partitions, nodes),
     'damaged records': (onUnchecked) => damageFindings(clients, reachable, onUnchecked),
     'tiered storage': (onUnchecked) => tierFindings(clients, reachable, onUnchecked),

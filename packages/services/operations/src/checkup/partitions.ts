@@ -1,10 +1,13 @@
 // Checks for offline and under-replicated partitions. Replicas that a reassignment is still copying do not count as
 // missing, and those that make a second copy of their log have a finding of their own.
+
 import { samplePartitions, topicPartitionKey } from '@odradek/base'
 import type { CallOptions, Node, PartitionInfo } from '@odradek/client'
+import { GROWN_REPLICAS_MAX } from '@odradek/config'
 import { countMachines } from '@odradek/placement'
 import { BRIEFLY } from '../briefly.ts'
 import type { Clients } from '../cluster/clients.ts'
+import { findGrowingTopics } from '../tasks/growing-topics.ts'
 import { counted, createFinding, EXAMPLES_MAX, type Finding, listed } from './finding.ts'
 
 const TOPICS_MAX = 500
@@ -92,7 +95,6 @@ export async function partitionFindings(clients: Clients, partitions: readonly P
   return [
     ...(await availabilityFindings(admin, partitions, await findMoves(clients, partitions.filter(hasReducedIsr)))),
     ...(await replicasBelowMinIsrFindings(admin, partitions)),
-    ...unreplicatedInternalTopicFindings(partitions),
     ...(await resizedInternalTopicFindings(admin, partitions))
   ]
 }
@@ -235,17 +237,50 @@ async function replicasBelowMinIsrFindings(
   }))
 }
 
-/**
- * In a cluster of several brokers, internal topics with one replica lose groups or transactions when a broker fails.
- */
-function unreplicatedInternalTopicFindings(partitions: readonly PartitionInfo[]): Finding[] {
-  const machines = countMachines(partitions.flatMap(({ replicas }) => replicas))
-  const alone = partitions.filter(({ topic, replicas }) => INTERNAL_TOPICS.has(topic) && replicas.length === 1)
-  const topics = machines < 2 ? [] : [...new Set(alone.map(({ topic }) => topic))]
-  return createFinding('internal-topics-alone', 'warning', topics, () => ({
-    what: `${counted(topics.length, 'internal topic has', 'internal topics have')} one replica in a cluster of several brokers: without that broker, groups and transactions stop`,
-    advice: `Increase their replication factor: odradek topic replicas ${topics.join(' ')} ${Math.min(3, machines)}`
-  }))
+/** For more topics, the advice is the command for the whole cluster. */
+const NAMES_MAX = 50
+
+/** Finds the topics that the loss of one disk would destroy, in a cluster that has another machine for them. */
+export async function singleCopyFindings(
+  clients: Clients,
+  partitions: readonly PartitionInfo[],
+  nodes: readonly Node[]
+): Promise<Finding[]> {
+  const machines = countMachines(nodes)
+  if (machines < 2) return []
+
+  // A replica that is still being copied does not count. One that has fallen behind has a finding of its own.
+  const lagging = partitions.filter((one) => hasReducedIsr(one) && one.inSyncReplicas.length === 1)
+  const moves = await findMoves(clients, lagging)
+  const copied = new Set(lagging.filter((one) => moves.has(topicPartitionKey(one))).map(({ topic }) => topic))
+  const single = new Set(partitions.filter(({ replicas }) => replicas.length === 1).map(({ topic }) => topic))
+
+  const growing = await findGrowingTopics(clients.admin, single)
+  const waiting = [...copied.difference(single).union(growing)]
+  const fixed = [...single.difference(growing)]
+  const internal = fixed.filter((topic) => INTERNAL_TOPICS.has(topic))
+  const others = fixed.filter((topic) => !INTERNAL_TOPICS.has(topic))
+
+  const factor = Math.min(GROWN_REPLICAS_MAX, machines)
+  const advise = (topics: readonly string[]): string =>
+    topics.length > NAMES_MAX
+      ? `Increase the replication factor of all topics: odradek cluster replicas ${factor}`
+      : `Increase their replication factor: odradek topic replicas ${topics.join(' ')} ${factor}`
+  return [
+    ...createFinding('topics-alone', 'warning', others, () => ({
+      what: `${counted(others.length, 'topic has', 'topics have')} one replica in a cluster of several brokers: the loss of one disk would lose records`,
+      advice: advise(others)
+    })),
+    ...createFinding('internal-topics-alone', 'warning', internal, () => ({
+      what: `${counted(internal.length, 'internal topic has', 'internal topics have')} one replica in a cluster of several brokers: without that broker, groups and transactions stop`,
+      advice: advise(internal)
+    })),
+    ...createFinding('topics-growing', 'warning', waiting, () => ({
+      what: `${counted(waiting.length, 'topic is', 'topics are')} still on one disk, until a second replica is complete`,
+      advice:
+        'Wait, and run the check again. The controller adds the replicas when another node is running, is not cordoned, and has a disk with room.'
+    }))
+  ]
 }
 
 const PARTITION_SETTINGS = {

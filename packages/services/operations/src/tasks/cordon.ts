@@ -26,8 +26,8 @@ interface DrainOptions {
   readonly targets: readonly Target[]
   /** The brokers keep running after the task. */
   readonly isLasting: boolean
-  /** The task removes replicas of internal topics that follow the number of machines. */
-  readonly shrinksTopics?: boolean
+  /** After the task, topics that follow the number of machines would take another replica. */
+  readonly hasGrowingTopics?: boolean
 }
 
 const brokerResource = (id: number) => ({ type: 'BROKER' as const, name: String(id) })
@@ -38,7 +38,7 @@ export const liftCordonCommand = (brokerId: number | string): string =>
 /** Undefined when the controller would leave the brokers empty after the moves. */
 export async function planCordon(
   { admin }: TaskClients,
-  { isLeaving, targets, isLasting, shrinksTopics }: DrainOptions
+  { isLeaving, targets, isLasting, hasGrowingTopics }: DrainOptions
 ): Promise<Cordon | undefined> {
   const findRunning = async () => (await admin.describeCluster()).nodes.map(({ id }) => id)
   const [brokers, running] = await Promise.all([readBrokers(admin), findRunning()])
@@ -55,7 +55,7 @@ export async function planCordon(
     const balances = entries.get(BALANCES)?.value === 'true'
     const heals = Number(entries.get(HEALS_AFTER)?.value ?? -1) >= 0
     const spreads = heals && entries.get(SPREADS)?.value !== 'false'
-    if (!balances && !shrinksTopics && !(spreads && crowdsReplicas)) continue
+    if (!balances && !hasGrowingTopics && !(spreads && crowdsReplicas)) continue
 
     if (isLeaving(Number(name))) earlier.set(Number(name), brokerOverrideValue(entries.get(CORDONED)))
     for (const id of leaving) earlier.set(id, earlier.get(id) ?? '')

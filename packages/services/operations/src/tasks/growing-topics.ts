@@ -1,24 +1,22 @@
-// Finds the internal topics to which the controller adds a replica for each machine (metadata/src/controller/growth.ts).
-import type { Admin, ConfigEntry } from '@odradek/client'
-import { BrokerConfig, GROWING_TOPICS, isGrowingTopic } from '@odradek/config'
-import { readBrokerSettings, withoutDeleted } from './layout.ts'
+// Finds the topics to which the controller adds a replica for each machine (docs/internals/growth.md).
+import type { Admin } from '@odradek/client'
+import { GROWTH_ONLY, readGrowth } from '@odradek/client/internal'
+import type { Growth } from '@odradek/protocol'
+import { BRIEFLY } from '../briefly.ts'
 
-const REPLICATION_SETTINGS = /\.(replication\.factor|min\.isr|growing\.settings)$/
+/** A topic whose settings this user may not read does not count. */
+export async function findGrowingTopics(admin: Admin, topics: Iterable<string>): Promise<Map<string, Growth>> {
+  const resources = Array.from(new Set(topics), (name) => ({ type: 'TOPIC' as const, name }))
+  if (resources.length === 0) return new Map()
 
-/** Sends no request unless one of the `topics` is internal. */
-export async function findGrowingTopics(admin: Admin, topics: Iterable<string>, brokerId: number): Promise<string[]> {
-  const internal = [...new Set(topics)].filter((name) => GROWING_TOPICS.has(name))
-  if (internal.length === 0) return []
-
-  const settings = [...givenValues(await readBrokerSettings(admin, brokerId))]
-  const config = new BrokerConfig(new Map(settings.filter(([name]) => REPLICATION_SETTINGS.test(name))))
-  const described = await admin.describeConfigs(internal.map((name) => ({ type: 'TOPIC', name }))).outcomes()
-  return withoutDeleted(described)
-    .filter(({ name, entries }) => isGrowingTopic(config, name, givenValues(entries)))
-    .map(({ name }) => name)
-}
-
-function givenValues(entries: ReadonlyMap<string, ConfigEntry>): Map<string, string> {
-  const given = entries.values().filter(({ source }) => source !== 'DEFAULT_CONFIG')
-  return new Map(given.map(({ name, value }) => [name, value ?? '']))
+  const { values, errors } = await admin.describeConfigs(resources, { ...GROWTH_ONLY, ...BRIEFLY }).outcomes()
+  for (const error of errors.values()) {
+    if (error.code !== 'TOPIC_AUTHORIZATION_FAILED' && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error
+  }
+  return new Map(
+    values.values().flatMap((config) => {
+      const growth = readGrowth(config)
+      return growth === undefined ? [] : [[config.name, growth] as const]
+    })
+  )
 }

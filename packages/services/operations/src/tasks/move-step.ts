@@ -1,6 +1,8 @@
 // Executes moves as Kafka partition reassignments. A limited number run at a time, and the next starts when one
 // completes.
+
 import { counted, topicPartitionKey } from '@odradek/base'
+import { growing } from '@odradek/client/internal'
 import { sleep } from '@odradek/world'
 import { sizeText } from '../checkup/brokers.ts'
 import { untilPropagated } from '../cluster/propagation.ts'
@@ -35,11 +37,13 @@ export function withRunningMoves(moves: readonly Move[], partitions: readonly Pa
 
 /**
  * `replan` finds the remaining moves afterwards: new partitions, and partitions that someone else has moved meanwhile.
+ * Unless the moves are an operator's choice of a replication factor, their topics keep following the cluster.
  */
 export function moveSteps(
   clients: TaskClients,
   moves: readonly Move[],
-  replan?: () => Promise<readonly Move[]>
+  replan?: () => Promise<readonly Move[]>,
+  { isChoice = false } = {}
 ): Step[] {
   if (moves.length === 0) return []
   const bytes = moves.reduce((sum, move) => sum + move.bytes, 0)
@@ -48,7 +52,7 @@ export function moveSteps(
     for (let round = 0, left = moves; left.length > 0; round++, left = (await replan?.()) ?? []) {
       if (round === ROUNDS_MAX)
         throw new Refusal('CONFLICT', `Another tool or the controller keeps changing ${namePartitions(left)}`)
-      await new Mover(clients, options, text).run(left)
+      await new Mover(clients, options, { step: text, isChoice }).run(left)
     }
   }
   return [{ text, run }]
@@ -61,11 +65,13 @@ class Mover {
   readonly #clients: TaskClients
   readonly #options: TaskOptions
   readonly #step: string
+  readonly #call: object
   readonly #throttle: Throttle
   readonly #started: Move[] = []
   #running: Move[] = []
 
-  constructor(clients: TaskClients, options: TaskOptions, step: string) {
+  constructor(clients: TaskClients, options: TaskOptions, { step, isChoice }: { step: string; isChoice: boolean }) {
+    this.#call = isChoice ? {} : growing()
     this.#clients = clients
     this.#options = options
     this.#step = step
@@ -124,7 +130,8 @@ class Mover {
     this.#started.push(...moves)
     await this.#throttle.limit(this.#running)
     const targets = moves.map(({ topic, partition, to }) => ({ topic, partition, targetReplicas: to }))
-    if (targets.length > 0) withoutDeleted(await this.#clients.admin.alterPartitionReassignments(targets).outcomes())
+    if (targets.length > 0)
+      withoutDeleted(await this.#clients.admin.alterPartitionReassignments(targets, this.#call).outcomes())
   }
 
   /** A deleted partition has no replicas. */
@@ -146,7 +153,7 @@ class Mover {
 
   async #cancel(): Promise<void> {
     const targets = this.#running.map(({ topic, partition }) => ({ topic, partition, targetReplicas: null }))
-    const { errors } = await this.#clients.admin.alterPartitionReassignments(targets).outcomes()
+    const { errors } = await this.#clients.admin.alterPartitionReassignments(targets, this.#call).outcomes()
     for (const [name, { code, message }] of errors) {
       if (code !== 'NO_REASSIGNMENT_IN_PROGRESS' && code !== 'UNKNOWN_TOPIC_OR_PARTITION') {
         throw new Refusal('CONFLICT', `The move of ${name} continues: ${message}`)

@@ -6,15 +6,7 @@ import { untilPropagated } from '../cluster/propagation.ts'
 import { Refusal } from '../refusal.ts'
 import { planCordon } from './cordon.ts'
 import { findGrowingTopics } from './growing-topics.ts'
-import {
-  MIN_ISR,
-  type PartitionState,
-  readBrokerSettings,
-  readBrokers,
-  readLayout,
-  readMinimums,
-  readStates
-} from './layout.ts'
+import { type PartitionState, readBrokerSettings, readBrokers, readLayout, readMinimums, readStates } from './layout.ts'
 import { moveSteps, withRunningMoves } from './move-step.ts'
 import { type ClusterNode, findNode, type Membership, otherVoters, readMembership, unknownNodeError } from './nodes.ts'
 import { applyMoves, sharingWarnings, type Target } from './sharing.ts'
@@ -48,18 +40,26 @@ export async function planRemoval(clients: TaskClients, removal: Removal): Promi
   const moves = await planNodeDrain(clients, removal)
   if (node === undefined && moves.length === 0) throw unknownNodeError(membership, id)
 
-  const shrunk = new Set(moves.filter(({ from, to }) => to.length < from.length).map(({ topic }) => topic))
-  const steps = [
-    ...(await lowerMinimums(clients, shrunk)),
-    ...orderSteps(clients, removal, { node, moves, canDropVote })
-  ]
+  const steps = orderSteps(clients, removal, { node, moves, canDropVote })
   const warnings = [...voterWarnings(membership, node), ...sharingWarnings(moves, await readBrokers(clients.admin))]
   const targets = applyMoves(await readStates(clients.admin), moves)
-  const note = await describeSpareNodes(clients, targets, shrunk)
+  const growing = await findGrowingTopics(
+    clients.admin,
+    targets.map(({ topic }) => topic)
+  )
+  const isShort = ({ topic, to }: Target): boolean => to.length < (growing.get(topic)?.replicas ?? 0)
+  // With fewer than three replicas, the controller takes back the minimum ISR that it has raised.
+  const lowered = targets.filter(({ topic, to }) => to.length < 3 && growing.get(topic)?.minIsr !== undefined)
+  const note = await describeSpareNodes(clients, targets, new Set(lowered.map(({ topic }) => topic)))
   const task = { moves, steps, warnings, note, result: `Node ${id} is removed.` }
 
   const isLeaving = (broker: number) => machineId(broker) === id
-  const cordon = await planCordon(clients, { isLeaving, targets, isLasting: false, shrinksTopics: shrunk.size > 0 })
+  const cordon = await planCordon(clients, {
+    isLeaving,
+    targets,
+    isLasting: false,
+    hasGrowingTopics: targets.some(isShort)
+  })
   if (cordon === undefined) return task
 
   // The controller drops the cordon when it unregisters the broker, so only an unfinished removal must lift it.
@@ -72,16 +72,6 @@ function checkSuccessor(membership: Membership, { id, successor }: Removal): voi
 
   const isUsable = findNode(membership, successor).isRunning && successor !== id
   if (!isUsable) throw new Refusal('CONFLICT', `Node ${id} can only be replaced with another running node`)
-}
-
-/** With fewer than three replicas, a minimum ISR of 2 would reject writes whenever a node is down. */
-async function lowerMinimums({ admin }: TaskClients, topics: ReadonlySet<string>): Promise<Step[]> {
-  if (topics.size === 0) return []
-  const raised = [...(await readMinimums(admin, topics))].filter(([, { minIsr }]) => minIsr > 1)
-  return raised.map(([name, { minIsr }]) => ({
-    text: `Set ${MIN_ISR} of ${name} to 1 (it was ${minIsr})`,
-    run: async () => await admin.incrementalAlterConfigs([{ type: 'TOPIC', name, ops: [{ name: MIN_ISR, value: 1 }] }])
-  }))
 }
 
 function orderSteps(
@@ -117,11 +107,11 @@ function voterWarnings(membership: Membership, node: ClusterNode | undefined): s
 async function describeSpareNodes(
   { admin }: TaskClients,
   targets: readonly Target[],
-  shrunk: ReadonlySet<string>
+  lowered: ReadonlySet<string>
 ): Promise<string | undefined> {
   try {
     const minimums = await readMinimums(admin, new Set(targets.map(({ topic }) => topic)))
-    const tolerance = describeTolerance(targets, (topic) => (shrunk.has(topic) ? 1 : minimums.get(topic)?.minIsr))
+    const tolerance = describeTolerance(targets, (topic) => (lowered.has(topic) ? 1 : minimums.get(topic)?.minIsr))
     return tolerance && `After the removal: ${tolerance}`
   } catch (error) {
     // The removal itself does not need permission to read the minimum ISR settings.
@@ -182,7 +172,7 @@ async function planNodeDrain({ admin }: TaskClients, { id, successor }: Removal)
   const fits = (replicas: readonly number[], brokers: typeof usable): boolean =>
     brokers.filter((broker) => !replicas.includes(broker.id)).length >= replicas.filter(isLeaving).length
   const crowded = held.filter(({ replicas }) => !fits(replicas, staying))
-  const shrinking = staying.length === 0 ? [] : await planShrinking(admin, crowded, isLeaving, staying[0].id)
+  const shrinking = await planShrinking(admin, held, { isLeaving, staying })
   const shrinkingKeys = new Set(shrinking.map(topicPartitionKey))
   const isShrinking = (one: PartitionState): boolean => shrinkingKeys.has(topicPartitionKey(one))
   const stuck = crowded.filter((one) => !isShrinking(one))
@@ -208,18 +198,27 @@ async function planNodeDrain({ admin }: TaskClients, { id, successor }: Removal)
   return withRunningMoves([...shrinking, ...moves], held)
 }
 
-/** An internal topic that has grown with the machines shrinks with them, if its other replicas are in sync. */
+/**
+ * A topic that grows with the machines shrinks with them, if no other machine can take the replica. Its other replicas
+ * must be in sync or running. The controller removes the replica only when all of them are in sync.
+ */
 async function planShrinking(
   admin: TaskClients['admin'],
-  partitions: readonly PartitionState[],
-  isLeaving: (broker: number) => boolean,
-  brokerId: number
+  held: readonly PartitionState[],
+  { isLeaving, staying }: { isLeaving(broker: number): boolean; readonly staying: readonly { readonly id: number }[] }
 ): Promise<Move[]> {
-  const topics = partitions.map(({ topic }) => topic)
-  const growing = await findGrowingTopics(admin, topics, brokerId)
+  const partitions = held.filter(({ replicas }) => {
+    const machines = replicas.map(machineId)
+    return staying.every(({ id }) => machines.includes(machineId(id)))
+  })
+  const growing = await findGrowingTopics(
+    admin,
+    partitions.map(({ topic }) => topic)
+  )
   return partitions.flatMap(({ topic, partition, replicas: from, isr }) => {
     const to = from.filter((broker) => !isLeaving(broker))
-    const isSafe = growing.includes(topic) && to.length > 0 && to.every((broker) => isr.includes(broker))
+    const mayCatchUp = (broker: number): boolean => isr.includes(broker) || staying.some(({ id }) => id === broker)
+    const isSafe = growing.has(topic) && to.length > 0 && to.every(mayCatchUp)
     return isSafe ? { topic, partition, from, to, bytes: 0 } : []
   })
 }

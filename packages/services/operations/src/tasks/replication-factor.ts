@@ -1,9 +1,8 @@
 // Changes the replication factor of some topics, or of the whole cluster with its internal and future topics.
 
 import { counted } from '@odradek/base'
-import { GROWN_REPLICAS_MAX } from '@odradek/config'
 import { coreNumber, countMachines, planReplicaCount } from '@odradek/placement'
-import { CommandSetting } from '@odradek/protocol'
+import { CommandSetting, RECORDED_GROWTH } from '@odradek/protocol'
 import { INTERNAL_TOPICS } from '../checkup/partitions.ts'
 import { readExtensions } from '../cluster/extensions.ts'
 import { Refusal } from '../refusal.ts'
@@ -11,7 +10,7 @@ import { findGrowingTopics } from './growing-topics.ts'
 import { listVisibleTopics, MIN_ISR, readBrokerSettings, readLayout, readMinimums } from './layout.ts'
 import { moveSteps, withRunningMoves } from './move-step.ts'
 import { applyMoves, sharingWarnings } from './sharing.ts'
-import { namePartitions, type Step, type Task, type TaskClients } from './task.ts'
+import { ignoring, namePartitions, type Step, type Task, type TaskClients } from './task.ts'
 import { describeTolerance } from './tolerance.ts'
 
 export interface ReplicationChange {
@@ -20,24 +19,26 @@ export interface ReplicationChange {
   readonly topics?: readonly string[] | undefined
   /** Default: internal topics get a minimum ISR that suits the factor, and other topics keep their value. */
   readonly minIsr?: number | undefined
+  /** With false, topics that follow the number of nodes continue to do so. Default: true. */
+  readonly isChoice?: boolean
 }
 
 const DEFAULT_FACTOR = CommandSetting.DEFAULT_FACTOR
 /** A placeholder for future topics. It cannot collide, because topic names have no spaces. */
 const NEW_TOPICS = 'new topics'
+const TOPICS_PER_REQUEST = 1000
 const isInternal = (topic: string): boolean =>
   INTERNAL_TOPICS.has(topic) || topic === '__remote_log_metadata' || topic === '_schemas'
 
 export async function planReplicationFactor(clients: TaskClients, change: ReplicationChange): Promise<Task> {
-  const { factor, minIsr = 1 } = change
+  const { factor, minIsr = 1, isChoice = true } = change
   if (!(factor >= 1)) throw new Refusal('USAGE', 'The replication factor must be a positive integer')
   if (!(minIsr >= 1 && minIsr <= factor))
     throw new Refusal('USAGE', `The minimum ISR must be from 1 to the replication factor ${factor}, not ${minIsr}`)
 
   const copies = await planCopies(clients, change)
   const { moves, topics, brokers, usable } = copies
-  if (change.topics !== undefined && factor < Math.min(GROWN_REPLICAS_MAX, countMachines(usable)))
-    await checkNotGrowing(clients, topics, usable[0].id)
+  const endGrowth = isChoice ? await planEndOfGrowth(clients, topics) : []
   const { before, after, warnings, minimums } = await planSettings(clients, change, topics, usable[0].id)
 
   const fewer = moves.filter(({ from }) => from.length > factor)
@@ -45,26 +46,32 @@ export async function planReplicationFactor(clients: TaskClients, change: Replic
     warnings.push(`Replicas of ${namePartitions(fewer)} are deleted, so fewer broker failures can be tolerated.`)
   if (countMachines(usable) < factor) warnings.push('Some replicas will share a machine, and fail together.')
   else warnings.push(...sharingWarnings(moves, brokers))
+  const replan = async () => (await planCopies(clients, change)).moves
   return {
     moves,
-    steps: [...before, ...moveSteps(clients, moves, async () => (await planCopies(clients, change)).moves), ...after],
+    steps: [...endGrowth, ...before, ...moveSteps(clients, moves, replan, { isChoice }), ...after],
     warnings,
     note: describeSpareNodes(copies, minimums, factor),
     result: `Every partition${change.topics ? ` of ${change.topics.join(', ')}` : ''} has ${counted(factor, 'replica')}.`
   }
 }
 
-async function checkNotGrowing({ admin }: TaskClients, topics: Iterable<string>, brokerId: number): Promise<void> {
-  const growing = await findGrowingTopics(admin, topics, brokerId)
-  if (growing.length === 0) return
-  throw new Refusal(
-    'CONFLICT',
-    `The controller would add the replicas of ${growing.join(', ')} again, because internal topics follow the number of nodes`,
-    {
-      command: 'first set the replication factor of the cluster with odradek cluster replicas',
-      page: 'first change the replication factor of the cluster, on the Nodes page'
+/** A reassignment to another number of replicas has the same effect, so a user without AlterConfigs can continue. */
+async function planEndOfGrowth({ admin }: TaskClients, topics: Iterable<string>): Promise<Step[]> {
+  const growing = [...(await findGrowingTopics(admin, topics)).keys()]
+  if (growing.length === 0) return []
+
+  const ops = [{ name: RECORDED_GROWTH, op: 'DELETE' as const }]
+  const run = async (): Promise<void> => {
+    for (let start = 0; start < growing.length; start += TOPICS_PER_REQUEST) {
+      const changes = growing
+        .slice(start, start + TOPICS_PER_REQUEST)
+        .map((name) => ({ type: 'TOPIC' as const, name, ops }))
+      const { errors } = await admin.incrementalAlterConfigs(changes).outcomes()
+      for (const error of errors.values()) ignoring('TOPIC_AUTHORIZATION_FAILED', 'UNKNOWN_TOPIC_OR_PARTITION')(error)
     }
-  )
+  }
+  return [{ text: `Stop ${counted(growing.length, 'topic')} from following the number of nodes`, run }]
 }
 
 async function planCopies(clients: TaskClients, change: ReplicationChange) {

@@ -1,7 +1,9 @@
-// Tasks in a cluster whose internal topics follow the number of machines.
+// Tasks in a cluster whose topics follow the number of machines.
+
 import assert from 'node:assert/strict'
 import { GROUP_METADATA_TOPIC } from '@odradek/base'
 import { growthProperties } from '@odradek/config'
+import { examineCluster } from '@odradek/operations'
 import { planRemoval, planReplicationFactor } from '@odradek/operations/tasks'
 import { TOPIC } from '../../../../../test/cluster/sim-cluster.ts'
 import { type Site, scenario } from '../support/site.ts'
@@ -20,7 +22,7 @@ function shape(site: Site): string {
 async function grow(site: Site): Promise<void> {
   await site.run(planReplicationFactor(site.clients, { factor: 1, minIsr: 1, topics: [TOPIC] }))
   await commit(site, 1)
-  await site.pass(15_000)
+  await site.pass(25_000)
   assert.equal(shape(site), '3/2')
 }
 
@@ -31,6 +33,7 @@ scenario('internal topics shrink when a running or a dead node is removed', GROW
     watch: ({ obstacle }) => obstacle?.includes('stop it now') && emptied.resolve()
   })
   await Promise.race([emptied.promise, removed])
+  await site.pass(2000)
   for (let count = 0; count < 40; count++) {
     await site.pass(250)
     assert.equal(shape(site), '2/1')
@@ -53,12 +56,33 @@ scenario('internal topics keep their replicas while another node is down', GROWI
   await assert.rejects(planRemoval(site.clients, { id: 3 }), /No other broker can take the replicas of __consumer/)
 })
 
-scenario('a factor that the controller would raise again is refused', GROWING, async (site) => {
+scenario('a factor that an operator has chosen stays', GROWING, async (site) => {
   await grow(site)
-  await assert.rejects(planReplicationFactor(site.clients, { factor: 2, ...OFFSETS }), /would add the replicas/)
-
-  await site.run(planReplicationFactor(site.clients, { factor: 3 }))
   await site.run(planReplicationFactor(site.clients, { factor: 2, ...OFFSETS }))
-  await site.pass(15_000)
+  await site.pass(25_000)
   assert.equal(shape(site), '2/1')
+})
+
+const THROTTLED = { 'odradek.move.bytes.per.second': '20000', 'replica.fetch.max.bytes': '11000' }
+const ONE_NODE = { brokers: 1, replicationFactor: -1, settings: { ...GROWING.settings, ...THROTTLED } }
+
+scenario('growth is throttled, and the doctor reports it until it is complete', ONE_NODE, async (site) => {
+  const check = async () => (await examineCluster(site.clients)).findings.map(({ check }) => check)
+  await site.fill(1000)
+  assert.deepEqual(await check(), [])
+
+  await site.join({ isVoter: false })
+  await site.pass(20_000)
+  assert.deepEqual([site.replicas(), site.isrs()], [[[1, 2]], [[1]]])
+  assert.deepEqual(await check(), ['topics-growing'])
+  await site.pass(50_000)
+  assert.deepEqual(await check(), [])
+})
+
+scenario('the current factor can be chosen without a move', ONE_NODE, async (site) => {
+  await site.run(planReplicationFactor(site.clients, { factor: 1, topics: [TOPIC] }))
+  await site.join({ isVoter: false })
+  await site.pass(20_000)
+  const [{ check, advice }] = (await examineCluster(site.clients)).findings
+  assert.deepEqual([check, advice.split(': ')[1]], ['topics-alone', 'odradek topic replicas events 2'])
 })

@@ -13,6 +13,7 @@ import { readTopicDurationMs } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { rejectUnknownNames, type TimerHandle } from '@odradek/world'
 import { type ConfigEntry, describeConfigs } from '../../admin/configs.ts'
+import { growing } from '../../admin/growth.ts'
 import { describeTopics } from '../../admin/topics.ts'
 import { ACCEPT_EXISTING, ensureTopics } from '../../declarations/ensure-topics.ts'
 import { type DeadLetter, describeFailure } from '../../failures/copies.ts'
@@ -478,7 +479,8 @@ export class RetryTopicsRun {
     const partitions = topics.get(origin)?.partitions ?? []
     if (partitions.length === 0 && replayTopic === undefined) return false
     const replicationFactor = partitions.at(0)?.replicas.length || undefined
-    const shape = { numPartitions: partitions.length || undefined, replicationFactor }
+    const growth = replicationFactor === undefined ? undefined : growing({ like: origin })
+    const shape = { numPartitions: partitions.length || undefined, replicationFactor, ...growth }
     const names = replayTopic === undefined ? this.#namesOfDelays(origin) : [replayTopic]
     const delaysMs = replayTopic === undefined ? this.#topics.delaysMs : [0]
 

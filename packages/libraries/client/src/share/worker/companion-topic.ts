@@ -1,6 +1,8 @@
 // Creates the auxiliary topics to which a worker moves jobs, such as the parking log.
+
 import { ErrorCode } from '@odradek/protocol'
 import { describeConfigs } from '../../admin/configs.ts'
+import { growing } from '../../admin/growth.ts'
 import { describeTopics } from '../../admin/topics.ts'
 import { ACCEPT_EXISTING, ensureTopics, type TopicTraits, TRAITS } from '../../declarations/ensure-topics.ts'
 import type { Cluster } from '../../network/cluster.ts'
@@ -29,7 +31,7 @@ export async function createCompanion(
 
   const minIsr = await readSetting(cluster, jobsTopic, MIN_ISR, options).catch(() => undefined)
   const safety = minIsr?.source === 'DYNAMIC_TOPIC_CONFIG' ? { [MIN_ISR]: String(minIsr.value) } : undefined
-  const wanted = { ...topic, replicationFactor, configs: { ...configs, ...safety } }
+  const wanted = { ...topic, replicationFactor, ...growing({ like: jobsTopic }), configs: { ...configs, ...safety } }
   await ensureTopics(cluster, [wanted], { ...options, ...ACCEPT_EXISTING })
 }
 

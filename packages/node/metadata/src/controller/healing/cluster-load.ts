@@ -6,7 +6,7 @@ import { type BalancedBroker, type BalancedPartition, countMachines, type Disk, 
 import type { Steps } from '@odradek/world'
 import { without } from '../../events/cluster-event.ts'
 import { hasOnlineDirectory, hasUncordonedDirectory, isActive } from '../../image/cluster.ts'
-import type { MetadataImage } from '../../image/metadata-image.ts'
+import type { MetadataImage, TopicImage } from '../../image/metadata-image.ts'
 import { DIRECTORY_UNASSIGNED, isReassigning, NO_LEADER, replicaDirectory } from '../../image/partition-registration.ts'
 import { type PartitionAt, partitionsWhere } from '../leadership.ts'
 import { type MeasuredLoad, REPORT_INTERVAL_MS, REST_MS, type ReceivedReport, SHEDDING_MS } from './load-reports.ts'
@@ -23,6 +23,7 @@ const MISSING_SHARE_MAX = 0.4
 export interface PartitionLoad extends BalancedPartition {
   readonly at: PartitionAt
   leaving: readonly number[]
+  barred: readonly number[]
   /** The reasons why the replicas are leaving, as sentence fragments for the log. */
   causes: readonly string[]
   /** True if a disk has no room for one of the partition's running copies. */
@@ -50,6 +51,12 @@ interface ClusterLoadOptions {
   readonly healAfterMs: number
   readonly reports: ReadonlyMap<number, ReceivedReport>
   readonly before: Observations
+  /** Healing and balancing are off, so only the topics that grow may change. */
+  readonly onlyGrows: boolean
+  /** The number of replicas towards which a topic grows, or 0. */
+  findWanted(topic: TopicImage): number
+  /** False if a topic may grow without the reports that show whether it fits. */
+  needsSize(topic: TopicImage): boolean
 }
 
 const NONE: readonly never[] = []
@@ -68,6 +75,8 @@ export class ClusterLoad {
   readonly unmeasured: string[] = []
   readonly stalled: string[] = []
   readonly copies: { readonly of: PartitionLoad; readonly brokerId: number; readonly bytesLeft: number }[] = []
+  /** A partition is ready for another replica. */
+  isGrowing = false
   readonly #options: ClusterLoadOptions
   readonly #reports: ReadonlyMap<number, ReceivedReport>
   readonly #disks = new Map<number, { -readonly [Key in keyof Disk]: Disk[Key] }[]>()
@@ -87,11 +96,16 @@ export class ClusterLoad {
   }
 
   *read(): Steps {
-    const { image } = this.#options
+    const { image, findWanted } = this.#options
+    const unreported = [...image.brokers.values()].filter((one) => isActive(one) && !this.#reports.has(one.id))
+    const unmeasuredIds = unreported.map(({ id }) => id)
     for (const topic of image.topics()) {
       const topicId = Buffer.from(topic.id, 'base64url')
+      const wanted = findWanted(topic)
       for (const at of partitionsWhere(image, () => true, [topic])) {
-        this.partitions.push(this.#readPartition(at, topicId))
+        const partitionLoad = this.#readPartition(at, topicId)
+        if (at.partition.replicas.length < wanted) this.#grow(partitionLoad, topicId, unmeasuredIds)
+        this.partitions.push(partitionLoad)
         if (this.partitions.length % 128 === 0) yield
       }
     }
@@ -156,10 +170,24 @@ export class ClusterLoad {
       maySpread: isSettled,
       leaving: NONE,
       causes: NONE,
-      isOverfilling: false
+      isOverfilling: false,
+      isGrowing: false
     }
     for (const [index, id] of replicas.entries()) this.#readReplica(partitionLoad, id, loads[index])
     return partitionLoad
+  }
+
+  /** A partition gets one replica at a time, when its size and the space of the destination are known. */
+  #grow(partitionLoad: PartitionLoad, topicId: Buffer, unmeasuredIds: readonly number[]): void {
+    const { topic, partitionId, partition } = partitionLoad.at
+    if (partition.leader === NO_LEADER || isReassigning(partition) || partitionLoad.leaving.length > 0) return
+
+    if (this.#options.needsSize(topic)) {
+      if (this.#reports.get(partition.leader)?.replica(topicId, partitionId) === undefined) return
+      partitionLoad.barred = unmeasuredIds
+    }
+    Object.assign(partitionLoad, { isGrowing: true, isPinned: true, maySpread: false })
+    this.isGrowing = true
   }
 
   #size(
@@ -222,6 +250,10 @@ export class ClusterLoad {
   }
 
   #leave(partitionLoad: PartitionLoad, id: number, cause: string): void {
+    const { onlyGrows, findWanted } = this.#options
+    const { topic, partition } = partitionLoad.at
+    if (onlyGrows && (findWanted(topic) === 0 || partition.removingReplicas.length > 0)) return
+
     partitionLoad.leaving = [...partitionLoad.leaving, id]
     partitionLoad.causes = [...partitionLoad.causes, cause]
     this.troubled.set(topicPartitionKey(partitionLoad), partitionLoad)

@@ -1,9 +1,11 @@
-// Heals and balances the cluster in rounds. A round depends only on the current state: it reads one image, makes a
+// Heals, grows and balances the cluster in rounds. A round depends only on the current state: it reads one image, makes a
 // plan, and starts ordinary Kafka reassignments for the free slots. The reassignments capture the entire intent, so the
 // next controller continues them.
 //
 // Planning may take many event loop turns. `decide` then drops each move whose partition has changed in the meantime.
+
 import { partitionKey, topicPartitionKey } from '@odradek/base'
+import { GROWING_TOPICS } from '@odradek/config'
 import { type Move, type MoveReason, type Plan, planSteps, Spread } from '@odradek/placement'
 import type { BrokerHeartbeatRequest } from '@odradek/protocol'
 import type { Steps } from '@odradek/world'
@@ -20,6 +22,7 @@ import { isActive } from '../../image/cluster.ts'
 import type { MetadataImage } from '../../image/metadata-image.ts'
 import type { MetadataRecord } from '../../records.ts'
 import type { ControllerResult, ControllerState } from '../controller-state.ts'
+import { findWantedReplicas, isAnyTopicGrowing } from '../growth.ts'
 import { defaultDirectory, type PartitionAt, partitionChange } from '../leadership.ts'
 import { partitionChangeRecord } from '../partition-change.ts'
 import { ClusterLoad, Observations, STALL_MS } from './cluster-load.ts'
@@ -38,6 +41,7 @@ const SETTLE_MS = 3 * REPORT_INTERVAL_MS
 const MOVES_MAX = 250
 
 const PURPOSES: Record<Exclude<MoveReason, 'leaving'>, string> = {
+  growth: 'their topics get a replica on each machine',
   machine: 'two replicas share a machine',
   rack: 'two replicas share a rack',
   space: 'the disks of a broker are more than 80% full',
@@ -61,7 +65,7 @@ export class Healer {
     if (report) this.#reports.set(request.brokerId, report)
   }
 
-  /** Undefined while healing and balancing are off. */
+  /** Undefined while healing and balancing are off, and no topic grows. */
   *plan({ image, now, options }: ControllerState): Steps<Round | undefined> {
     const config = options.configRules.brokerConfig(image)
     const afterMs = config.get('odradek.heal.after.ms')
@@ -69,7 +73,8 @@ export class Healer {
     for (const id of this.#reports.keys()) {
       if (!image.brokers.has(id)) this.#reports.delete(id)
     }
-    if (afterMs < 0 && !isBalancing) {
+    const onlyGrows = afterMs < 0 && !isBalancing
+    if (onlyGrows && !isAnyTopicGrowing(image, config)) {
       this.#observed = new Observations()
       this.#calm = undefined
       this.isMoving = false
@@ -84,17 +89,27 @@ export class Healer {
     const isCalm = now - this.#calm.sinceMs >= SETTLE_MS
 
     const healAfterMs = afterMs < 0 ? Infinity : afterMs
-    const clusterLoad = new ClusterLoad({ image, now, healAfterMs, reports: this.#reports, before: this.#observed })
+    const clusterLoad = new ClusterLoad({
+      image,
+      now,
+      healAfterMs,
+      reports: this.#reports,
+      before: this.#observed,
+      onlyGrows,
+      findWanted: (topic) => findWantedReplicas(image, config, topic),
+      // Brokers of Apache Kafka and of earlier releases never report sizes, and internal topics are small.
+      needsSize: (topic) => !isCalm || !GROWING_TOPICS.has(topic.name)
+    })
     yield* clusterLoad.read()
     this.#observed = clusterLoad.observed
 
     const wantsBalance = isBalancing && isCalm && clusterLoad.missing.size === 0
     const balances = wantsBalance && clusterLoad.unmeasured.length === 0
     // Spreading undoes the moves that healing made while a rack was down, so it does not depend on balancing.
-    const maySpread = isBalancing || config.get('odradek.heal.spread.enable')
+    const maySpread = isBalancing || (!onlyGrows && config.get('odradek.heal.spread.enable'))
     const spreads = maySpread && isCalm && new Spread(clusterLoad.brokers()).hasDomains
     const round = { image, clusterLoad, wantsBalance }
-    const hasWork = balances || spreads || clusterLoad.troubled.size > 0
+    const hasWork = balances || spreads || clusterLoad.troubled.size > 0 || clusterLoad.isGrowing
     if (clusterLoad.isOutage || !hasWork) return { ...round, moves: [], blocked: [] }
 
     // Healing puts no second replica on a machine: acks=all would then be satisfied by that machine alone.
@@ -202,6 +217,7 @@ function findObstacles({ clusterLoad, blocked, wantsBalance }: Round): ClusterEv
     ['Healing waits for a leader to copy from; start a broker that has', [...new Set(clusterLoad.leaderless)]],
     ['Healing waits, because no other broker can take a replica; add one for', lacking('broker')],
     ['Healing waits, because no disk has room; add space for', lacking('space')],
+    ['Topics wait for more replicas, because no disk has room; add space for', lacking('room to grow')],
     [
       'Balancing waits, because no Odradek broker with odradek.balance.enable reports the size of',
       wantsBalance ? clusterLoad.unmeasured : []

@@ -1,7 +1,7 @@
 // Runs the healer's rounds for one term of a controller: at intervals, and as soon as a copy may have ended.
 import { runInSlices, type TimerHandle, type World } from '@odradek/world'
 import type { ControllerOutcome, ControllerState } from '../controller-state.ts'
-import { growInternalTopics } from '../growth.ts'
+import { adjustMinIsrs } from './grown-min-isr.ts'
 import { Healer } from './healer.ts'
 
 interface Controller {
@@ -54,9 +54,9 @@ export class HealingLoop {
     this.#world.stalls?.begin('healing')
     try {
       const round = await runInSlices(this.healer.plan(this.#controller.state()), scheduler.slices('healing'))
+      if (!this.#isStopped && adjustMinIsrs(this.#controller.state()).length > 0)
+        this.#controller.propose((state) => ({ records: adjustMinIsrs(state), response: undefined }))
       if (round !== undefined && !this.#isStopped) this.#controller.propose((state) => this.healer.decide(state, round))
-      if (!this.#isStopped && growInternalTopics(this.#controller.state()).length > 0)
-        this.#controller.propose((state) => ({ records: growInternalTopics(state), response: undefined }))
     } catch (error) {
       logger.log('ERROR', LOGGER, 'A round of healing and balancing failed', error)
     }

@@ -1,6 +1,8 @@
 // The administrative requests of a restore. Each is sent twice: for validation, and then to take effect.
+
 import { holdsBrokerState, registryRetentionMs, SCHEMAS_TOPIC } from '@odradek/base'
 import type { KafkaError } from '@odradek/client'
+import { growing } from '@odradek/client/internal'
 import { planReplicationFactor } from '@odradek/operations/tasks'
 import { ErrorCode, RELEASED_SETTINGS } from '@odradek/protocol'
 import type { Configs } from '../../archive/manifest.ts'
@@ -20,8 +22,9 @@ interface NewTopic {
 /** A controller rejects a request that produces more than 10,000 records. */
 const RECORDS_PER_REQUEST_MAX = 2_000
 
-export function toNewTopic({ name, source, replicationFactor, configs, interim }: Target): NewTopic {
-  return { name, numPartitions: source.topic.partitions.length, replicationFactor, configs: { ...configs, ...interim } }
+export function toNewTopic({ name, source, replicationFactor, growth, configs, interim }: Target): NewTopic {
+  const shape = { numPartitions: source.topic.partitions.length, replicationFactor, ...(growth && growing(growth)) }
+  return { name, ...shape, configs: { ...configs, ...interim } }
 }
 
 /** The registry's topic, if the restore has to create it. */
@@ -88,5 +91,5 @@ export async function planInternalReplicas({ admin, cluster }: Job, factor: numb
     .filter(({ partitions }) => partitions.some(({ replicas }) => replicas.length < factor))
     .map(({ name }) => name)
   if (topics.length === 0) return undefined
-  return await planReplicationFactor({ admin, world: cluster.world }, { factor, topics })
+  return await planReplicationFactor({ admin, world: cluster.world }, { factor, topics, isChoice: false })
 }

@@ -29,6 +29,8 @@ export interface Target {
   readonly source: Source
   readonly sentinel: number
   readonly replicationFactor: number
+  /** Undefined if somebody has chosen the factor. */
+  readonly growth?: SavedTopic['growth']
   /** Its topic-level overrides after the restore. */
   readonly configs: Configs
   /** The overrides together with the inherited values, after the restore and in the original topic. */
@@ -193,7 +195,8 @@ function planTarget(context: Context, source: Source, brokers: Brokers): Target 
   const sentinels = listSentinels(source, options)
   const sentinel = sentinels.find((each) => each === cluster.topics.get(name)?.sentinel) ?? sentinels[0]
   const interim = { ...interimSettings({ configs, effective }), 'retention.ms': String(sentinel) }
-  return { name, source, sentinel, replicationFactor, configs, effective, original, interim }
+  const growth = options.replicationFactor === undefined ? saved.growth : undefined
+  return { name, source, sentinel, replicationFactor, ...(growth && { growth }), configs, effective, original, interim }
 }
 
 /** Assumes values that delete nothing, for the retention limits that a legacy backup did not record. */
