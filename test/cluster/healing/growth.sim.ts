@@ -164,8 +164,8 @@ class Model {
         return missing.size === 0
       })
     }
-    const [committed] = (await clients.admin.listConsumerGroupOffsets('billing')).values()
-    assert.equal(committed?.offset, this.#committed)
+    const [committed] = (await clients.admin.listConsumerGroupOffsets(['billing'])).values()
+    assert.equal([...committed.offsets.values()][0]?.offset, this.#committed)
   }
 }
 
