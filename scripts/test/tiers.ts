@@ -259,6 +259,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'test/cluster/failures/delivery.sim.ts',
   'test/cluster/failures/failed-steps.sim.ts',
   'test/cluster/healing/fail-over.sim.ts',
+  'test/cluster/healing/growth.sim.ts',
   'test/cluster/large-batches.sim.ts',
   'test/cluster/leadership/leader-acks.sim.ts',
   'test/cluster/liveness/reclaim.sim.ts',

@@ -406,5 +406,47 @@ export const metadataMutants: readonly Mutant[] = [
       file: 'packages/node/metadata/test/controller/replication.test.ts',
       title: 'an added replica is not eligible once it leaves an ISR that can commit without it'
     }
+  },
+  {
+    name: 'growth: a new topic gets no record',
+    breaks: 'a topic without a chosen factor follows the cluster',
+    file: 'packages/node/metadata/src/controller/topics.ts',
+    edits: [['if (growth !== undefined)', 'if (false)']],
+    killedBy: {
+      file: 'packages/node/metadata/test/controller/growth.test.ts',
+      title: 'a topic that is created on one machine with no factor is 3/2 on five'
+    },
+    simulation: 'test/cluster/healing/growth.sim.ts'
+  },
+  {
+    name: 'growth: a copy starts before the disks are measured',
+    breaks: 'growth waits while a disk lacks room',
+    file: 'packages/node/metadata/src/controller/healing/cluster-load.ts',
+    edits: [['this.#options.needsSize(topic)', 'false']],
+    killedBy: {
+      file: 'packages/node/metadata/test/controller/growth.test.ts',
+      title: 'growth waits for room, and for the reports that show it'
+    },
+    simulation: 'test/cluster/healing/growth.sim.ts'
+  },
+  {
+    name: "growth: an operator's reassignment is undone",
+    breaks: "growth never undoes an operator's reassignment",
+    file: 'packages/node/metadata/src/controller/reassignments.ts',
+    edits: [['if (changesReplicaCount(change))', 'if (false)']],
+    killedBy: {
+      file: 'packages/node/metadata/test/controller/growth.test.ts',
+      title: "growth never undoes an operator's choice of the replicas of orders"
+    }
+  },
+  {
+    name: 'growth: the minimum ISR rises with one replica in sync',
+    breaks: 'growth refuses no write',
+    file: 'packages/node/metadata/src/controller/growth.ts',
+    edits: [[' && isr.length >= 2', '']],
+    killedBy: {
+      file: 'packages/node/metadata/test/controller/growth.test.ts',
+      title: 'the minimum ISR rises only when three replicas are complete, and two are in sync'
+    }
   }
 ]

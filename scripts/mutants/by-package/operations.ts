@@ -484,5 +484,16 @@ export const operationsMutants: readonly Mutant[] = [
       file: 'test/security/restricted/routes/console.sim.ts',
       title: 'no route of the console serves a stranger'
     }
+  },
+  {
+    name: 'growth: the doctor counts a replica that is still being copied',
+    breaks: 'a cluster without findings survives the loss of a disk',
+    file: 'packages/services/operations/src/checkup/partitions.ts',
+    edits: [['copied.difference(single).union(growing)', 'growing.keys()']],
+    killedBy: {
+      file: 'packages/services/operations/test/tasks/growth.sim.ts',
+      title: 'growth is throttled, and the doctor reports it until it is complete'
+    },
+    simulation: 'test/cluster/healing/growth.sim.ts'
   }
 ]

@@ -1,5 +1,8 @@
 // What a program declares is what the cluster has: every writer, with every state of its topic.
+import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { GROWTH_ONLY, readGrowth } from '@odradek/client/internal'
+import { growthProperties } from '@odradek/config'
 import { withCluster } from '@odradek/testkit/cluster'
 import { AUTHORIZER, FORMS, type Site, Trial } from './forms.ts'
 import { WRITERS } from './writers.ts'
@@ -12,19 +15,34 @@ const settings = {
   'share.coordinator.state.topic.min.isr': '1'
 }
 
+function toSite(cluster: Parameters<Parameters<typeof withCluster>[1]>[0]): Site {
+  return {
+    root: cluster.kafka,
+    brokers: cluster.brokers,
+    createWorld: (name) => cluster.sim.node(name).world,
+    // Less than max.block.ms, so that no writer waits for its timeout.
+    until: (isDone) => cluster.until(isDone, 30_000),
+    settle: () => cluster.sleep(500)
+  }
+}
+
 for (const writer of WRITERS) {
   for (const form of FORMS.filter((each) => each.appliesTo(writer))) {
     test(`${writer.name}: ${form.title}`, () =>
-      withCluster({ settings }, (cluster) => {
-        const site: Site = {
-          root: cluster.kafka,
-          brokers: cluster.brokers,
-          createWorld: (name) => cluster.sim.node(name).world,
-          // Less than max.block.ms, so that no writer waits for its timeout.
-          until: (isDone) => cluster.until(isDone, 30_000),
-          settle: () => cluster.sleep(500)
-        }
-        return form.check(new Trial(site, writer))
-      }))
+      withCluster({ settings }, (cluster) => form.check(new Trial(toSite(cluster), writer))))
   }
+
+  test(`${writer.name}: its topic grows with the cluster, unless its factor is chosen`, () =>
+    withCluster({ settings: { ...settings, ...growthProperties(new Map()) } }, async (cluster) => {
+      const findGoal = async (replicationFactor?: number) => {
+        const trial = new Trial(toSite(cluster), writer)
+        await trial.run(replicationFactor === undefined ? undefined : { replicationFactor })
+        const described = await cluster.kafka
+          .admin()
+          .describeConfigs([{ type: 'TOPIC', name: trial.name }], GROWTH_ONLY)
+        return readGrowth(described.values().next().value)?.replicas
+      }
+      assert.equal(await findGoal(), 3)
+      if (writer.takesConfig) assert.deepEqual([await findGoal(5), await findGoal(1)], [5, undefined])
+    }))
 }

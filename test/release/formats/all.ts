@@ -53,6 +53,7 @@ import { journal } from './storage/journal.ts'
 import { journalFences } from './storage/journal-fences.ts'
 import { producerGaps } from './storage/producer-gaps.ts'
 import { recordedDeclarations } from './storage/recorded-declarations.ts'
+import { recordedGrowth } from './storage/recorded-growth.ts'
 import { savedRetention } from './storage/saved-retention.ts'
 import { startupFiles } from './storage/startup-files.ts'
 import { closeTimes, formerRetentions } from './streams/close-times.ts'
@@ -110,6 +111,7 @@ export const dataFormats = [
   journalFences,
   savedRetention,
   recordedDeclarations,
+  recordedGrowth,
   startNotes,
   startupFiles,
   producerGaps,

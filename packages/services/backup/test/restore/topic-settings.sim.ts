@@ -1,5 +1,8 @@
 // The settings of restored topics, and --config, which replaces them.
+
 import assert from 'node:assert/strict'
+import { GROWTH_ONLY, readGrowth } from '@odradek/client/internal'
+import { growthProperties } from '@odradek/config'
 import { DAY_MS } from '../../../../../test/cluster/model/model.ts'
 import { scenario } from '../support/restore-fixture.ts'
 
@@ -97,3 +100,21 @@ scenario(
     assert.match(site.story.join(), /topic replicas scratch 2/)
   }
 )
+
+const GROWING = { settings: growthProperties(new Map()) }
+
+scenario('a restored topic follows the cluster if nobody has chosen its factor', GROWING, async (site) => {
+  await site.admin.createTopics(['orders', 'fixed', { name: 'scratch', replicationFactor: 1 }])
+  await site.nodes.settle()
+  await site.backUp()
+  await site.replaceCluster(GROWING)
+  await site.restore({ topics: ['orders', 'scratch'] })
+  await site.restore({ topics: ['fixed'], replicationFactor: 1 })
+
+  const resources = ['orders', 'fixed', 'scratch'].map((name) => ({ type: 'TOPIC' as const, name }))
+  const described = await site.admin.describeConfigs(resources, GROWTH_ONLY)
+  assert.deepEqual(
+    [...described.values()].filter(readGrowth).map(({ name }) => name),
+    ['orders']
+  )
+})

@@ -77,6 +77,9 @@ scenario('the remedies for missing brokers and replicas', { brokers: 3, replicat
   await follow(site, 'brokers-away', /odradek node remove (\d)/, (id) =>
     site.run(planRemoval(clients, { id: Number(id) }))
   )
+  await follow(site, 'topics-alone', /odradek topic replicas (.*) (\d)/, (names, factor) =>
+    site.run(planReplicationFactor(clients, { topics: names.split(' '), factor: Number(factor) }))
+  )
   await assertHealthy(site)
 })
 
@@ -213,6 +216,9 @@ scenario('the remedies for replicas on one machine', { brokers: 1 }, async (site
   )
   await create('c')
   await follow(site, 'replicas-share-machine', /^Run odradek cluster balance/, balance)
+  await follow(site, 'topics-alone', /odradek topic replicas (.*) (\d)/, (names, factor) =>
+    site.run(planReplicationFactor(clients, { topics: names.split(' '), factor: Number(factor) }))
+  )
   await assertHealthy(site)
 })
 

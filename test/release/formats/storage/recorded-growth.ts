@@ -1,0 +1,34 @@
+// Topics of one node that grow with the cluster, and one whose factor an operator has chosen since.
+
+import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { GROWTH_ONLY, readGrowth } from '@odradek/client/internal'
+import { growthProperties } from '@odradek/config'
+import { topic } from 'odradek'
+import { archived } from '../archive.ts'
+import { startNode } from '../test-node.ts'
+
+const NODE = { dataDir: 'data', config: growthProperties(new Map()) }
+
+export const recordedGrowth = archived({
+  name: 'recorded-growth',
+  title: 'topics keep the number of replicas to which they grow',
+
+  async record() {
+    writeFileSync('kafka.yaml', 'topics:\n  file:\n    replicas: 5\nqueues:\n  sms:\n    replicas: 2\n')
+    await using node = await startNode({ ...NODE, apply: ['kafka.yaml'] })
+    await node.admin.createTopics(['plain', 'chosen', topic('declared', { config: { replicationFactor: 4 } })])
+    await node.odradek('topic replicas chosen 1')
+  },
+
+  async verify() {
+    await using node = await startNode(NODE)
+    const resources = ['plain', 'chosen', 'declared', 'file', 'sms.jobs'].map((name) => ({
+      type: 'TOPIC' as const,
+      name
+    }))
+    const described = await node.admin.describeConfigs(resources, GROWTH_ONLY)
+    const goals = Object.fromEntries(described.values().map((config) => [config.name, readGrowth(config)?.replicas]))
+    assert.deepEqual(goals, { plain: 3, chosen: undefined, declared: 4, file: 5, 'sms.jobs': 2 })
+  }
+})
