@@ -36,7 +36,7 @@ for (const writer of WRITERS) {
     withCluster({ settings: { ...settings, ...growthProperties(new Map()) } }, async (cluster) => {
       const findGoal = async (replicationFactor?: number) => {
         const trial = new Trial(toSite(cluster), writer)
-        await trial.run(replicationFactor === undefined ? undefined : { replicationFactor })
+        await trial.run(writer.takesConfig ? { numPartitions: 1, replicationFactor } : undefined)
         const described = await cluster.kafka
           .admin()
           .describeConfigs([{ type: 'TOPIC', name: trial.name }], GROWTH_ONLY)

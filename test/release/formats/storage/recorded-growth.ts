@@ -1,24 +1,30 @@
 // Topics of one node that grow with the cluster, and one whose factor an operator has chosen since.
 
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { GROWTH_ONLY, readGrowth } from '@odradek/client/internal'
 import { growthProperties } from '@odradek/config'
 import { topic } from 'odradek'
+import { topic as topicResource } from '../../../apply/resources.ts'
 import { archived } from '../archive.ts'
 import { startNode } from '../test-node.ts'
 
 const NODE = { dataDir: 'data', config: growthProperties(new Map()) }
+const QUEUES = `import { Kafka } from '${import.meta.resolve('odradek')}'
+export const sms = new Kafka().queue('sms', { replicationFactor: 2 })`
 
 export const recordedGrowth = archived({
   name: 'recorded-growth',
   title: 'topics keep the number of replicas to which they grow',
 
   async record() {
-    writeFileSync('kafka.yaml', 'topics:\n  file:\n    replicas: 5\nqueues:\n  sms:\n    replicas: 2\n')
-    await using node = await startNode({ ...NODE, apply: ['kafka.yaml'] })
+    writeFileSync('topics.yaml', topicResource('file', { replicas: 5 }))
+    writeFileSync('queues.mjs', QUEUES)
+    await using node = await startNode({ ...NODE, apply: ['topics.yaml', 'queues.mjs'] })
     await node.admin.createTopics(['plain', 'chosen', topic('declared', { config: { replicationFactor: 4 } })])
     await node.odradek('topic replicas chosen 1')
+    // It has the path of the checkout.
+    rmSync('queues.mjs')
   },
 
   async verify() {
