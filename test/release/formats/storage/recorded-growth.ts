@@ -11,7 +11,7 @@ import { startNode } from '../test-node.ts'
 
 const NODE = { dataDir: 'data', config: growthProperties(new Map()) }
 const QUEUES = `import { Kafka } from '${import.meta.resolve('odradek')}'
-export const sms = new Kafka().queue('sms', { replicationFactor: 2 })`
+export const sms = new Kafka({ brokers: 'localhost:1' }).queue('sms', { replicationFactor: 2 })`
 
 export const recordedGrowth = archived({
   name: 'recorded-growth',
