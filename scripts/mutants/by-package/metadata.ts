@@ -414,7 +414,7 @@ export const metadataMutants: readonly Mutant[] = [
     edits: [['if (growth !== undefined)', 'if (false)']],
     killedBy: {
       file: 'packages/node/metadata/test/controller/growth.test.ts',
-      title: 'a topic that is created on one machine with no factor is 3/2 on five'
+      title: 'topics grow with the running machines, and internal ones need no record'
     },
     simulation: 'test/cluster/healing/growth.sim.ts'
   },
@@ -436,7 +436,7 @@ export const metadataMutants: readonly Mutant[] = [
     edits: [['if (changesReplicaCount(change))', 'if (false)']],
     killedBy: {
       file: 'packages/node/metadata/test/controller/growth.test.ts',
-      title: "growth never undoes an operator's choice of the replicas of orders"
+      title: "growth never undoes an operator's choice of the replicas of"
     }
   },
   {

@@ -9,8 +9,7 @@ import {
   formatProblem,
   NOTHING,
   type Problem,
-  planApply,
-  queueTopics
+  planApply
 } from '@odradek/operations/apply'
 import { countMachines } from '@odradek/placement'
 import type { Logger } from '@odradek/world'
@@ -81,11 +80,10 @@ export async function createMissing(
 
   const nodes = countMachines((await clients.admin.describeCluster({ includeFencedBrokers: true, signal })).nodes)
   const fitting = <T extends DeclaredQueue>(declared: T): T =>
-    allowsFewerReplicas && (declared.replicas ?? 0) > nodes ? { ...declared, replicas: nodes } : declared
-  // The controller caps the replicas of a new queue, and records the declared number for later growth.
-  const earlier = await clients.admin.listTopics({ signal })
-  const exists = (queue: DeclaredQueue): boolean => queueTopics(queue).every((name) => earlier.has(name))
-  await apply({ queues: declarations.queues.map((queue) => (exists(queue) ? fitting(queue) : queue)) })
+    allowsFewerReplicas && (declared.replicas ?? 0) > nodes
+      ? { ...declared, replicas: nodes, uncappedReplicas: declared.replicas }
+      : declared
+  await apply({ queues: declarations.queues.map(fitting) })
   await apply({ subjects: declarations.subjects })
 
   // The brokers create the topics, so the planner only compares those that exist.

@@ -37,6 +37,8 @@ export interface Declared {
 }
 
 export interface DeclaredQueue extends Declared {
+  /** The declared number, if `replicas` was lowered for a smaller cluster. */
+  readonly uncappedReplicas?: number | undefined
   readonly partitions?: number | undefined
   readonly replicas?: number | undefined
   readonly failedRetentionMs?: number | undefined

@@ -171,7 +171,8 @@ function toOptions(queue: DeclaredQueue, states: States) {
   const isNew = states.get(queueLayout(name).topic) === MISSING
   return {
     partitions,
-    replicationFactor: replicas,
+    // The controller caps the factor itself, and records it for later growth.
+    replicationFactor: (isNew ? queue.uncappedReplicas : undefined) ?? replicas,
     failedRetentionMs,
     ...(isNew && limits && { limits, [IS_OPERATOR]: true }),
     ...(results && { results })
