@@ -47,7 +47,7 @@ export class Services implements AsyncDisposable {
   }
 
   get indexed(): Row[] {
-    return [...this.documents.values()].flatMap(({ source }) => source ?? [])
+    return [...this.documents.values()].flatMap(({ source }) => (source ? [source] : []))
   }
 
   async start(): Promise<this> {
