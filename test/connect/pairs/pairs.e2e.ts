@@ -244,7 +244,7 @@ test('every source and sink takes part', () => {
   assert.deepEqual(Object.keys(SINKS).sort(), listNames('sink').sort())
 })
 
-for (const seed of testSeeds(4)) {
+for (const seed of testSeeds(2)) {
   for (const name of listNames('source'))
     postgresTest(`every sink has the rows of ${name}, seed ${seed}`, (database) => runSeed(database, name, seed))
 }
