@@ -29,6 +29,7 @@ import { mirrorMutants } from './by-package/mirror.ts'
 import { odradekMutants } from './by-package/odradek.ts'
 import { operationsMutants } from './by-package/operations.ts'
 import { outboxMutants } from './by-package/outbox.ts'
+import { protocolMutants } from './by-package/protocol.ts'
 import { queueMutants } from './by-package/queue.ts'
 import { raftMutants } from './by-package/raft.ts'
 import { registryServerMutants } from './by-package/registry-server.ts'
@@ -82,6 +83,7 @@ export const allMutants: readonly Mutant[] = [
   ...operationsMutants,
   ...outboxMutants,
   ...connectPostgresMutants,
+  ...protocolMutants,
   ...queueMutants,
   ...raftMutants,
   ...registryServerMutants,

@@ -323,6 +323,19 @@ test('compressed batches with gaps in their offsets are refused, not stored', ()
   assert.equal(validate(sent).errorCode, ErrorCode.UNKNOWN_SERVER_ERROR)
 })
 
+test('an uncompressed record cannot claim the offset of another record', () => {
+  // A record with headers takes the slower path of the validator.
+  for (const headers of [[], [{ key: 'h', value: 'v' }]]) {
+    const errorCodes = [1, 2, 1000].map((offsetDelta) => {
+      const records = [{ value: 'a' }, { value: 'b', offsetDelta, headers }]
+      const sent = encodeBatch({ records, timestamp: NOW, lastOffsetDelta: 1 })
+      return validate(sent).errorCode
+    })
+    const { NONE, INVALID_RECORD } = ErrorCode
+    assert.deepEqual(errorCodes, [NONE, INVALID_RECORD, INVALID_RECORD])
+  }
+})
+
 test('a record beyond the buffer of the reader is checked like any other', () => {
   const large = {
     key: Buffer.alloc(100_000, 1),

@@ -86,6 +86,11 @@ function assignPlain(records: Buffer, batch: RecordBatch, options: AssignOptions
   const { count } = batch
   walkPlainRecords(batch, checks)
   checks.finish()
+  // Consumers and the cleaner trust the offset of each record, so a wrong one would make them skip other records.
+  if (options.origin === 'client' && !checks.hasConsecutiveOffsets) {
+    const message = `The offsets of a batch are not consecutive from 0 in topic partition ${options.topicPartition}`
+    throw new Rejection(ErrorCode.INVALID_RECORD, message, { reason: 'offset-or-sequence' })
+  }
   const nextOffset = options.firstOffset + count
   const patched = patchBatch(batch, nextOffset - 1, checks.maxTimestamp, options)
   const isLogAppendTime = options.config.timestampType === 'LogAppendTime'
@@ -121,7 +126,7 @@ function assignCompressed(
   if (!isInPlace) return rebuild(batch, target, outputBytes, checks, options)
   checks.finish()
   // Kafka's validator then tries to rebuild such a batch without its keys, and fails.
-  if (!checks.hasConsecutiveOffsets) {
+  if (batch.baseOffset !== 0 || !checks.hasConsecutiveOffsets) {
     throw new Rejection(
       ErrorCode.UNKNOWN_SERVER_ERROR,
       `The offsets of a compressed batch are not consecutive from 0 in topic partition ${options.topicPartition}`

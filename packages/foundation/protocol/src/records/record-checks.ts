@@ -19,8 +19,8 @@ type RecordName = 'DefaultRecord' | 'PartialDefaultRecord' | 'LegacyRecordBatch'
 export class RecordChecks {
   /** Greatest timestamp of the v2 records that passed. */
   maxTimestamp = NO_TIMESTAMP
-  /** True while each record's offset equals its position in the batch. */
-  hasConsecutiveOffsets: boolean
+  /** True while each record's offset delta equals its position in the batch. */
+  hasConsecutiveOffsets = true
   readonly #batch: RecordBatch
   readonly #options: AssignOptions
   readonly #name: RecordName
@@ -47,7 +47,6 @@ export class RecordChecks {
     this.#baseTimestamp = batch.baseTimestamp
     this.timestampMin = now - config.timestampBeforeMaxMs
     this.timestampMax = now + config.timestampAfterMaxMs
-    this.hasConsecutiveOffsets = batch.baseOffset === 0
   }
 
   get hasErrors(): boolean {
