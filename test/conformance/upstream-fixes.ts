@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 /** The next review continues after this commit of Apache Kafka. */
-export const LAST_REVIEWED = { commit: 'd79bd502ec', date: '2026-08-22' }
+export const LAST_REVIEWED = { commit: '2af3d9adac', date: '2027-01-02' }
 
 const COLUMN_COUNT = 7
 const VERDICTS = ['fixed', 'has the fix', 'immune by design', 'not applicable', 'affected']

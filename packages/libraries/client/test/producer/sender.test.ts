@@ -121,6 +121,19 @@ for (const [known, isWritten] of [
     assert.deepEqual([results(), inFlight()], isWritten ? ['-1 pending', '0:2'] : ['pending pending', '1:0'])
   })
 
+test('no batch is sent that would push an unresolved one out of the five that a broker remembers', async (t) => {
+  const { brokers, send, respond, inFlight } = await start(t)
+  for (let count = 0; count < 5; count++) await send()
+  await respond('REQUEST_TIMED_OUT')
+  for (let count = 0; count < 4; count++) await respond('NONE')
+  await send()
+  await brokers.advance(2000)
+  assert.equal(inFlight(), '0:1')
+
+  await respond('NONE')
+  assert.equal(inFlight(), '0:6')
+})
+
 test('a retry that is out of order keeps its sequence until the broker reports whether it is written', async (t) => {
   const { brokers, send, respond, results, inFlight } = await start(t)
   await send()

@@ -183,6 +183,43 @@ scenario(
   }
 )
 
+for (const protocol of [{}, CLASSIC]) {
+  scenario(
+    `the tasks that stay repeat their work when a rebalance aborts their transaction, with ${JSON.stringify(protocol)}`,
+    async (app, cluster) => {
+      const options = { ...exactlyOnce, ...protocol, commitIntervalMs: 9000 }
+      const first = await app.start(options)
+      for (const partition of [0, 1]) await app.process('ab', partition)
+      const refusal = cluster.inject('TxnOffsetCommit', { error: 'ILLEGAL_GENERATION', times: 1 })
+      const second = await new App(cluster, 'b').start(options)
+      assert.equal(refusal.count, 1)
+
+      for (const partition of [0, 1]) await app.send('c', 'in', partition)
+      for (const partition of [0, 1]) await app.untilCommitted(3, 'in', partition)
+      await Promise.all([first.close(), second.close()])
+      assert.deepEqual((await cluster.values('out')).sort(), ['a', 'a', 'ab', 'ab', 'abc', 'abc'])
+    },
+    TWO_PARTITIONS
+  )
+}
+
+scenario('a task that restarts after an aborted transaction punctuates once in each interval', async (app, cluster) => {
+  const streams = await app.start(exactlyOnce)
+  const times: number[] = []
+  const schedule = () => app.contexts.at(-1)?.schedule(1000, 'WALL_CLOCK_TIME', (time) => void times.push(time))
+  schedule()
+  cluster.inject('TxnOffsetCommit', { error: 'ILLEGAL_GENERATION', times: 1 })
+  await app.send('a')
+  await app.untilCommitted(1)
+  assert.equal(app.contexts.length, 2)
+
+  schedule()
+  times.length = 0
+  await cluster.until(() => times.length >= 4)
+  await streams.close()
+  assert.ok(times[3] - times[0] >= 2500, String(times))
+})
+
 scenario(
   'an aborted first transaction goes back to the start of a topic that was created again',
   async (app, cluster) => {

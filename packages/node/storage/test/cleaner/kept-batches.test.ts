@@ -27,6 +27,19 @@ replicaTest(
 )
 
 replicaTest(
+  'a pass that starts within a segment takes no earlier abort for that of a later transaction',
+  'x~abx!cy~dy!|e',
+  async (replica) => {
+    const { manager, log } = replica
+    manager.updateSettings({ cleaner: { ...manager.settings.cleaner, dedupeBufferBytes: 40 } })
+    for (let pass = 0; pass < 12 && log.state.cleanedOffset < 12; pass++) await clean(replica)
+    assert.equal(log.state.cleanedOffset, 12)
+    assert.equal((await replica.read()).replaceAll(/[_~-]/g, ''), 'abx!cdy!e')
+  },
+  EAGER
+)
+
+replicaTest(
   'an aborted transaction takes no records of the next one with it',
   'x~|y!|a',
   async (replica) => {
