@@ -659,7 +659,7 @@ scenario('hosts and names that only look right are reported', async ({ apply }) 
 scenario('no permission is granted without the denial that limits it', async ({ cluster, apply, refuse }) => {
   const denying = (host: string) => withAcls('ann', reading({}), reading({ type: 'deny', host }))
   await refuse(denying('localhost'), /would deny nothing: a host must be an IP address/)
-  await refuse(denying('10.0.0.0/8'), /a subnet needs metadata.version 4.4-IV1/)
+  assert.match(await apply(denying('10.0.0.0/8'), '--dry-run'), /10\.0\.0\.0\/8/)
   await refuse(denying('10.0.0/8'), /a subnet is written as/, '--dry-run')
 
   cluster.inject('CreateAcls', { error: 'INVALID_REQUEST', times: 1 })
@@ -671,6 +671,17 @@ scenario('no permission is granted without the denial that limits it', async ({ 
   const denial = { resource: { type: 'cluster' }, operations: ['Alter'], type: 'deny' }
   await apply(withAcls('bob', denial) + user('ANONYMOUS', allowing('All cluster', 'Read group a')))
 })
+
+scenario(
+  'a denial for a subnet is refused at feature level 4.3',
+  ({ refuse }) => {
+    const file = withAcls('ann', reading({}), reading({ type: 'deny', host: '10.0.0.0/8' }))
+    return refuse(file, /a subnet needs metadata.version 4.4-IV1/)
+  },
+  1,
+  {},
+  '4.3'
+)
 
 scenario('a hidden topic is not taken for an absent one', async ({ cluster, clients, refuse }) => {
   await cluster.kafka.queue('mail', { replicationFactor: 1 }).setUp()

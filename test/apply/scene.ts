@@ -22,12 +22,18 @@ interface Scene {
 export const ORDERS = topic('orders', 'partitions: 2, replicas: 1')
 export const { signal } = new AbortController()
 
-export function scenario(name: string, body: (scene: Scene) => Promise<void>, brokerCount = 1, more = {}): void {
+export function scenario(
+  name: string,
+  body: (scene: Scene) => Promise<void>,
+  brokerCount = 1,
+  more = {},
+  releaseVersion?: string
+): void {
   test(name, async () => {
     // The progress bar reads the real clock.
     const sim = createSimulation({ ...CALM, guardGlobals: false, logLevel: 'ERROR' })
     const cluster = await sim.complete(
-      SimulatedCluster.create(sim, { brokerCount, settings: { ...SETTINGS, ...more } })
+      SimulatedCluster.create(sim, { brokerCount, releaseVersion, settings: { ...SETTINGS, ...more } })
     )
     const { admin, kafka } = cluster
 

@@ -43,7 +43,7 @@ before(async () => {
   present = toolchain({ skip: () => {} }, 'Java with Maven', kafkaClassPath)
   if (present === undefined) return
   for (const kind of kinds) {
-    const broker = await startBroker({ kind, format: ['--release-version', '4.4'] })
+    const broker = await startBroker({ kind })
     const client = await RawClient.connect(broker.port, { answerTimeoutMs: WAIT_MS })
     sides.set(kind, { broker, client, ids: await prepare(client) })
     await untilApplied(broker.port)

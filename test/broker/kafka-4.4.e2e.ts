@@ -179,7 +179,7 @@ test('a cluster with a broker of Kafka 4.3 is upgraded and raised to 4.4 under l
   const [dataDir, apacheDir] = [folder(t), folder(t)]
   let sent: string[]
   {
-    await using odradek = await start('odradek', { dataDir })
+    await using odradek = await start('odradek', { dataDir, format: ['--release-version', '4.3'] })
     await using old = await startSecondBroker('apache', odradek, { dataDir: apacheDir, classPath: kafka43ClassPath() })
     await using kafka = new Kafka({ brokers: odradek.bootstrapServers })
     const admin = kafka.admin()
@@ -217,6 +217,22 @@ test('a cluster with a broker of Kafka 4.3 is upgraded and raised to 4.4 under l
   assert.deepEqual(await values(apache, 'both', sent.length), sent)
 })
 
+test('Kafka 4.3 replaces a broker that was added to a cluster of level 4.3 without a release version', async (t) => {
+  const classPath = toolchain(t, 'Apache Kafka 4.3', kafka43ClassPath)
+  if (classPath === undefined) return
+  const dataDir = folder(t)
+  await using first = await start('odradek', { format: ['--release-version', '4.3'] })
+  {
+    await using _added = await startSecondBroker('odradek', first, { dataDir })
+    await using kafka = new Kafka({ brokers: first.bootstrapServers })
+    const topic = { name: 'kept', replicasAssignments: { 0: [2] } }
+    await eventually(() => kafka.admin().createTopics([topic], { ifNotExists: true }), WAIT_MS)
+    await kafka.producer().send('kept', { value: 'a' })
+  }
+  await using apache = await startSecondBroker('apache', first, { dataDir, classPath })
+  assert.deepEqual(await values(apache, 'kept', 1), ['a'])
+})
+
 test('Kafka 4.3 opens a directory of the first release of Odradek after this one has written to it', async (t) => {
   const classPath = toolchain(t, 'Apache Kafka 4.3', kafka43ClassPath)
   if (classPath === undefined) return
@@ -246,7 +262,7 @@ test('Kafka 4.3 opens a directory of the first release of Odradek after this one
 
 test('a quorum with controllers of Kafka 4.4 unregisters a controller', async (t) => {
   if (!hasJava(t)) return
-  const options = { format: ['--release-version', '4.4'], classPath: kafka44ClassPath() }
+  const options = { classPath: kafka44ClassPath() }
   await using quorum = await Controllers.start(['apache', 'odradek', 'odradek'], options)
   await using kafka = new Kafka({ bootstrapControllers: quorum.bootstrapControllers })
   const admin = kafka.admin({ defaultApiTimeoutMs: WAIT_MS })

@@ -77,7 +77,6 @@ feature-dependencies --feature x
 feature-dependencies --feature x=y
 feature-dependencies --feature x=99999
 feature-dependencies
-version-mapping
 version-mapping --release-version 3.3
 version-mapping --release-version 3.2
 version-mapping --release-version 4.5

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { freePort } from '@odradek/testkit/ports'
-import { kafkaClassPath, quickJava, repositoryRoot } from './toolchains.ts'
+import { kafkaClassPath, quickJava, repositoryRoot, usesKafka43 } from './toolchains.ts'
 
 export type BrokerKind = 'odradek' | 'apache'
 
@@ -137,8 +137,9 @@ function launches(
 ): { format: Launch; start: Launch } {
   const formatArgs = ['format', '--cluster-id', interopClusterId, '--config', file, '--ignore-formatted', ...format]
   if (kind === 'odradek') {
+    const release = usesKafka43() && !format.includes('--release-version') ? ['--release-version', '4.3'] : []
     return {
-      format: command('kafka-storage', formatArgs, builtPackage),
+      format: command('kafka-storage', [...formatArgs, ...release], builtPackage),
       start: {
         ...command('kafka-server-start', [file], builtPackage),
         env: { KAFKA_OPTS: kafkaOptions.join(' '), ...env }

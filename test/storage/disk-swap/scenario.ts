@@ -81,17 +81,15 @@ export function testDiskSwap({ first, crash }: { first: BrokerKind; crash: boole
   }, async (t) => {
     // Kafka 4.3 must go on opening our directories, so each release has one case with clean stops and one with
     // kills.
-    const classPath = toolchain(
-      t,
-      'Java with Maven',
-      crash === (first === 'odradek') ? kafkaClassPath : kafka43ClassPath
-    )
+    const isLatest = crash === (first === 'odradek')
+    const classPath = toolchain(t, 'Java with Maven', isLatest ? kafkaClassPath : kafka43ClassPath)
+    const format = isLatest ? [] : ['--release-version', '4.3']
     if (classPath === undefined) return
     const dataDir = temporaryDir('swap')
     await using java = new ToolRunner(dataDir, ['LogCheck'])
     const port = await freePort()
     const started = async (kind: BrokerKind) =>
-      await startBroker({ kind, dataDir, port, classPath, overrides: shortBrokerSessions })
+      await startBroker({ kind, dataDir, port, classPath, format, overrides: shortBrokerSessions })
     const end = async (broker: BrokerProcess) => {
       if (crash) await broker.kill()
       else await broker.stop()

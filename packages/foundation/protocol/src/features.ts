@@ -42,6 +42,5 @@ function named(name: string): MetadataVersionLevel {
 }
 
 export const minimumMetadataVersion: MetadataVersionLevel = named(MINIMUM_METADATA_VERSION)
+/** The level of a new cluster, as in Apache Kafka. */
 export const latestProductionMetadataVersion: MetadataVersionLevel = named(LATEST_PRODUCTION_METADATA_VERSION)
-/** The level of a new cluster. It is one release behind, so that Kafka 4.3 opens a new directory too. */
-export const defaultMetadataVersion: MetadataVersionLevel = named('4.3-IV0')

@@ -2,8 +2,8 @@
 // directory.
 import { OdradekError } from '@odradek/base'
 import {
-  defaultMetadataVersion,
   featureDefinitions,
+  latestProductionMetadataVersion,
   METADATA_VERSION_FEATURE,
   type MetadataVersionLevel
 } from '@odradek/protocol'
@@ -66,7 +66,7 @@ export async function readBootstrapRecords(disk: Disk, directory: string): Promi
   if (records.length > 0) return records
   const path = bootstrapPath(directory)
   if (await disk.exists(path)) return readRecords(disk, path)
-  return bootstrapFeatureRecords(bootstrapFeatureLevels(defaultMetadataVersion))
+  return bootstrapFeatureRecords(bootstrapFeatureLevels(latestProductionMetadataVersion))
 }
 
 async function readRecords(disk: Disk, path: string): Promise<readonly MetadataRecord[]> {

@@ -4,7 +4,7 @@
 import { isUuid, isWildcard, OdradekError, randomUuid, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import {
-  defaultMetadataVersion,
+  latestProductionMetadataVersion,
   METADATA_VERSION_FEATURE,
   type MetadataVersionLevel,
   metadataVersionByLevel,
@@ -221,7 +221,7 @@ function effectiveMetadataVersion({ config, releaseVersion, featureLevels }: For
     return version
   }
   if (releaseVersion !== undefined) return releaseMetadataVersion(releaseVersion, { isUnstable })
-  return isUnstable ? metadataVersions[metadataVersions.length - 1] : defaultMetadataVersion
+  return isUnstable ? metadataVersions[metadataVersions.length - 1] : latestProductionMetadataVersion
 }
 
 /** The metadata.version for a value of `--release-version`. */

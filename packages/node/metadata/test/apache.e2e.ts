@@ -108,6 +108,7 @@ test('formatting writes the bytes that Apache Kafka writes', async (t) => {
     await formatStorage(world(), {
       config,
       clusterId: CLUSTER_ID,
+      releaseVersion: '4.3',
       ...(quorum === 'dynamic' ? { initialControllers } : {})
     })
     const read = (path: string): Buffer[] =>
@@ -143,6 +144,7 @@ async function writeCluster(
   await formatStorage(world(), {
     config,
     clusterId: CLUSTER_ID,
+    releaseVersion: '4.3',
     standalone: quorum === 'dynamic',
     scram: ['SCRAM-SHA-256=[name=alice,password=alice-secret]']
   })

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ZERO_UUID } from '@odradek/base'
 import { type FormatOptions, formatStorage, isHalfFormatted } from '../src/format.ts'
 import { checkMetadataFolder, isSingleNode } from '../src/formatted-directories.ts'
-import { metadataRecord } from '../src/index.ts'
+import { metadataRecord, readBootstrapRecords } from '../src/index.ts'
 import { CLUSTER_ID as clusterId, directoryIdOf, testConfig, testWorld } from './support.ts'
 
 const config = testConfig()
@@ -111,5 +111,17 @@ test('nodes that share a port on different loopback addresses are not single', (
       'controller.quorum.bootstrap.servers': servers.map((host) => `${host}:9093`).join()
     })
     assert.equal(isSingleNode(config), isSingle, `${own} with ${servers}`)
+  }
+})
+
+test('a new cluster starts at level 4.4, unless it is formatted for another release', async () => {
+  for (const [releaseVersion, featureLevel] of [
+    [undefined, 33],
+    ['4.3', 30]
+  ] as const) {
+    const world = testWorld()
+    await formatStorage(world, { config, clusterId, releaseVersion })
+    const [first] = await readBootstrapRecords(world.disk, '/data')
+    assert.deepEqual(first, metadataRecord('FeatureLevelRecord', 0, { name: 'metadata.version', featureLevel }))
   }
 })

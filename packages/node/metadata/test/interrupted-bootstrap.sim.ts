@@ -1,7 +1,7 @@
 // The bootstrap records of a migrated cluster fill several batches, and the first leader may stop after any of them.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { defaultMetadataVersion, iterateBatches } from '@odradek/protocol'
+import { iterateBatches, latestProductionMetadataVersion } from '@odradek/protocol'
 import { bootstrapFeatureLevels, bootstrapFeatureRecords, encodeBootstrapFile } from '../src/bootstrap.ts'
 import { MAX_RECORDS_PER_OPERATION } from '../src/controller/controller-state.ts'
 import { metadataRecord } from '../src/records.ts'
@@ -13,7 +13,7 @@ test('bootstrap records that were written in part are written again', async () =
   const world = testWorld()
   const { disk } = world
   const records = [
-    ...bootstrapFeatureRecords(bootstrapFeatureLevels(defaultMetadataVersion)),
+    ...bootstrapFeatureRecords(bootstrapFeatureLevels(latestProductionMetadataVersion)),
     metadataRecord('TopicRecord', 0, { name: 'migrated', topicId: incarnation(1) }),
     ...Array.from({ length: MAX_RECORDS_PER_OPERATION }, () => metadataRecord('NoOpRecord', 0, {}))
   ]
@@ -26,6 +26,6 @@ test('bootstrap records that were written in part are written again', async () =
   for (const start of ['second', 'third']) {
     await using again = await openNode(world)
     assert.deepEqual([...again.node.image.topicIds.keys()], ['migrated'], start)
-    assert.equal(again.node.image.metadataVersion, defaultMetadataVersion)
+    assert.equal(again.node.image.metadataVersion, latestProductionMetadataVersion)
   }
 })

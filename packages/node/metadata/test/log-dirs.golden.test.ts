@@ -160,7 +160,7 @@ test('a new cluster starts with the same bytes as in Apache Kafka', async () => 
             listeners: 'PLAINTEXT://localhost:9092,CONTROLLER://localhost:19501'
           }
     const config = testConfig(quorum)
-    await formatStorage(world, { config, clusterId: 'cluster', initialControllers })
+    await formatStorage(world, { config, clusterId: 'cluster', initialControllers, releaseVersion: '4.3' })
     if (name === 'clean')
       assert.deepEqual(
         withoutTimes(await world.disk.readFile('/data/bootstrap.checkpoint')),

@@ -32,7 +32,7 @@ const config = { long: '--config', short: '-c', required: true, help: "The node'
 const release = {
   long: '--release-version',
   short: '-r',
-  help: 'A Kafka release (4.3) or metadata.version (4.3-IV0); 4.3 if absent.'
+  help: 'A Kafka release (4.3) or metadata.version (4.3-IV0); 4.4 if absent.'
 } as const
 const quorum = { isExclusive: true }
 

@@ -2,8 +2,8 @@
 import { OdradekError } from '@odradek/base'
 import { featureDefinition, releaseMetadataVersion } from '@odradek/metadata'
 import {
-  defaultMetadataVersion,
   featureDefinitions,
+  latestProductionMetadataVersion,
   METADATA_VERSION_FEATURE,
   type MetadataVersionLevel,
   metadataVersionByLevel
@@ -15,7 +15,7 @@ const failure = (message: string): OdradekError => new OdradekError('STORAGE_TOO
 export const releaseNamed = (name: string): MetadataVersionLevel => releaseMetadataVersion(name, { isUnstable: true })
 
 /** Uses the level of a new cluster by default. */
-export function versionMappingText(name = defaultMetadataVersion.name): string {
+export function versionMappingText(name = latestProductionMetadataVersion.name): string {
   const version = releaseNamed(name)
   const features = featureDefinitions.map((feature) => `${feature.name}=${version.defaults[feature.name]}\n`)
   return `${METADATA_VERSION_FEATURE}=${version.level} (${name})\n${features.join('')}`

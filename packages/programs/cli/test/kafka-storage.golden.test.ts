@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { openGoldens } from '@odradek/testkit'
 import { main } from '../src/kafka-storage.ts'
+import { recordedRelease } from './support/comparable.ts'
 
 interface Transcript {
   n: number
@@ -38,7 +39,7 @@ test('kafka-storage responds as Apache Kafka 4.3 does', async (t) => {
     for (const [name, text] of Object.entries(files))
       writeFileSync(join(folder, name), text.replaceAll('<CWD>', folder))
     const actual = await run(
-      args.map((argument) =>
+      [...args, ...recordedRelease(n)].map((argument) =>
         argument === '<ID>' ? CLUSTER_ID : argument.endsWith('.properties') ? join(folder, argument) : argument
       )
     )

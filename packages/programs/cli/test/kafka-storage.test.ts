@@ -48,7 +48,7 @@ test('--standalone makes the metadata directory the only voter', async (t) => {
   assert.equal(exitCode, 0)
   assert.match(
     stdout,
-    /Formatting dynamic metadata voter directory \/d1 with metadata\.version 4\.3-IV0\.\nFormatting data directory \/d2 with/
+    /Formatting dynamic metadata voter directory \/d1 with metadata\.version 4\.4-IV2\.\nFormatting data directory \/d2 with/
   )
   const path = join(folder, 'd1/__cluster_metadata-0/00000000000000000000-0000000000.checkpoint')
   const { membership } = decodeSnapshot(readFileSync(path), path)

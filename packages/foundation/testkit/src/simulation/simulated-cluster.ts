@@ -24,6 +24,8 @@ export interface ClusterOptions {
   readonly name?: string
   /** Default 1. The first broker is also the controller. */
   readonly brokerCount?: number
+  /** The feature level. Default: the latest. */
+  readonly releaseVersion?: string
   /** The numbers of partitions, by topic. */
   readonly topics?: Readonly<Record<string, number>>
   /** Another listener of each broker, such as `CLIENTS://:9094`. */
@@ -103,8 +105,8 @@ export class SimulatedCluster {
     return cluster
   }
 
-  protected async boot({ topics = {} }: ClusterOptions): Promise<void> {
-    for (const node of this.#nodes) await node.format()
+  protected async boot({ topics = {}, releaseVersion }: ClusterOptions): Promise<void> {
+    for (const node of this.#nodes) await node.format(releaseVersion)
     await Promise.all(this.#nodes.map((node) => this.#startBroker(node)))
     await this.createTopics(topics)
   }

@@ -11,7 +11,7 @@ import { startBroker } from '../support/test-broker.ts'
 test('groups get the same responses as from Apache Kafka', { timeout: 300_000 }, async (t) => {
   const expected: Record<string, string[]> = JSON.parse(readFileSync(RECORDED, 'utf8'))
   const disk = createMemoryDisk()
-  const actual = await playAll((overrides) => startBroker({ overrides, disk }))
+  const actual = await playAll((overrides) => startBroker({ overrides, disk, releaseVersion: '4.3' }))
   assert.deepEqual(Object.keys(actual).sort(), Object.keys(expected).sort())
   for (const name of Object.keys(expected)) await t.test(name, () => assert.deepEqual(actual[name], expected[name]))
 })

@@ -41,7 +41,7 @@ describe('ApiVersions', () => {
     assert.equal(lowest(v4, 'kraft.version'), 0)
     assert.equal(lowest(v4, 'metadata.version'), 7)
     assert.ok(v4.finalizedFeaturesEpoch > 0)
-    assert.equal(v4.finalizedFeatures.find(({ name }) => name === 'metadata.version')?.maxVersionLevel, 30)
+    assert.equal(v4.finalizedFeatures.find(({ name }) => name === 'metadata.version')?.maxVersionLevel, 33)
   })
 
   test('version 5 sends a client that expects another broker back to its bootstrap servers', async () => {

@@ -365,8 +365,11 @@ const ANSWERS: Record<string, (version: number, fixture: ResponseFixture) => Rep
     ['BROKER_ID_NOT_REGISTERED'],
     { errorMessage: 'Broker ID 99 is not currently registered' }
   ],
-  // A new cluster has the metadata.version of Kafka 4.3.
-  UnregisterController: () => [['UNSUPPORTED_VERSION'], ['UNSUPPORTED_VERSION'], {}],
+  UnregisterController: () => [
+    ['CONTROLLER_ID_NOT_REGISTERED'],
+    ['CONTROLLER_ID_NOT_REGISTERED'],
+    { errorMessage: 'Controller ID 99 is not currently registered.' }
+  ],
   StreamsGroupTopologyDescriptionUpdate: () => [['UNSUPPORTED_VERSION'], ['UNSUPPORTED_VERSION'], {}],
   GetTelemetrySubscriptions: () => [
     [NONE],

@@ -38,6 +38,7 @@ export interface TestBrokerOptions {
   readonly disk?: Disk
   /** False when the directories are already formatted. */
   readonly isNew?: boolean
+  readonly releaseVersion?: string
   readonly clock?: World['clock']
   readonly codecThreads?: World['codecThreads']
   readonly interceptor?: RequestInterceptor
@@ -48,6 +49,7 @@ export async function startBroker({
   overrides = {},
   disk = createMemoryDisk(),
   isNew = true,
+  releaseVersion,
   clock,
   codecThreads,
   interceptor,
@@ -63,7 +65,14 @@ export async function startBroker({
   }
   const properties = { ...developmentProperties({ port: 0, dataDir: '/data' }), 'offsets.topic.num.partitions': '4' }
   const { config } = loadBrokerConfig({ properties, overrides })
-  if (isNew) await formatStorage(world, { config, clusterId: CLUSTER_ID, standalone: true, ignoreFormatted: true })
+  if (isNew)
+    await formatStorage(world, {
+      config,
+      clusterId: CLUSTER_ID,
+      releaseVersion,
+      standalone: true,
+      ignoreFormatted: true
+    })
   const server = await BrokerServer.start({
     world,
     config,

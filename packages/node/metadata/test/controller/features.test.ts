@@ -170,7 +170,7 @@ test('a metadata.version without transactions starts without one', () => {
 })
 
 test('subnets in ACLs and the unregistration of controllers begin with their metadata.version', () => {
-  const controller = new TestController({ brokers: [1] })
+  const controller = new TestController({ brokers: [1], metadataVersion: '4.3-IV0' })
   const createAcl = (host: string): string => {
     const creation = {
       resourceType: 2,

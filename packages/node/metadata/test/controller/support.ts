@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { createPrng, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
-import { defaultMetadataVersion, ErrorCode, metadataVersionByName } from '@odradek/protocol'
+import { ErrorCode, latestProductionMetadataVersion, metadataVersionByName } from '@odradek/protocol'
 import { bootstrapFeatureLevels, bootstrapFeatureRecords } from '../../src/bootstrap.ts'
 import { BrokerSessions } from '../../src/controller/broker-sessions.ts'
 import { ConfigRules } from '../../src/controller/config-rules.ts'
@@ -85,7 +85,8 @@ export class TestController {
       configRules: new ConfigRules(config),
       tokens: { secretKey: 'a key', maxLifetimeMs: 10_000, renewalMs: 1_000 }
     }
-    const version = metadataVersion === undefined ? defaultMetadataVersion : metadataVersionByName(metadataVersion)
+    const version =
+      metadataVersion === undefined ? latestProductionMetadataVersion : metadataVersionByName(metadataVersion)
     assert.ok(version !== undefined)
     this.append(bootstrapFeatureRecords(bootstrapFeatureLevels(version, featureLevels)))
     for (const brokerId of brokers) this.join({ brokerId })

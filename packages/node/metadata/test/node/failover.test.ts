@@ -5,12 +5,12 @@ import { METADATA_TOPIC } from '@odradek/base'
 import {
   ApiKey,
   BeginQuorumEpochRequest,
-  defaultMetadataVersion,
   ErrorCode,
   encodeBatch,
   FetchRequest,
   type FetchResponse,
   type Input,
+  latestProductionMetadataVersion,
   VoteRequest
 } from '@odradek/protocol'
 import { SnapshotBatches, snapshotFileName } from '@odradek/raft'
@@ -113,7 +113,10 @@ scenario(
   async (sim) => {
     const machine = sim.node('one')
     const { disk } = machine.world
-    const records = [...bootstrapFeatureRecords(bootstrapFeatureLevels(defaultMetadataVersion)), topic('migrated')]
+    const records = [
+      ...bootstrapFeatureRecords(bootstrapFeatureLevels(latestProductionMetadataVersion)),
+      topic('migrated')
+    ]
     await sim.complete(
       disk
         .mkdir('/data')
@@ -130,7 +133,7 @@ scenario(
     await elect()
     assert.deepEqual(
       [node.image.metadataVersion.name, ...node.image.topicIds.keys()],
-      [defaultMetadataVersion.name, 'migrated']
+      [latestProductionMetadataVersion.name, 'migrated']
     )
   }
 )

@@ -4,7 +4,7 @@
 import { OdradekError, type Uuid } from '@odradek/base'
 import { type BrokerConfig, loadBrokerConfig } from '@odradek/config'
 import { formatStorage, type MetadataRecord, releaseMetadataVersion, storageDirectories } from '@odradek/metadata'
-import { defaultMetadataVersion } from '@odradek/protocol'
+import { latestProductionMetadataVersion } from '@odradek/protocol'
 import {
   formatPartitionMetadata,
   META_PROPERTIES,
@@ -70,7 +70,7 @@ export async function planMigration({
   checkOneQuorum(config, cluster)
   const version =
     releaseVersion === undefined
-      ? defaultMetadataVersion
+      ? latestProductionMetadataVersion
       : releaseMetadataVersion(releaseVersion, { isUnstable: false })
   const { records, topicIds, leftOut } = clusterRecords(cluster, version)
   const directories = storageDirectories(config)

@@ -69,7 +69,7 @@ const commandLine: CommandLine = {
       options: [
         {
           long: '--release-version',
-          help: 'A release from 3.3-IV3 on; 4.3-IV0 if absent.'
+          help: 'A release from 3.3-IV3 on; 4.4-IV2 if absent.'
         }
       ]
     },

@@ -71,3 +71,8 @@ export function comparable(tool: string, text: string): string {
     .replace(withoutFrames, '$1$2\n')
   return byTool[tool]?.(said) ?? said
 }
+
+/** These recorded runs print the default feature level of Kafka 4.3, so they need it as an argument. */
+export function recordedRelease(run: number | undefined): string[] {
+  return run === 269 || run === 336 || run === 342 ? ['--release-version', '4.3-IV0'] : []
+}

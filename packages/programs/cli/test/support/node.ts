@@ -30,6 +30,8 @@ export async function startNode(
   await formatStorage(world, {
     config,
     clusterId: randomUuid((size) => world.random.bytes(size)),
+    // The level of the cluster with which the transcripts were recorded.
+    releaseVersion: '4.3',
     ignoreFormatted: true
   })
   const server = await BrokerServer.start({ world, config })

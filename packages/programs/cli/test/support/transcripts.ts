@@ -6,7 +6,7 @@ import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import { setTimeout } from 'node:timers/promises'
 import type { ToolIo } from '../../src/tool/tool.ts'
-import { comparable } from './comparable.ts'
+import { comparable, recordedRelease } from './comparable.ts'
 import { withHelpOutline } from './help-outline.ts'
 import { memoryIo } from './memory-io.ts'
 
@@ -86,7 +86,7 @@ export async function runCommand(
     signal: signal ?? new AbortController().signal,
     cwd
   })
-  const given = [...args, ...(impatient[n ?? 0] ?? [])]
+  const given = [...args, ...(impatient[n ?? 0] ?? []), ...recordedRelease(n)]
   const filled = given.map((argument, index) =>
     args[index - 1] === '--timeout-ms' && n !== undefined
       ? (consumerTimeoutsMs[n] ?? PATIENT_CONSUMER_MS)
