@@ -172,7 +172,11 @@ test('a lost broker is reported', { timeout: 60_000 }, async () => {
     { name: 'safe', numPartitions: 1, replicationFactor: 3, configs: { 'min.insync.replicas': 3 } },
     { name: 'alone', replicasAssignments: { 0: [3] }, configs: { 'min.insync.replicas': 1 } }
   ])
-  assert.deepEqual(await doctor('-b', kafka.bootstrapServers, '-o', 'text'), { code: 0, text: 'No problems found.\n' })
+  const { code, text } = await doctor('-b', kafka.bootstrapServers, '-o', 'text')
+  assert.equal(code, 2)
+  assert.match(text, /^warning: 1 topic has one replica.*odradek topic replicas alone 3\n$/s)
+  await using shown = await startConsole(client)
+  assert.match(await shown.page('/checkup'), /odradek topic replicas alone 3/)
   await kafka.brokers[2].stop()
   const isrOf = async () => (await admin.describeTopics(['safe'])).get('safe')?.partitions[0].isr.length
   while ((await isrOf()) !== 2) await setTimeout(20)
@@ -189,10 +193,10 @@ test('a lost broker is reported', { timeout: 60_000 }, async () => {
       ['partitions-without-leader', 'error', 'alone-0'],
       ['partitions-under-min-isr', 'error', 'safe-0'],
       ['brokers-away', 'warning', '3'],
-      ['partitions-under-replicated', 'warning', 'safe-0']
+      ['partitions-under-replicated', 'warning', 'safe-0'],
+      ['topics-alone', 'warning', 'alone']
     ]
   )
-  await using shown = await startConsole(client)
   assert.match(await shown.page('/'), /\+ 1 down.*Broker 3<\/td>/s)
   assert.match(await shown.page('/topics/alone/records'), /records of alone-0 are omitted/)
 })

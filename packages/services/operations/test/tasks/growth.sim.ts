@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { GROUP_METADATA_TOPIC } from '@odradek/base'
 import { growthProperties } from '@odradek/config'
 import { examineCluster } from '@odradek/operations'
-import { planRemoval, planReplicationFactor } from '@odradek/operations/tasks'
+import { planBalancing, planRemoval, planReplicationFactor } from '@odradek/operations/tasks'
 import { TOPIC } from '../../../../../test/cluster/sim-cluster.ts'
 import { type Site, scenario } from '../support/site.ts'
 
@@ -86,3 +86,18 @@ scenario('the current factor can be chosen without a move', ONE_NODE, async (sit
   const [{ check, advice }] = (await examineCluster(site.clients)).findings
   assert.deepEqual([check, advice.split(': ')[1]], ['topics-alone', 'odradek topic replicas events 2'])
 })
+
+for (const [name, plan] of [
+  ['cluster balance', ({ clients }: Site) => planBalancing(clients, { measureMs: 0 })],
+  ['cluster replicas', ({ clients }: Site) => planReplicationFactor(clients, { factor: 3, minIsr: 2 })]
+] as const) {
+  scenario(`${name} works while a topic grows`, ONE_NODE, async (site) => {
+    await site.fill(600)
+    for (const _ of [2, 3]) await site.join({ isVoter: false })
+    await site.pass(10_000)
+    assert.deepEqual(site.isrs(), [[1]])
+    await site.run(plan(site))
+    await site.pass(50_000)
+    assert.deepEqual(site.isrs(), [[1, 2, 3]])
+  })
+}
