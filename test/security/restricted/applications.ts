@@ -183,6 +183,7 @@ const queueWorker: Program = {
 const queueOperator: Program = {
   name: 'queueOperator',
   grants: [{ role: 'queue-operator', names: MAIL }],
+  unreported: { 'DELETE TOPIC mail.jobs.failed': 'our leader erases the jobs, unlike that of Apache Kafka' },
   async prepare({ root, until }) {
     await mail(root).add('bad')
     await mail(root).add('worse')
