@@ -82,6 +82,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   readonly #settings: ConsumerSettings
   /** The run writes to its retry topics, so brokers may create those, unless the program forbids it. */
   readonly #mayCreateRetryTopics: boolean
+  readonly #warn = (message: string, error?: unknown): void =>
+    this.#world.logger.log('WARN', 'odradek.client.Consumer', message, error)
   readonly #assignment = new Assignment((state) => this.#fetcher.onChange(state))
   readonly #fetcher: Fetcher
   readonly #collector: Collector<K, V>
@@ -842,7 +844,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
         this.#updateFetches()
       },
       onError: (error) => this.#wait.fail(nameReadPermission(error, this.#settings['group.id'])),
-      log: (message, error) => this.#log('WARN', message, error)
+      log: this.#warn
     })
   }
 
@@ -854,7 +856,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   #onPollTimeout(): void {
     if (this.#isPolling) return void this.#armPollTimer()
     const intervalMs = this.#settings['max.poll.interval.ms']
-    this.#log('WARN', `No poll for max.poll.interval.ms (${intervalMs} ms): leaving the group until the next one`)
+    this.#warn(`No poll for max.poll.interval.ms (${intervalMs} ms): leaving the group until the next one`)
     this.#membership?.onPollTimeout()
   }
 
@@ -889,7 +891,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       await unlessAborted(this.#end(shutdown, leaveGroup), signal)
     } catch (error) {
       if (signal?.aborted) shutdown.abort(error)
-      if (!shutdown.signal.aborted) this.#log('WARN', 'The consumer did not close cleanly', error)
+      if (!shutdown.signal.aborted) this.#warn('The consumer did not close cleanly', error)
     }
 
     this.#pollTimer.cancel()
@@ -921,9 +923,5 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
   #now(): number {
     return this.#world.clock.monotonicMs()
-  }
-
-  #log(level: 'WARN' | 'INFO', message: string, error?: unknown): void {
-    this.#world.logger.log(level, 'odradek.client.Consumer', message, error)
   }
 }

@@ -109,13 +109,8 @@ export class Membership {
       imageListeners: cluster.imageListeners
     })
 
-    this.#loads = new BrokerLoads({
-      world,
-      config,
-      logs,
-      replicas,
-      isAnyTopicGrowing: () => isAnyTopicGrowing(metadata.image, config)
-    })
+    const isGrowing = () => isAnyTopicGrowing(metadata.image, config)
+    this.#loads = new BrokerLoads({ world, config, logs, replicas, isAnyTopicGrowing: isGrowing })
     this.lifecycle = new BrokerLifecycle({
       world,
       config,
