@@ -5,7 +5,8 @@ import { RetriableError } from '@odradek/connect'
 import { sqlName, TABLE_NAME, TABLES, type TableName } from './catalog.ts'
 import { quoteName, SqlError } from './database.ts'
 import type { Session } from './session.ts'
-import { type Omission, omittedTable } from './tables/omissions.ts'
+import type { Omission } from './tables/findings.ts'
+import { omittedTable } from './tables/omissions.ts'
 
 /** Another connector made the same change, or the table was dropped meanwhile. */
 const RACES = ['42710', '23505', '42P01']

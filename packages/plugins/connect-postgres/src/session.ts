@@ -4,8 +4,8 @@ import type { ConnectHeader, ConnectObject, SourceContext } from '@odradek/conne
 import { type Access, Database, type ServerSettings, settingsStatement } from './database.ts'
 import type { UnreadableTables } from './snapshots/unreadable.ts'
 import type { SourceSettings } from './source-settings.ts'
+import type { Omission } from './tables/findings.ts'
 import type { LoggedWrites } from './tables/logged-writes.ts'
-import type { OmissionWatch } from './tables/omissions.ts'
 
 export interface Source extends Access {
   readonly settings: SourceSettings
@@ -18,7 +18,10 @@ export interface Source extends Access {
   readonly topicOwners: Map<string, string>
   readonly loggedWrites: LoggedWrites
   readonly unreadable: UnreadableTables
-  readonly omissions: OmissionWatch
+  /** Implemented by tables/omissions.ts. */
+  readonly omissions: {
+    onPoll<P extends { readonly tolerated?: string | undefined }>(position: P, found: readonly Omission[]): P
+  }
   /** The last position that the worker has stored, or 0. */
   storedLsn(): bigint
   /** Logs each message once. */

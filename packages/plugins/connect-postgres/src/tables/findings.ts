@@ -32,3 +32,13 @@ export interface Findings {
   /** For a new file that has only recent rows. */
   readonly writers?: readonly Writer[]
 }
+
+/** Something that the settings select, but the log does not deliver. */
+export interface Omission {
+  /** Its name and its numbers, so that it is recognized after a rename, and after it was dropped and created again. */
+  readonly ids: readonly string[]
+  /** What is omitted, and how to include or exclude it. */
+  readonly message: string
+  /** Whether nothing is missing yet. */
+  readonly isLatent?: boolean
+}

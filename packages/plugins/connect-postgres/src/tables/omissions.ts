@@ -8,10 +8,10 @@ import type { SourceContext } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import type { TableName } from '../catalog.ts'
 import { quoteName } from '../database.ts'
-import type { Position } from '../position.ts'
 import type { Session } from '../session.ts'
 import type { SourceSettings } from '../source-settings.ts'
 import type { TableFacts } from './facts.ts'
+import type { Omission } from './findings.ts'
 import { digest } from './shape.ts'
 import { qualifiedName } from './state.ts'
 
@@ -23,15 +23,6 @@ const OPERATIONS = [
   { name: 'update', code: 'u', counter: 'updated', effect: 'keep old values' },
   { name: 'delete', code: 'd', counter: 'deleted', effect: 'keep deleted rows' }
 ]
-
-export interface Omission {
-  /** Its name and its numbers, so that it is recognized after a rename, and after it was dropped and created again. */
-  readonly ids: readonly string[]
-  /** What is omitted, and how to include or exclude it. */
-  readonly message: string
-  /** Whether nothing is missing yet. */
-  readonly isLatent?: boolean
-}
 
 /** A pattern that needs no escape in a properties file. */
 const toPattern = (name: string): string => name.replace(/[^\w.]/g, '.')
@@ -128,7 +119,7 @@ export class OmissionWatch {
   }
 
   /** Throws if an omission has lasted too long. The first call for an offset without `tolerated` fills that in. */
-  onPoll(position: Position, found: readonly Omission[]): Position {
+  onPoll<P extends { readonly tolerated?: string | undefined }>(position: P, found: readonly Omission[]): P {
     const omissions = found.filter(({ isLatent }) => !isLatent)
     const status = describeOmissions(omissions) || undefined
     if (status !== this.#status) this.#context.reportOmissions?.(status)

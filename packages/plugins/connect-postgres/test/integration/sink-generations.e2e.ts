@@ -336,7 +336,7 @@ managedTest('a reduced batch leaves the same rows as one whose trigger sees ever
     CREATE TABLE watched (LIKE reduced INCLUDING ALL); CREATE SEQUENCE calls;
     CREATE FUNCTION tally() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM nextval('calls'); RETURN NULL; END $$;
     CREATE TRIGGER tally AFTER INSERT OR UPDATE ON watched FOR EACH ROW EXECUTE FUNCTION tally()`)
-  const settings = { ...database.sink, ...MIRROR, 'pk.fields': 'id' }
+  const settings = { ...database.sink, ...MIRROR, 'pk.fields': 'id', 'absent.fields': 'keep' }
   const prng = createPrng(1)
   const records = Array.from({ length: 400 }, (_, i) => ({
     key: prng.chance(0.06) ? `${prng.chance(0.5) ? '-' : ''}0` : `${prng.below(60)}`,

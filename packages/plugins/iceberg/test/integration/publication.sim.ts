@@ -177,11 +177,11 @@ test('a commit that loses a race converts its deletes again, together with those
   }
 })
 
-test('tombstones cause a warning only if the route field is not part of the envelope', async () => {
+test('a tombstone without a route is rejected only if the route field is not part of the envelope', async () => {
   for (const [field, count] of Object.entries({ 'source.table': 0, region: 1 })) {
     const routing = { 'iceberg.tables.route-field': field, 'iceberg.table.db.t.route-regex': 't' }
-    const { write, warnings } = await new VirtualLake().open({ ...UPSERTS, ...routing })
+    const { write, rejected } = await new VirtualLake().open({ ...UPSERTS, ...routing })
     await write({ key: { id: 1 }, value: null })
-    assert.equal(warnings.length, count)
+    assert.equal(rejected.length, count)
   }
 })
