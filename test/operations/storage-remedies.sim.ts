@@ -167,6 +167,7 @@ scenario('the remedies for the folders of a node', { brokers: 2 }, async (site) 
   await follow(folders, 'segments-damaged', /odradek doctor --scrub/, () => scrub(site))
   storage.image.mkdir(`/data/old-0.${'a'.repeat(32)}-stray`)
   await follow(folders, 'partitions-stray', /delete them.*\n(.*)/, (path) => storage.image.removeTree(path))
+  await site.clients.admin.deleteTopics(['alone'])
   const meta = String(storage.peek('/data/meta.properties'))
   const rewritten = (...names: string[]) => names.map((name) => meta.match(`${name}.*\n`)).join('')
   for (const write of [() => meta, rewritten]) {

@@ -92,10 +92,7 @@ class Model {
     this.#nodes.push(id)
     if (!isFull) return
 
-    for (let count = 0; count < 15; count++) {
-      assert.ok(!site.replicas()[0].includes(id), 'growth waits while a disk lacks room')
-      await this.#watchDoctor(1)
-    }
+    await this.#watchDoctor(16)
     conditions.capacityBytes = Infinity
   }
 
@@ -176,6 +173,10 @@ sweepSeeds(
     sim.network.conditions.slowChance = 0
     const cluster = await SimCluster.start(sim, { brokers: 1, replicationFactor: -1, settings })
     await cluster.settle()
+    sim.addInvariant('growth waits while a disk lacks room', () => {
+      for (const id of cluster.registration().replicas)
+        assert.equal(cluster.brokers[id - 1].node.storage.conditions.capacityBytes, Infinity)
+    })
     await sim.complete(new Model(new Site(cluster)).run(), { maxVirtualMs: 900_000 })
   }
 )
