@@ -487,7 +487,7 @@ test('waits end at their own times, once, and leave their partition', async () =
 test('a replica that is throttled in one role is not throttled in the other', () => {
   const host = new TestHost(1)
   for (const asLeader of [true, false]) {
-    const partition = { throttles: { asLeader, asFollower: !asLeader }, isAdding: () => false }
+    const partition = { topic: 'events', throttles: { asLeader, asFollower: !asLeader }, isAdding: () => false }
     assert.deepEqual(
       [findQuota(host, partition, 2), findQuota(host, partition)],
       asLeader ? [host.leaderQuota, undefined] : [undefined, host.followerQuota]
