@@ -135,7 +135,7 @@ function openPaths(cluster: SimulatedCluster): Record<string, Path> {
       const database = { pool: {} as never, world, tables: new Tables({}, world, 'public') }
       const writer = new MessageWriter(database, { producer: {}, interceptorClasses: [], notify: false })
       await writer.send({ query }, topic(TOPIC, { value: serde }), { value })
-      return serde.deserialize(Buffer.from(row[6] as Uint8Array), TOPIC)
+      return serde.deserialize(Buffer.from(row[7] as Uint8Array), TOPIC)
     },
 
     async 'HTTP service'(value, serde) {

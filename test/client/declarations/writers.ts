@@ -77,7 +77,7 @@ const streamsOutput = (processingGuarantee: 'at_least_once' | 'exactly_once_v2')
 async function sendThroughOutbox({ kafka, world, id }: Run, target: Target): Promise<void> {
   const rows: Row[] = []
   const query = async (_: string, values: unknown[]) => {
-    const [, messageId, name, queue, partition, key, value, headers, timeMs, delayMs] = values
+    const [, , messageId, name, queue, partition, key, value, headers, timeMs, delayMs] = values
     const columns = { id: messageId, topic: name, queue, partition, key, value, headers, timeMs, delayMs }
     rows.push({ ...columns, positionText: '1', bytes: 0 } as Row)
     return { rows: [{ added: '1', id: '1' }] }
