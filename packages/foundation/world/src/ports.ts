@@ -408,6 +408,7 @@ export interface ServedResponse {
 export type HttpHandler = (request: ServedRequest) => Promise<ServedResponse>
 
 export interface HttpServerOptions {
+  /** At either limit, a new connection replaces the longest idle one, and is refused if none is idle. */
   readonly connectionsMax: number
   /** Default: `connectionsMax`. */
   readonly connectionsPerAddressMax?: number

@@ -34,6 +34,11 @@ interface HttpServer extends ConnectionTaker {
   drain(): Promise<void>
 }
 
+/**
+ * A load balancer ignores the Keep-Alive header, and responds with 502 if its request meets our close. So it must close
+ * first: AWS's does after 60 s, Google's after 600 s, and Cloudflare's after 900 s.
+ */
+const IDLE_MS = 920_000
 const DRAIN_MS = 3000
 /** The maximum number of pipelined requests that may wait on one connection. */
 const PIPELINED_MAX = 16
@@ -51,6 +56,7 @@ export function createHttpServer(options: NodeHttpServerOptions, handler: HttpHa
   const settings = {
     requestTimeout: options.requestMs,
     headersTimeout: headersMs,
+    keepAliveTimeout: IDLE_MS,
     connectionsCheckingInterval: headersMs / 2,
     maxHeaderSize: options.headerBytesMax,
     requireHostHeader: !isSingle,
@@ -74,7 +80,7 @@ export function createHttpServer(options: NodeHttpServerOptions, handler: HttpHa
   })
   // A client such as netcat half-closes after its request. On other servers, a half-close must end an event stream.
   Object.assign(server, { httpAllowHalfOpen: isSingle })
-  if (onWebSocket !== undefined) acceptWebSockets(server, onWebSocket)
+  if (onWebSocket !== undefined) acceptWebSockets(server, connections, onWebSocket)
   // Node checks the timeouts of requests only after this event.
   server.emit('listening')
   const readRequests = (socket: Socket): void => {
@@ -155,6 +161,8 @@ class Connections {
   readonly #byAddress = new Map<string, Set<Socket>>()
   /** The unanswered requests of each connection that has sent one. */
   readonly #withRequest = new WeakMap<Socket, number>()
+  /** The addresses of the connections that are between two requests, longest idle first. With TLS, keys are TLS sockets. */
+  readonly #idle = new Map<Socket, string>()
   #count = 0
 
   constructor(limits: HttpServerOptions) {
@@ -166,7 +174,9 @@ class Connections {
     const address = plainAddress(socket.remoteAddress)
     if (singleRequestMs !== undefined && this.#count >= connectionsMax) this.#evict()
     const sockets = this.#byAddress.get(address) ?? new Set()
-    if (this.#count >= connectionsMax || sockets.size >= connectionsPerAddressMax) return false
+    const isAddressFull = sockets.size >= connectionsPerAddressMax
+    const isFull = isAddressFull || this.#count >= connectionsMax
+    if (isFull && !this.#closeIdle(isAddressFull ? address : undefined)) return false
     this.#byAddress.set(address, sockets.add(socket))
     this.#count++
     const deadline = singleRequestMs === undefined ? undefined : setTimeout(() => socket.destroy(), singleRequestMs)
@@ -179,10 +189,33 @@ class Connections {
 
   /** Returns the number of earlier requests of the connection that have no response yet. */
   onRequest(socket: Socket, response: ServerResponse): number {
+    if (!this.#withRequest.has(socket)) socket.once('close', () => this.#idle.delete(socket))
+    this.#idle.delete(socket)
     const earlier = this.#withRequest.get(socket) ?? 0
     this.#withRequest.set(socket, earlier + 1)
-    response.once('finish', () => this.#withRequest.set(socket, (this.#withRequest.get(socket) ?? 1) - 1))
+    response.once('finish', () => {
+      const left = (this.#withRequest.get(socket) ?? 1) - 1
+      this.#withRequest.set(socket, left)
+      if (left === 0 && !socket.destroyed) this.#idle.set(socket, plainAddress(socket.remoteAddress))
+    })
     return earlier
+  }
+
+  /** A WebSocket is never idle, even if its connection has served requests before. */
+  onUpgrade(socket: Socket): void {
+    this.#idle.delete(socket)
+    this.#withRequest.set(socket, Number.POSITIVE_INFINITY)
+  }
+
+  /** Closes the longest idle connection, of the address if one is given. It is counted until its `close` event. */
+  #closeIdle(address: string | undefined): boolean {
+    for (const [socket, own] of this.#idle) {
+      if (address !== undefined && own !== address) continue
+      this.#idle.delete(socket)
+      socket.destroy()
+      return true
+    }
+    return false
   }
 
   /**
@@ -213,8 +246,13 @@ function closeWithoutParsing(socket: Socket & { parser?: { onIncoming: unknown }
   socket.destroy()
 }
 
-function acceptWebSockets(server: Server, onWebSocket: (upgrade: Upgrade) => Promise<void>): void {
+function acceptWebSockets(
+  server: Server,
+  connections: Connections,
+  onWebSocket: (upgrade: Upgrade) => Promise<void>
+): void {
   server.on('upgrade', (request, socket, head) => {
+    connections.onUpgrade(request.socket)
     const gone = new AbortController()
     socket.once('close', () => gone.abort())
     onWebSocket({ request, socket, head, signal: gone.signal }).catch(() => socket.end(() => socket.destroy()))

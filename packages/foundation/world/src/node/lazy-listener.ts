@@ -18,6 +18,7 @@ interface Loader {
 
 /** Also limits the connections that wait for the server to load. */
 const CONNECTIONS_MAX = 1000
+const SURPLUS_MAX = 100
 
 /** Without a host Node binds every interface of both families, or of IPv4 on a machine without IPv6. */
 export function hostToBind({ host, isIpv4Only }: Pick<ListenOptions, 'host' | 'isIpv4Only'>): string | undefined {
@@ -41,8 +42,8 @@ export async function listenLazily(
     })
     void taker.then((loaded) => (loaded === undefined || socket.destroyed ? socket.destroy() : loaded.take(socket)))
   })
-  // A server with a lower limit enforces it itself, and may evict an existing connection to admit a new one.
-  server.maxConnections = Math.max(connectionsMax, CONNECTIONS_MAX)
+  // The server enforces its own limit. It must see the connections above it, because it may close an idle one for each.
+  server.maxConnections = Math.max(connectionsMax, CONNECTIONS_MAX) + SURPLUS_MAX
   // The handler stays, because an accept can fail too.
   await new Promise<void>((resolve, reject) =>
     server.on('error', reject).listen({ host: hostToBind({ host }), port }, resolve)

@@ -32,11 +32,46 @@ const ok: HttpHandler = async () => ({ status: 200, body: 'ok' })
 
 test('an address gets no connection above its limit', async (t) => {
   const open = await serve(t, { connectionsPerAddressMax: 1 }, ok)
-  await once(await open(GET), 'data')
+  await open()
   const refused = await open(GET)
   await closed(refused)
   assert.equal(refused.bytesRead, 0)
 })
+
+test('an idle connection is kept longer than load balancers keep theirs', async (t) => {
+  const open = await serve(t, {}, ok)
+  const [response] = await once(await open(GET), 'data')
+  assert.ok(Number(/^keep-alive: timeout=(\d+)/im.exec(response)?.[1]) > 900)
+})
+
+for (const limits of [{ connectionsMax: 3 }, { connectionsPerAddressMax: 3 }, { connectionsMax: 1000 }]) {
+  test(`the longest idle connection gives way, and a busy one never, at ${JSON.stringify(limits)}`, async (t) => {
+    const [arrived, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const open = await serve(t, limits, async (request) => {
+      if (request.url === '/slow') arrived.resolve()
+      if (request.url === '/slow') await released.promise
+      return ok(request)
+    })
+    const openIdle = async (): Promise<Socket> => {
+      const socket = await open(GET)
+      const isServed = await Promise.race([once(socket, 'data').then(() => true), closed(socket).then(() => false)])
+      assert.ok(isServed)
+      return socket
+    }
+
+    const sockets: Socket[] = []
+    while (sockets.length < Object.values(limits)[0]) sockets.push(await openIdle())
+    const [busy, oldest, newer] = sockets
+    busy.write(GET.replace('/', '/slow'))
+    await arrived.promise
+
+    await Promise.all([closed(oldest), openIdle()])
+    released.resolve()
+    await once(busy, 'data')
+    newer.write(GET)
+    await once(newer, 'data')
+  })
+}
 
 test('a connection that sends no headers in time is closed', async (t) => {
   const open = await serve(t, { headersMs: 20 }, ok)
