@@ -50,6 +50,28 @@ scenario('deleted records and a recreated topic are gaps, for a cursor and for a
   await assert.rejects(take(events, 1), { status: 404 })
 })
 
+for (const beforeOffset of [2, 4]) {
+  scenario(`the cache serves no record right after a deletion before offset ${beforeOffset}`, async (cluster) => {
+    const client = new Instance(cluster).client()
+    const { cursor } = await client.read('news')
+    const live = client.follow('news', { cursor })
+    await client.sendBatch('news', values('0', '1', '2', '3'))
+    await take(live, 4)
+    await client.sendBatch('news', values('4'))
+    await take(live, 1)
+
+    await cluster.admin.deleteRecords([{ topic: 'news', partition: 0, beforeOffset }])
+    const kept = ['0', '1', '2', '3', '4'].slice(beforeOffset)
+    const expected = [`deleted 0 ${beforeOffset}`, ...kept]
+    const [page, events] = await Promise.all([
+      client.read('news', { cursor }),
+      take(client.follow('news', { cursor }), expected.length)
+    ])
+    assert.deepEqual([page.events.map(summarize), events], [expected, expected])
+    assert.deepEqual((await client.read('news', { from: 'earliest' })).events.map(summarize), kept)
+  })
+}
+
 scenario(
   'a log that has lost its end and grown again is a gap, and its new records are not skipped',
   async (cluster) => {

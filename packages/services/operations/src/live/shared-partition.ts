@@ -7,7 +7,7 @@ import { type Entry, findRecord, type Position, type Span, type SpanCache } from
 
 /** A span stops growing at this weight, so that the cache can evict old records separately from new ones. */
 const SPAN_BYTES = 256 * 1024
-/** A record that was deleted from the log can be served from the cache for this long. */
+/** A record that compaction has removed can be served from the cache for this long. */
 const SPAN_AGE_MS = 60_000
 
 export class SharedPartition {
@@ -17,6 +17,8 @@ export class SharedPartition {
   isSilent = false
   /** The highest epoch that a leader has reported as its own. */
   leaderEpoch = -1
+  /** The log start offset that a leader has last reported. */
+  startOffset = 0
   readonly #cache: SpanCache
   readonly #spans: Span[] = []
   readonly #summaries: KeySummary[] = []
@@ -109,6 +111,15 @@ export class SharedPartition {
 
   evictOldSpans(nowMs: number): void {
     for (const span of this.#spans.filter(({ atMs }) => nowMs - atMs > SPAN_AGE_MS)) this.#cache.evict(span)
+  }
+
+  get hasSpans(): boolean {
+    return this.#spans.length > 0
+  }
+
+  /** A span that reaches beyond the offset is evicted too. A replay fetches the rest again. */
+  evictBefore(offset: number): void {
+    for (const span of this.#spans.filter(({ from }) => from < offset)) this.#cache.evict(span)
   }
 
   clear(): void {

@@ -116,6 +116,21 @@ export class SharedReader {
     return result
   }
 
+  /** Evicts the records that the partitions' leaders have deleted. A leader that does not respond changes nothing. */
+  async evictDeleted(partitions: readonly number[]): Promise<void> {
+    const asked = partitions.filter((partition) => !this.partitions[partition].isSilent)
+    if (asked.length === 0) return
+
+    const listed = await this.#source.list(asked, 'earliest', SILENCE_MS).catch(() => undefined)
+    for (const [partition, { offset }] of listed?.positions ?? []) {
+      const shared = this.partitions[partition]
+      // The consumers of replays may have prefetched deleted records.
+      if (offset > shared.startOffset) this.#closeIdleConsumers(Number.POSITIVE_INFINITY)
+      shared.startOffset = offset
+      shared.evictBefore(offset)
+    }
+  }
+
   isPrefetching(partition: number, position: Position): boolean {
     if (this.#pendingReplays.has(positionKey(partition, position))) return true
     return this.#scans.isPrefetching(partition, position) || this.#lookups.isPrefetching(partition, position)
@@ -177,7 +192,8 @@ export class SharedReader {
     const { world } = this.#source
     let seenAtMs = world.clock.monotonicMs()
     for (;;) {
-      await this.#checkLeaders()
+      const cached = [...this.partitions.keys()].filter((partition) => this.partitions[partition].hasSpans)
+      await Promise.all([this.#checkLeaders(), this.evictDeleted(cached)])
       await sleep(world, WATCH_MS, this.#ended.signal)
 
       const nowMs = world.clock.monotonicMs()
@@ -189,7 +205,9 @@ export class SharedReader {
         seenAtMs = nowMs
         this.grow(partitionCount)
       } catch (error) {
-        const isGone = errorCode(error) === 'UNKNOWN_TOPIC_OR_PARTITION' && nowMs - seenAtMs > MISSING_MS
+        const isMissing = errorCode(error) === 'UNKNOWN_TOPIC_OR_PARTITION'
+        if (isMissing) this.#release()
+        const isGone = isMissing && nowMs - seenAtMs > MISSING_MS
         if (isGone || /(AUTHORIZATION|AUTHENTICATION)_FAILED|CLIENT_CLOSED/.test(errorCode(error))) throw error
       }
     }

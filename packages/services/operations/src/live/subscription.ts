@@ -239,6 +239,11 @@ export class Subscription implements Listener, Disposable {
     this.onChange()
     const current = { ...facts, partitionCount: this.#partitionCount }
     this.#apply(decideResume(cursor, current, initial), cursor, facts)
+
+    // A read that starts after a deletion must not get the deleted records from the cache.
+    const { partitions } = this.#reader
+    const behind = [...this.#positions].filter(([each, { offset }]) => offset < (partitions[each]?.end?.offset ?? 0))
+    if (isResumed) await this.#reader.evictDeleted(behind.map(([partition]) => partition))
   }
 
   /** Repeats the decision for an open subscription. */
