@@ -86,9 +86,10 @@ test('a plan has exactly the findings of its situation', () => {
     assert.equal(codes(plan(options, situation).findings), expected, JSON.stringify([options, situation]))
 })
 
-test('a topic whose records would all expire is a gap', () => {
-  const isGap = (expired: number) => plan({}, { expired }).findings.some((finding) => hasSeverity(finding, 'gap'))
-  assert.deepEqual([isGap(9), isGap(10)], [false, true])
+test('a topic whose records would all expire is a gap only if it is named', () => {
+  const isGap = (expired: number, topics?: string[]) =>
+    plan({ topics }, { expired }).findings.some((finding) => hasSeverity(finding, 'gap'))
+  assert.deepEqual([isGap(9, ['orders']), isGap(10, ['orders']), isGap(10)], [false, true, false])
 })
 
 test('a plan writes the offsets, settings and group state of its situation', () => {

@@ -27,7 +27,7 @@ export const spec: CommandSpec = {
     'with-deleted': { help: 'include records that may have been deleted by that time' },
     backup: { value: 'NUMBER', help: 'ignore later backups (default: the last one that has the topic)' },
     'replication-factor': { value: 'COUNT', help: 'override the saved replication factor' },
-    config: { value: 'KEY=VALUE', isMany: true, help: 'override a setting of the restored topics' },
+    config: { value: '[TOPIC:]KEY=VALUE', isMany: true, help: 'override a setting of one restored topic, or of all' },
     'with-settings': { help: 'add the saved settings, ACLs and quotas even if the cluster is in use' },
     'skip-acls': { help: 'do not restore ACLs' },
     'skip-existing': { help: 'skip the topics that already exist' },

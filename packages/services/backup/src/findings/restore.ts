@@ -30,7 +30,10 @@ interface Expiry {
 }
 
 const expiry = ({ topic, expired, records, setting, value }: Expiry): string =>
-  `${topic}: ${setting === 'retention.bytes' ? 'about ' : ''}${expired} of ${counted(records, 'record')} will expire immediately (${setting}=${value}). To keep them, add --config ${setting}=-1.`
+  `${topic}: ${setting === 'retention.bytes' ? 'about ' : ''}${expired} of ${counted(records, 'record')} will expire immediately (${setting}=${value}). To keep them, restore it with --config ${topic}:${setting}=-1.`
+
+/** A fix that changes no other topic. */
+const setForTopic = (topic: string, setting: string, value: string) => ({ configs: { [`${topic}:${setting}`]: value } })
 
 const SHORTAGES = {
   brokers: 'Start more brokers, or lower --replication-factor',
@@ -106,7 +109,7 @@ export interface RestoreFindings {
   GROUP_IN_USE: { group: string; cause: 'members' | 'type' }
   CLUSTER_TOO_SMALL: { subject: string; unit: keyof typeof SHORTAGES; needed: number; available: number }
   PERMISSION_MISSING: { operation: string; resource: string; group?: string; isBySavedAcls?: boolean }
-  REQUEST_REJECTED: { subject: string; problem: string; isTiered?: boolean }
+  REQUEST_REJECTED: { subject: string; problem: string; topic?: string; isTiered?: boolean }
   SCHEMA_CONFLICT: { topic: string; id: number; subject: string; isOnlyTopic: boolean }
   RECORDS_ERASED: Offsets
 
@@ -173,11 +176,11 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
   CLUSTER_TOO_SMALL: {
     severity: 'error',
     when: 'The cluster has too few brokers or machines for the saved replication factor or minimum ISR.',
-    override: '`--replication-factor`, `--config min.insync.replicas=N`',
+    override: '`--replication-factor`, `--config TOPIC:min.insync.replicas=N`',
     message: ({ subject, unit, needed, available }) =>
       `${subject} needs ${needed} ${unit}, but this cluster has ${available}. ${SHORTAGES[unit]}.`,
-    fix: ({ unit, available }) => {
-      if (unit === 'in-sync replicas') return { configs: { 'min.insync.replicas': String(available) } }
+    fix: ({ subject, unit, available }) => {
+      if (unit === 'in-sync replicas') return setForTopic(subject, 'min.insync.replicas', String(available))
       return unit === 'running brokers' ? undefined : { replicationFactor: available }
     }
   },
@@ -194,7 +197,7 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
     when: 'The cluster rejects a topic, setting or quota during validation.',
     override: '`--config`',
     message: ({ subject, problem }) => `The cluster rejects ${subject}: ${problem}`,
-    fix: ({ isTiered }) => (isTiered ? { configs: { 'remote.storage.enable': 'false' } } : undefined)
+    fix: ({ topic, isTiered }) => (topic && isTiered ? setForTopic(topic, 'remote.storage.enable', 'false') : undefined)
   },
   SCHEMA_CONFLICT: {
     severity: 'error',
@@ -268,15 +271,15 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
     when: 'A setting would immediately delete records that the original topic kept.',
     override: '`--config` or `--partial`',
     message: ({ topic, setting, value }) =>
-      `${topic} could immediately lose records with ${setting}=${value}. Restore it separately with --topic, and choose the value with --config ${setting}=VALUE.`,
-    fix: ({ setting }) => (setting === 'cleanup.policy' ? undefined : { configs: { [setting]: '-1' } })
+      `${topic} could immediately lose records with ${setting}=${value}. Choose its value with --config ${topic}:${setting}=VALUE.`,
+    fix: ({ topic, setting }) => (setting === 'cleanup.policy' ? undefined : setForTopic(topic, setting, '-1'))
   },
   ALL_RECORDS_EXPIRE: {
     severity: 'gap',
-    when: "All of a topic's restored records are past its retention.",
-    override: '`--config retention.ms=-1` or `--partial`',
+    when: 'All records of a topic that `--topic` names, or whose retention `--config` lowers, are past its retention.',
+    override: '`--config TOPIC:retention.ms=-1` or `--partial`',
     message: expiry,
-    fix: ({ setting }) => ({ configs: { [setting]: '-1' } })
+    fix: ({ topic, setting }) => setForTopic(topic, setting, '-1')
   },
 
   TRANSACTION_UNCERTAIN: {
@@ -289,7 +292,7 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
   RETENTION_REDUCED: {
     severity: 'warning',
     when: '`--config` for several topics replaces a topic-level override with a value that keeps fewer records.',
-    override: 'Restore that topic separately.',
+    override: '`--config TOPIC:KEY=VALUE`',
     message: ({ topic, configs }) =>
       `--config replaces ${listSettings(configs)} of ${topic}, which may then keep fewer records.`
   },
@@ -360,8 +363,8 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
   },
   RECORDS_EXPIRE: {
     severity: 'note',
-    when: "Some restored records are past the topic's retention.",
-    override: '`--config retention.ms=-1`',
+    when: "Restored records are past the topic's retention.",
+    override: '`--config TOPIC:retention.ms=-1`',
     message: expiry
   },
   RECORDS_CLEANED_UP: {

@@ -13,7 +13,7 @@ export interface RestoreOptions {
   /** Also restores saved records that may have been deleted by `asOfMs`. */
   readonly includesDeleted?: boolean
   readonly replicationFactor?: number
-  /** Topic settings that replace the saved ones. */
+  /** Topic settings that replace the saved ones. A name of the form `TOPIC:SETTING` applies only to that topic. */
   readonly configs?: Configs
   readonly skipsExisting?: boolean
   /** Adds the saved settings, ACLs and quotas even to a cluster that is in use. */
@@ -48,6 +48,33 @@ export function checkOptions({ topics, newName, asOfMs, includesDeleted, include
   if (includesDeleted && asOfMs === undefined) throw new OdradekError('USAGE', '--with-deleted needs --as-of.')
   if (includesSettings && topics !== undefined) {
     throw new OdradekError('USAGE', '--with-settings cannot be combined with --topic.')
+  }
+}
+
+/** Splits a name in `configs`. Neither topics nor settings have a colon in their names. */
+export function parseScopedSetting(name: string): { topic: string | undefined; setting: string } {
+  const colon = name.indexOf(':')
+  return { topic: colon < 0 ? undefined : name.slice(0, colon), setting: name.slice(colon + 1) }
+}
+
+/** The settings that the options give to one topic, by its saved name: to it alone, and together with those for all. */
+export function findChosenConfigs({ configs = {}, newName }: RestoreOptions, savedName: string) {
+  const [shared, scoped]: Record<string, string>[] = [{}, {}]
+  for (const [name, value] of Object.entries(configs)) {
+    const { topic, setting } = parseScopedSetting(name)
+    if (topic === undefined) shared[setting] = value
+    else if (topic === savedName || topic === newName) scoped[setting] = value
+  }
+  return { scoped, all: { ...shared, ...scoped } }
+}
+
+/** Rejects a setting for a topic that is not part of the restore, because its name is probably misspelled. */
+export function checkScopedConfigs(options: RestoreOptions, savedNames: readonly string[]): void {
+  const known = new Set([...savedNames, ...(options.topics ?? []), ...(options.skippedTopics ?? []), options.newName])
+  for (const name of Object.keys(options.configs ?? {})) {
+    const { topic } = parseScopedSetting(name)
+    if (topic !== undefined && !known.has(topic))
+      throw new OdradekError('USAGE', `--config ${name} is for the topic "${topic}", which this restore does not have.`)
   }
 }
 

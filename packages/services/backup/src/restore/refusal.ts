@@ -2,13 +2,23 @@
 import { isDeepStrictEqual } from 'node:util'
 import { OdradekError } from '@odradek/base'
 import { describeFinding, type Finding, findFix, hasSeverity } from '../findings/findings.ts'
-import { applyFix, type RestoreOptions, toArguments } from './options.ts'
+import { applyFix, type Fix, parseScopedSetting, type RestoreOptions, toArguments } from './options.ts'
 
 const ROUNDS_MAX = 4
 const SHOWN_PER_CODE_MAX = 10
 
 export function findObstacles(findings: readonly Finding[], { isPartial }: RestoreOptions): Finding[] {
   return findings.filter((finding) => hasSeverity(finding, 'error') || (hasSeverity(finding, 'gap') && !isPartial))
+}
+
+/** Findings refer to a copy by its new name, which another fix may change. */
+function withSavedName(fix: Fix, { newName, topics }: RestoreOptions): Fix {
+  if (newName === undefined) return fix
+  const configs = Object.entries(fix.configs ?? {}).map(([name, value]) => [
+    `${topics?.[0]}:${parseScopedSetting(name).setting}`,
+    value
+  ])
+  return { ...fix, configs: Object.fromEntries(configs) }
 }
 
 /** An option can uncover another obstacle, so this replans with the proposed options until no obstacle remains. */
@@ -22,7 +32,9 @@ export async function createRefusal(
   let fix = applyFix({}, {})
 
   for (let round = 0; round < ROUNDS_MAX; round++) {
-    const next = remaining.flatMap((finding) => findFix(finding) ?? []).reduce(applyFix, fix)
+    const planned = applyFix(options, fix)
+    const fixes = remaining.flatMap((finding) => findFix(finding) ?? [])
+    const next = fixes.map((each) => withSavedName(each, planned)).reduce(applyFix, fix)
     if (isDeepStrictEqual(next, fix)) break
 
     fix = next

@@ -437,8 +437,14 @@ scenario(
 
     await site.replaceCluster()
     await site.assertRefused({}, { code: 'REQUEST_REJECTED', isTiered: true })
-    await site.restore({ configs: { 'remote.storage.enable': 'false' } })
+    const addedArguments = ['--config', 'tiered:remote.storage.enable=false']
+    await assert.rejects(site.restore(), ({ details }: { details: object }) => {
+      assertFields(details, { addedArguments, isResolved: true })
+      return true
+    })
+    await site.restore({ configs: { 'tiered:remote.storage.enable': 'false' } })
     assert.equal(await site.contents(), '0:a')
+    assert.deepEqual((await site.observe('orders')).settings, COMPACTED)
   }
 )
 

@@ -1,9 +1,12 @@
 // The settings of restored topics, and --config, which replaces them.
 
 import assert from 'node:assert/strict'
+import { hasReason } from '@odradek/base'
 import { GROWTH_ONLY, readGrowth } from '@odradek/client/internal'
 import { growthProperties } from '@odradek/config'
+
 import { DAY_MS } from '../../../../../test/cluster/model/model.ts'
+import type { RestoreOptions } from '../../src/restore/options.ts'
 import { scenario } from '../support/restore-fixture.ts'
 
 scenario("a retention for all topics does not shorten a topic's own", {}, async (site) => {
@@ -22,6 +25,63 @@ scenario("a retention for all topics does not shorten a topic's own", {}, async 
   await site.assertRefused({ configs, topics: ['orders'] }, { code: 'ALL_RECORDS_EXPIRE', topic: 'orders' })
   const result = await site.restore({ configs, topics: ['orders'], isPartial: true })
   assert.match(JSON.stringify(result), /orders: 1 of 1 record will expire/)
+})
+
+const HOUR = String(DAY_MS / 24)
+const WEEK = String(7 * DAY_MS)
+
+/** For each way to restore: whether it is refused, and each topic's retention after its advice was followed. */
+const EXPIRED: Record<string, [RestoreOptions, boolean, Record<string, string>]> = {
+  'the whole cluster': [{}, false, { orders: '-1', other: WEEK }],
+  'named topics': [{ topics: ['orders', 'other'] }, true, { orders: '-1', other: WEEK }],
+  'a copy': [{ topics: ['orders'], newName: 'copy' }, true, { copy: '-1' }],
+  'a copy whose name is taken': [{ topics: ['orders'], newName: 'taken' }, true, { 'restored-taken': '-1' }],
+  'a lower retention for all': [{ configs: { 'retention.ms': '1000' } }, true, { orders: '-1', other: '1000' }]
+}
+
+for (const [title, [options, isRefused, expected]] of Object.entries(EXPIRED)) {
+  scenario(`the advice for an expired topic keeps its records, and changes no other: ${title}`, {}, async (site) => {
+    await site.create('orders', { 'retention.ms': HOUR })
+    await site.create('other')
+    await site.write('a')
+    await site.backUp()
+    const contents = await site.contents()
+    site.jump(DAY_MS)
+    await site.replaceCluster()
+    await site.create('taken')
+
+    const advice = await site.restore({ ...options, isDryRun: true }).then(
+      () => {
+        assert.ok(!isRefused)
+        return /--config \S+=-1/.exec(site.story.join())?.[0].split(' ') ?? []
+      },
+      (error: unknown) => {
+        assert.ok(isRefused && hasReason(error, 'RESTORE_BLOCKED') && error.details.isResolved, error as Error)
+        return error.details.addedArguments
+      }
+    )
+    const given = (flag: string) => advice.filter((_, index) => advice[index - 1] === flag)
+    const configs = { ...options.configs, ...Object.fromEntries(given('--config').map((pair) => pair.split('='))) }
+    await site.restore({ ...options, configs, newName: given('--as')[0] ?? options.newName })
+
+    for (const [topic, retentionMs] of Object.entries(expected))
+      assert.equal((await site.observe(topic)).effective['retention.ms'], retentionMs, topic)
+    assert.equal(await site.contents(Object.keys(expected)[0]), contents)
+  })
+}
+
+scenario('an expired topic blocks no other, and a setting for an unknown topic is rejected', {}, async (site) => {
+  await site.create('orders', { 'retention.ms': HOUR })
+  await site.create('other')
+  await site.write('a')
+  await site.backUp()
+  site.jump(DAY_MS)
+  await site.replaceCluster()
+
+  await site.assertRefused({ configs: { 'order:retention.ms': '-1' } }, /"order", which this restore does not have/)
+  await site.restore()
+  assert.deepEqual(await site.listTopics(), ['orders', 'other'])
+  assert.equal((await site.observe('orders')).effective['retention.ms'], HOUR)
 })
 
 const OPEN = { 'super.users': '', 'allow.everyone.if.no.acl.found': 'true' }

@@ -56,7 +56,14 @@ export async function validate(job: Job, actions: Actions, cluster: ClusterSnaps
   for (const [name, error] of new Map(errors)) {
     const isTiered = !canTier && topics.find((each) => each.name === name)?.configs['remote.storage.enable'] === 'true'
     if (isDenied(error)) findings.push({ code: 'PERMISSION_MISSING', operation: 'Create', resource: `topic ${name}` })
-    else findings.push({ code: 'REQUEST_REJECTED', subject: `topic ${name}`, problem: error.message, isTiered })
+    else
+      findings.push({
+        code: 'REQUEST_REJECTED',
+        subject: `topic ${name}`,
+        problem: error.message,
+        topic: name,
+        isTiered
+      })
   }
 
   const check = (subject: string, request: Promise<unknown>) =>

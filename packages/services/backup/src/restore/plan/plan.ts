@@ -5,6 +5,7 @@ import type { RegistryRecord } from '@odradek/registry-server/log'
 import type { Manifest } from '../../archive/manifest.ts'
 import type { Finding } from '../../findings/findings.ts'
 import { filterConfigs, isEmpty } from '../../inheritance.ts'
+import { findChosenConfigs } from '../options.ts'
 import type { Context, Inputs } from './context.ts'
 import { type CurrentGroups, checkCoordinators, type GroupPosition, planPosition } from './groups.ts'
 import { retentionLimit } from './roll-forward.ts'
@@ -153,7 +154,9 @@ function checkRetention({ options, findings }: Context, target: Selected, { isOn
   ] as const
 
   // A --config for several topics is probably meant for those that inherit the setting.
-  const own = filterConfigs((earlierTopic(source) ?? source.topic).configs, (name) => name in KEEP_EVERYTHING)
+  const chosen = findChosenConfigs(options, source.topic.name)
+  const saved = (earlierTopic(source) ?? source.topic).configs
+  const own = filterConfigs(saved, (name) => name in KEEP_EVERYTHING && !(name in chosen.scoped))
   const reduced = isOnlyTopic ? {} : findWeakenedSettings(own, [effective])
   if (!isEmpty(reduced)) findings.push({ code: 'RETENTION_REDUCED', topic, configs: reduced })
 
@@ -162,13 +165,15 @@ function checkRetention({ options, findings }: Context, target: Selected, { isOn
 
     // A backup still contains values that compaction has since removed. They could push live keys over a size limit.
     const isSize = setting === 'retention.bytes'
-    const evictsKeys = isSize && original['cleanup.policy'].includes('compact') && !options.configs?.[setting]
+    const evictsKeys = isSize && original['cleanup.policy'].includes('compact') && !chosen.all[setting]
     const isLowered = retentionLimit(effective, setting) < retentionLimit(original, setting)
     const data = { topic, setting, value: effective[setting] }
 
     if (evictsKeys || (isLowered && !isEmpty(reduced))) findings.push({ code: 'SETTING_DELETES_RECORDS', ...data })
     // A log is normally somewhat larger than its size limit, because only whole segments are deleted.
     if (isSize && !isLowered) continue
-    findings.push({ code: expired === records ? 'ALL_RECORDS_EXPIRE' : 'RECORDS_EXPIRE', ...data, expired, records })
+    // In a restore of the whole cluster, a short-lived topic expires as the original would have, and blocks no other.
+    const isUnexpected = expired === records && (options.topics !== undefined || isLowered)
+    findings.push({ code: isUnexpected ? 'ALL_RECORDS_EXPIRE' : 'RECORDS_EXPIRE', ...data, expired, records })
   }
 }

@@ -7,7 +7,7 @@ import { isLegacyBackup } from '../../catalog/catalog.ts'
 import type { Finding } from '../../findings/findings.ts'
 import { listSettings } from '../../findings/restore.ts'
 import { filterConfigs, inheritFrom, isEmpty, TOPIC_DEFAULTS } from '../../inheritance.ts'
-import type { RestoreOptions } from '../options.ts'
+import { checkScopedConfigs, findChosenConfigs, type RestoreOptions } from '../options.ts'
 import { type Brokers, DEFAULT_FACTOR, MIN_ISR, TOPICS_FACTOR } from './brokers.ts'
 import { type Context, type Inputs, sharesTopic } from './context.ts'
 import type { Copy } from './history.ts'
@@ -79,6 +79,10 @@ export function planLayout(
   { sources, base, current }: { sources: readonly Source[]; base: Manifest; current: CurrentSettings }
 ): Layout {
   const { cluster, options } = inputs
+  checkScopedConfigs(
+    options,
+    sources.map(({ topic }) => topic.name)
+  )
   const context: Context = { ...inputs, findings: [] }
   const names = (list: readonly Source[]) => list.map(({ topic }) => options.newName ?? topic.name)
 
@@ -163,7 +167,7 @@ function planTarget(context: Context, source: Source, brokers: Brokers): Target 
   const inherited = saved.inherited
     ? { ...TOPIC_DEFAULTS, ...saved.inherited }
     : filterConfigs(inheritFrom(savedDefaults(manifest)), (setting, value) => value !== TOPIC_DEFAULTS[setting])
-  const own = { ...saved.configs, ...options.configs }
+  const own = { ...saved.configs, ...findChosenConfigs(options, saved.name).all }
   const pinned = filterConfigs(brokers.findWeakened(inherited), (setting) => !(setting in own))
   const isUnknown = isLegacyBackup(manifest) && !sharesTopic(cluster, manifest)
   const assumed = isUnknown ? assumeLimits(context, name, { known: { ...inherited, ...own }, brokers }) : {}
