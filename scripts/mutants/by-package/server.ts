@@ -3,13 +3,20 @@ import type { Mutant } from '../mutant.ts'
 
 export const serverMutants: readonly Mutant[] = [
   {
+    name: 'protections: the audit log is not saved',
+    breaks: 'a restart never weakens a node',
+    file: 'packages/programs/server/src/saved-protections.ts',
+    edits: [['ownsAuditLog && config.get(AUDIT_LOG)', "ownsAuditLog && ''"]],
+    killedBy: { file: 'packages/programs/server/test/start-broker.test.ts', title: 'omits the audit log' }
+  },
+  {
     name: 'markers: the admin password is written in place',
     breaks: 'a power cut keeps the password',
     file: 'packages/programs/server/src/secure.ts',
     edits: [
       [
-        "folder.replaceFile('admin.properties', clientProperties)",
-        'writeFileSync(clientFile, clientProperties, { mode: 0o600 })'
+        'folder.replaceFile(name, content)',
+        "process.getBuiltinModule('node:fs').writeFileSync(path, content, { mode: 0o600 })"
       ]
     ],
     killedBy: { file: 'packages/programs/odradek/test/secure/rotation.test.ts', title: 'the only copy of the password' }

@@ -55,7 +55,7 @@ import { producerGaps } from './storage/producer-gaps.ts'
 import { recordedDeclarations } from './storage/recorded-declarations.ts'
 import { recordedGrowth } from './storage/recorded-growth.ts'
 import { savedRetention } from './storage/saved-retention.ts'
-import { startupFiles } from './storage/startup-files.ts'
+import { protections, startupFiles } from './storage/startup-files.ts'
 import { closeTimes, formerRetentions } from './streams/close-times.ts'
 import { coverage } from './streams/coverage.ts'
 import { heldRecords } from './streams/held-records.ts'
@@ -114,6 +114,7 @@ export const dataFormats = [
   recordedGrowth,
   startNotes,
   startupFiles,
+  protections,
   producerGaps,
   schemas,
   changelogs,

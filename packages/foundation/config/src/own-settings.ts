@@ -45,11 +45,17 @@ const ofBrokers = {
   'odradek.apply.files': list(
     'Files and directories that declare topics, users and schemas, as for odradek apply. At startup, the node creates missing resources and reports other differences.'
   ),
+  'odradek.apply.known.users': {
+    ...list(
+      'Hashes of the names of the declared users that have existed. Set at startup, so that no node creates a deleted user again.'
+    ),
+    dynamic: 'cluster-wide' as const
+  },
   'odradek.apply.topics': text(
     'Additional topics to create at startup, as NAME:PARTITIONS:REPLICAS[:POLICY], separated by semicolons. The container image sets this from KAFKA_CREATE_TOPICS.'
   ),
   'odradek.audit.log': text(
-    'The path of the audit log, which has one JSON line for each denied request and each administrative action. Disabled unless set.'
+    'The path of the audit log, which has one JSON line for each denied request and each administrative action. Disabled if unset or empty.'
   ),
   'odradek.backup.held': {
     ...list(

@@ -396,7 +396,13 @@ export const CommandSetting = {
    * Writer: `odradek backup` and `odradek restore`. Reader: the next restore.
    * Without it: only its topics show that a cluster is in use.
    */
-  RESTORE_STATE: 'odradek.restore.state'
+  RESTORE_STATE: 'odradek.restore.state',
+  /**
+   * Hashes of the names of the declared users that have existed.
+   * Writer: a startup with declared users. Reader: the next such startup of any node.
+   * Without it: a node with a new data directory creates a deleted user again.
+   */
+  KNOWN_USERS: 'odradek.apply.known.users'
 } as const
 
 /**

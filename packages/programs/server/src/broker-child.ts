@@ -7,7 +7,7 @@ import { planConsole, watchPlan } from './console/node-console.ts'
 import { formatNewDirectories } from './format.ts'
 import { writeAudit } from './registry/audit.ts'
 import { makePrivateFolder, type RunServerOptions, runServer } from './run-server.ts'
-import { checkRetention, saveRetention } from './saved-retention.ts'
+import { checkProtections, saveProtections } from './saved-protections.ts'
 import { dieWithParent } from './services/supervisor.ts'
 
 const report = (message: FromBroker): void => void process.send?.(message, () => {})
@@ -40,7 +40,7 @@ export async function runNode(): Promise<number> {
       ...serverOptions(task, mayServe.promise),
       onStarted: async (started) => {
         server = started
-        if (!task.isCore && !task.isEphemeral) await saveRetention(started.config)
+        if (!task.isCore && !task.isEphemeral) await saveProtections(started.config)
         report({ type: 'started', plan: planConsole(started) })
         watchPlan(started, (plan) => report({ type: 'changed', plan }))
       }
@@ -73,7 +73,7 @@ function serverOptions(task: NodeTask, mayServe: Promise<void>): RunServerOption
       if (isCore && !isEphemeral) return
       if (!isEphemeral) {
         for (const path of config.logDirs) makePrivateFolder(path)
-        await checkRetention(config)
+        await checkProtections(config, { allowsNoAcls: task.isInsecure })
       }
       await formatNewDirectories(world, config, clusterId)
     },

@@ -15,6 +15,7 @@ export interface NodeTask {
   readonly overrides: readonly (readonly [string, string])[]
   readonly logLevel?: LogLevel | 'OFF'
   readonly isEphemeral: boolean
+  readonly isInsecure?: boolean | undefined
   /** The number of brokers that share the machine. */
   readonly brokers: number
   /** The broker runs one core of a multi-core node, and stays fenced until it receives the `serve` message. */

@@ -13,6 +13,7 @@ import {
   readFileSync,
   realpathSync,
   renameSync,
+  rmSync,
   writeFileSync
 } from 'node:fs'
 import { isIP } from 'node:net'
@@ -45,7 +46,9 @@ export class CertificateFolder {
   constructor(path: string, { isShared = false, allowOfflineKey = false }: FolderOptions = {}) {
     this.path = path
     this.#isShared = isShared
+    const isNew = !existsSync(path)
     makePrivateFolder(path)
+    if (isNew) syncDirectory(dirname(path))
     if (!(allowOfflineKey && this.#isKeyOffline())) this.#prepareAuthorities()
   }
 
@@ -66,7 +69,7 @@ export class CertificateFolder {
     if (existing !== undefined && isReusable(existing, issuer, hosts)) return path
 
     const { certificate, key } = createCertificate({ commonName: name, hosts, issuer, notAfterMs: expiryMs(issuer) })
-    writeFileSync(path, certificate + key, { mode: 0o600 })
+    this.replaceFile(`${name}.pem`, certificate + key)
     return path
   }
 
@@ -90,7 +93,9 @@ export class CertificateFolder {
   /** Atomic, because a running node may read the file at any time, and durable before its content is used. */
   replaceFile(name: string, content: string, mode = 0o600): void {
     const path = existsSync(this.file(name)) ? realpathSync(this.file(name)) : this.file(name)
-    writeFileSync(`${path}.tmp`, content, { mode, flush: true })
+    // A leftover file would keep its own mode.
+    rmSync(`${path}.tmp`, { force: true })
+    writeFileSync(`${path}.tmp`, content, { mode, flag: 'wx', flush: true })
     renameSync(`${path}.tmp`, path)
     syncDirectory(dirname(path))
   }

@@ -3,7 +3,7 @@
 //
 // admin.properties has the active password. During a rotation, admin.passwords lists the old and the new password.
 import { randomBytes } from 'node:crypto'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import { isWildcard, OdradekError } from '@odradek/base'
@@ -34,9 +34,14 @@ const hosts = ['localhost', '127.0.0.1', '::1']
 export function secureNode({ data, port, host, isShared = false }: SecureOptions): SecureNode {
   const folder = new CertificateFolder(`${data}-secure`, { isShared, allowOfflineKey: true })
   const clientFile = folder.file('admin.properties')
-  const nodeFile = folder.file('server.properties')
   const passwords = readPasswords(folder)
   const password = passwords?.active ?? createPassword()
+  if (passwords === undefined && (existsSync(clientFile) || existsSync(folder.file('server.properties')))) {
+    folder.warnings.push(
+      `WARNING: Created a new admin password, because ${clientFile} was missing or had none. ` +
+        'Administrators and other nodes need the new file.'
+    )
+  }
   const alternate = passwords?.accepted.find((other) => other !== password)
   const alternateOption = alternate === undefined ? '' : ` alternate_password_admin="${alternate}"`
   const names = [hostname(), host ?? ''].filter((name) => /^([a-z\d.-]+|[a-f\d:]+)$/i.test(name) && !isWildcard(name))
@@ -58,13 +63,16 @@ export function secureNode({ data, port, host, isShared = false }: SecureOptions
     'super.users': 'User:admin;User:CN=broker,O=Odradek development'
   }
   const nodeProperties = { ...developmentProperties({ port, dataDir: data }), ...properties }
-  writeFileSync(nodeFile, formatProperties(nodeProperties), { mode: 0o600 })
 
-  // This file has the only copy of the password, so it is never written in place.
-  const clientProperties = formatClientProperties(folder, password)
-  const isCurrent = existsSync(clientFile) && readFileSync(clientFile, 'utf8') === clientProperties
-  if (!isCurrent) folder.replaceFile('admin.properties', clientProperties)
+  // admin.properties is the source of the password, so it is durable before any other file or the node has it.
+  updateFile(folder, 'admin.properties', formatClientProperties(folder, password))
+  updateFile(folder, 'server.properties', formatProperties(nodeProperties))
   return { properties, clientFile, warnings: folder.warnings }
+}
+
+function updateFile(folder: CertificateFolder, name: string, content: string): void {
+  const path = folder.file(name)
+  if (!existsSync(path) || readFileSync(path, 'utf8') !== content) folder.replaceFile(name, content)
 }
 
 export const CREDENTIAL_KINDS = ['ca', 'password'] as const

@@ -10,8 +10,7 @@ import { clientAddressOf } from './console/node-console.ts'
 import { formatNewDirectories } from './format.ts'
 import { readProperties } from './properties-file.ts'
 import { makePrivateFolder, type RunServerOptions, runServer } from './run-server.ts'
-import { checkRetention, saveRetention } from './saved-retention.ts'
-import { checkSecurity, saveSecurity } from './saved-security.ts'
+import { AUDIT_LOG, checkProtections, saveProtections } from './saved-protections.ts'
 import type { Started, StartOptions } from './start-options.ts'
 
 export interface StartBrokerOptions extends StartOptions {
@@ -38,6 +37,7 @@ export async function startBroker(options: StartBrokerOptions): Promise<number> 
   const staysAbsent = options.join?.isDryRun === true && !existsSync(data)
   if (options.config === undefined && !isEphemeral && !isElsewhere && !staysAbsent) await checkDataFolder(data)
 
+  const ownsAuditLog = explicit.has(AUDIT_LOG) || (properties instanceof Map && properties.has(AUDIT_LOG))
   const server: RunServerOptions = {
     properties,
     overrides,
@@ -46,15 +46,14 @@ export async function startBroker(options: StartBrokerOptions): Promise<number> 
     disk: isEphemeral ? createMemoryDisk() : undefined,
     prepare: async (world, config) => {
       // With --secure, only an explicit override removes the authorizer.
-      if (!isEphemeral && !options.isInsecure && !options.isSecure) await checkSecurity(config)
-      if (!isEphemeral) await checkRetention(config)
+      if (!isEphemeral) await checkProtections(config, { allowsNoAcls: options.isInsecure || options.isSecure })
       if (options.join === undefined)
         await formatNewDirectories(world, config, newClusterIdFor(config, options.config, properties))
     },
     console: options.defaultConsole,
     registry: options.defaultRegistry,
     onServing: async ({ address, config, cores, services }) => {
-      if (!isEphemeral) await Promise.all([saveSecurity(config), saveRetention(config)])
+      if (!isEphemeral) await saveProtections(config, { ownsAuditLog })
       options.onStarted({
         bootstrap: clientAddressOf({ host: options.host ?? address.host, port: address.port }),
         directories: config.logDirs,

@@ -33,6 +33,7 @@ export interface ClusterOptions {
   readonly host: string | undefined
   readonly data: string
   readonly isEphemeral: boolean
+  readonly isInsecure?: boolean
   readonly overrides: ReadonlyMap<string, string>
   readonly logLevel: LogLevel | 'OFF'
   readonly defaultConsole: ConsoleAddress
@@ -66,6 +67,7 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
       overrides: [...PER_NODE_SETTINGS.map((name) => [name, properties[name]] as const), ...own],
       logLevel,
       isEphemeral,
+      isInsecure: options.isInsecure,
       brokers
     }
   })

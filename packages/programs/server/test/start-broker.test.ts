@@ -38,7 +38,7 @@ test('a foreign folder is refused, and stays unchanged', async (t) => {
   assert.deepEqual(readdirSync(data), ['node-1', 'photo'])
 })
 
-test('a node that omits the retention of its last run is refused', async (t) => {
+test('a node that omits the audit log or the retention of its last run is refused', async (t) => {
   const data = temporaryFolder(t)
   const run = (overrides: Record<string, string>) => {
     // The previous node still listens, and would take this node's stop for a second signal, which exits the process.
@@ -46,9 +46,10 @@ test('a node that omits the retention of its last run is refused', async (t) => 
     return start(data, new Map(Object.entries(overrides)), signalStop)
   }
 
-  assert.equal(await run({ 'log.retention.hours': '-1' }), 0)
-  await assert.rejects(run({}), /add --override log.retention.hours=-1\. .* --override log.retention.ms=604800000$/)
-  assert.equal(await run({ 'log.retention.ms': '604800000' }), 0)
+  assert.equal(await run({ 'log.retention.hours': '-1', 'odradek.audit.log': join(temporaryFolder(t), 'audit') }), 0)
+  await assert.rejects(run({}), /add --override log.retention.hours=-1\. .* --override log.retention.ms=604800000$/m)
+  await assert.rejects(run({ 'log.retention.hours': '-1' }), /start once with --override odradek.audit.log=$/)
+  assert.equal(await run({ 'log.retention.ms': '604800000', 'odradek.audit.log': '' }), 0)
   assert.equal(await run({}), 0)
 })
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { BrokerConfig } from '@odradek/config'
-import { checkRetention, saveRetention } from '../../../../packages/programs/server/src/saved-retention.ts'
+import { checkProtections, saveProtections } from '../../../../packages/programs/server/src/saved-protections.ts'
 import { archived } from '../archive.ts'
 
 const SETTINGS = { 'log.retention.hours': '-1', 'log.cleanup.policy': 'compact' }
@@ -16,13 +16,13 @@ export const savedRetention = archived({
 
   async record() {
     mkdirSync('data')
-    await saveRetention(configOf(SETTINGS))
+    await saveProtections(configOf(SETTINGS))
   },
 
   async verify() {
-    await checkRetention(configOf(SETTINGS))
+    await checkProtections(configOf(SETTINGS))
     await assert.rejects(
-      checkRetention(configOf({})),
+      checkProtections(configOf({})),
       /add --override log.retention.hours=-1 --override log.cleanup.policy=compact\./
     )
   }

@@ -80,7 +80,7 @@ const QUORUM_BACKOFF = { initialMs: 20, maxMs: 100 }
 export async function openNode(options: NodeOptions, startup: Startup, owner: LogsOwner): Promise<OpenNode> {
   const { world, config, loggers, memoryBytes, openFilesMax } = options
   const auditPath = config.get('odradek.audit.log')
-  const audit = auditPath === null ? undefined : new AuditLog(world, auditPath)
+  const audit = auditPath ? new AuditLog(world, auditPath) : undefined
   const authorizer = authorizerFrom(config, world.logger, audit)
   if (authorizer !== undefined) authorizer.onDenial = options.onDenial
   const peerSecurity = config.isBroker ? interBrokerSecurity(world, config) : undefined

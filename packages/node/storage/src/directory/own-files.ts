@@ -161,7 +161,7 @@ export const OWN_FILES: readonly OwnFile[] = [
   {
     name: RETENTION_FILE,
     folder: 'directory',
-    content: 'the retention and cleanup settings that the node was last given',
+    content: 'the retention and cleanup settings and the audit log that the node was last given',
     writer: '`odradek start`',
     reader: 'the next `odradek start`',
     loss: 'a startup that omits one of them is not refused',
@@ -182,7 +182,7 @@ export const OWN_FILES: readonly OwnFile[] = [
     content: 'the names of the declared users that have existed',
     writer: 'a startup with declared users',
     reader: 'the next such startup',
-    loss: 'a deleted user that is still declared is created again',
+    loss: "only the cluster's `odradek.apply.known.users` keeps a deleted user from being created again",
     apacheKafka: 'ignores it'
   },
   {

@@ -131,6 +131,8 @@ test('a restart does not recreate a deleted user, and still creates a new one', 
 
   appendFileSync(join(folder, 'users.yaml'), userFile('carol', `\${env:OTHER}`))
   for (const ALICE of ['secret', '']) {
+    // A node with a new data directory has only the cluster's metadata.
+    rmSync(join(folder, 'deleted-user', 'odradek-known-users'))
     const node = start(t, args, { ALICE, OTHER: 'secret' })
     await node.printed(READY)
     assert.deepEqual(await listUsers(), ['bob', 'carol'])

@@ -1,6 +1,16 @@
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
-import { appendFileSync, cpSync, linkSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
+import {
+  appendFileSync,
+  cpSync,
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
@@ -139,4 +149,28 @@ test('a startup never writes the only copy of the password in place', (t) => {
   linkSync(path, join(node.dir, 'before'))
   node.start()
   assert.deepEqual([node.read('before'), node.read('admin.properties')], [`${written}# edited\n`, written])
+})
+
+test('files with a secret are private, even if a crash has left a readable temporary file', (t) => {
+  const node = createNode(t)
+  const names = ['admin.properties', 'server.properties', 'broker.pem']
+  for (const name of names) {
+    rmSync(join(node.dir, name))
+    writeFileSync(join(node.dir, `${name}.tmp`), '', { mode: 0o644 })
+  }
+  node.start()
+  for (const name of names) assert.equal(statSync(join(node.dir, name)).mode & 0o777, 0o600, name)
+})
+
+test('a password that cannot be saved reaches no other file, and a replaced one is reported', (t) => {
+  const node = createNode(t)
+  const before = node.read('server.properties')
+  writeFileSync(join(node.dir, 'admin.properties'), '')
+  mkdirSync(join(node.dir, 'admin.properties.tmp'))
+  assert.throws(node.start)
+  assert.equal(node.read('server.properties'), before)
+
+  rmSync(join(node.dir, 'admin.properties.tmp'), { recursive: true })
+  assert.match(node.start().warnings.join(), /new admin password/)
+  assert.deepEqual(node.start().warnings, [])
 })

@@ -68,7 +68,7 @@ export async function createMissing(
     knownUsers?.has(user) ? 'known' : 'added'
   )
   await apply({ users: added })
-  if (failures.length === 0) await knownUsers?.add(added, logger)
+  await knownUsers?.add(failures.length === 0 ? declarations.users : known, logger)
 
   // A user that has existed is only compared, because creating it would restore access that was revoked.
   const users = await planApply(clients, { ...NOTHING, users: known }, { onlyMissing: true })

@@ -170,7 +170,8 @@ export class Declared {
     const { signal } = this.#closed
     const { allowsFewerReplicas } = this.forBrokers
     const create = async () => {
-      const knownUsers = this.#isPersistent ? await KnownUsers.read(this.#config) : undefined
+      const remembersUsers = this.#isPersistent && declarations.users.length > 0
+      const knownUsers = remembersUsers ? await KnownUsers.read(this.#config, clients.admin) : undefined
       return await createMissing(clients, declarations, { allowsFewerReplicas, knownUsers, logger, signal })
     }
 

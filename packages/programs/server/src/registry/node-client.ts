@@ -88,7 +88,7 @@ export function planRegistry(server: ServingNode, followed: FollowedListeners): 
     matchConfluent: config.isSet('odradek.schema.registry.match.confluent')
       ? config.get('odradek.schema.registry.match.confluent')
       : undefined,
-    isAudited: config.get('odradek.audit.log') !== null
+    isAudited: Boolean(config.get('odradek.audit.log'))
   }
 }
 

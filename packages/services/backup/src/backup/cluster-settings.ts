@@ -20,7 +20,9 @@ const STATUS_SETTINGS: readonly string[] = [
   BACKUP_MARKS_SETTING,
   HELD_BACKUPS_SETTING,
   CommandSetting.BACKUP_INTERVAL,
-  CommandSetting.RESTORE_STATE
+  CommandSetting.RESTORE_STATE,
+  // A backup has no passwords, so the startup of a restored cluster must create the declared users.
+  CommandSetting.KNOWN_USERS
 ]
 const DOCTOR_REQUESTS: readonly string[] = [CommandSetting.GIVE_UP, CommandSetting.SCRUB]
 

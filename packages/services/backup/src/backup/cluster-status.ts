@@ -2,7 +2,7 @@
 //
 // Each location adds and removes only its own list entries, so jobs with different locations can run concurrently.
 import { errorText, isInternalTopic, LAST_APPLIED_TOPIC, REMOTE_LOG_METADATA_TOPIC, SCHEMAS_TOPIC } from '@odradek/base'
-import { type BackupSettingChange, recordBackup } from '@odradek/operations/last-backup'
+import { recordStatus, type StatusChange } from '@odradek/operations/last-backup'
 import { CommandSetting } from '@odradek/protocol'
 import type { Manifest } from '../archive/manifest.ts'
 import type { BackupJob, Job } from '../job.ts'
@@ -27,7 +27,7 @@ export const SERVICE_TOPICS = [LAST_APPLIED_TOPIC, REMOTE_LOG_METADATA_TOPIC, SC
 
 /** Returns false if the cluster did not store the timestamp. */
 export function addTimestamp({ admin }: Job, timeMs: number): Promise<boolean> {
-  return recordBackup(admin, { name: BACKUP_MARKS, op: 'APPEND', value: String(timeMs) }, TIMEOUT).catch(() => false)
+  return recordStatus(admin, { name: BACKUP_MARKS, op: 'APPEND', value: String(timeMs) }, TIMEOUT).catch(() => false)
 }
 
 /** A rejected change is at most a warning, because the backup is already stored. */
@@ -45,7 +45,7 @@ export async function publishStatus(
   const isUsed = topics.some(({ name }) => !isInternalTopic(name) && !SERVICE_TOPICS.includes(name))
   const { held, released } = await archive.listHolds()
 
-  const changes: BackupSettingChange[] = [
+  const changes: StatusChange[] = [
     { name: BACKUP_MARKS, op: 'SUBTRACT', value: hasTimestamp ? outdated.join() : '' },
     { name: BACKUP_INTERVAL, op: 'SET', value: isComplete && intervalMs > 0 ? String(intervalMs) : '' },
     { name: LAST_BACKUP, op: 'SET', value: isComplete ? String(timeMs) : '' },
@@ -56,7 +56,7 @@ export async function publishStatus(
 
   let failure: unknown
   for (const change of changes.filter(({ value }) => value !== '')) {
-    await recordBackup(admin, change, TIMEOUT).catch((error: unknown) => {
+    await recordStatus(admin, change, TIMEOUT).catch((error: unknown) => {
       if (change.name === LAST_BACKUP || change.name === HELD_BACKUPS) failure = error
     })
   }

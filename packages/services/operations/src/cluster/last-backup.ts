@@ -9,13 +9,14 @@ export const LAST_BACKUP_SETTING = CommandSetting.LAST_BACKUP
 export const BACKUP_MARKS_SETTING = CommandSetting.BACKUP_MARKS
 export const HELD_BACKUPS_SETTING = CommandSetting.HELD_BACKUPS
 
-export interface BackupSettingChange {
+export interface StatusChange {
   readonly name: (typeof CommandSetting)[
     | 'LAST_BACKUP'
     | 'BACKUP_INTERVAL'
     | 'BACKUP_MARKS'
     | 'HELD_BACKUPS'
-    | 'RESTORE_STATE']
+    | 'RESTORE_STATE'
+    | 'KNOWN_USERS']
   readonly op: 'SET' | 'APPEND' | 'SUBTRACT'
   readonly value: string
 }
@@ -26,9 +27,9 @@ const ASK_TIMEOUT_MS = 2000
  * Returns false and changes nothing if any broker does not know the setting. Apache Kafka would
  * hide its value, so the next backup would report a secret or a lost backup timestamp. Rejects if no broker responds.
  */
-export async function recordBackup(
+export async function recordStatus(
   admin: Pick<Admin, 'describeCluster' | 'describeConfigs' | 'incrementalAlterConfigs'>,
-  change: BackupSettingChange,
+  change: StatusChange,
   options: { timeoutMs: number }
 ): Promise<boolean> {
   const brokerIds = (await admin.describeCluster(options)).nodes.map(({ id }) => id)

@@ -4,14 +4,14 @@ import { test } from 'node:test'
 import { VERSION } from '@odradek/base'
 import { type Admin, Kafka } from '@odradek/client'
 import { readGeneration } from '@odradek/operations/generation'
-import { BACKUP_MARKS_SETTING, LAST_BACKUP_SETTING, recordBackup } from '@odradek/operations/last-backup'
+import { BACKUP_MARKS_SETTING, LAST_BACKUP_SETTING, recordStatus } from '@odradek/operations/last-backup'
 import { startKafka } from 'odradek'
 import { readExtensions } from '../../src/cluster/extensions.ts'
 
 const UNKNOWN_TO_APACHE = /^odradek\./
 const BRIEFLY = { timeoutMs: 10_000 }
 
-type BackupAdmin = Parameters<typeof recordBackup>[0]
+type BackupAdmin = Parameters<typeof recordStatus>[0]
 
 /** Brokers leave the entries that they do not know out of their response. So does this one, for the broker `id`. */
 function withBroker(admin: Admin, id: number, unknown: RegExp): BackupAdmin {
@@ -44,7 +44,7 @@ test('a broker is distinguished from Apache Kafka, and one that fails from both'
   const failure = { code: 'UNKNOWN_SERVER_ERROR' }
   await assert.rejects(readExtensions(admin, id), failure)
   await assert.rejects(readGeneration(admin, [id]), failure)
-  await assert.rejects(recordBackup(admin, { name: LAST_BACKUP_SETTING, op: 'SET', value: '1' }, BRIEFLY), failure)
+  await assert.rejects(recordStatus(admin, { name: LAST_BACKUP_SETTING, op: 'SET', value: '1' }, BRIEFLY), failure)
 })
 
 test('a backup writes its backup timestamp only when all brokers would show it again', async () => {
@@ -53,6 +53,6 @@ test('a backup writes its backup timestamp only when all brokers would show it a
   const mixed = withBroker(kafka.admin(), cluster.brokers[1].id, UNKNOWN_TO_APACHE)
   const mark = { name: BACKUP_MARKS_SETTING, op: 'APPEND', value: '1' } as const
 
-  assert.equal(await recordBackup(mixed, mark, BRIEFLY), false)
-  assert.equal(await recordBackup(kafka.admin(), mark, BRIEFLY), true)
+  assert.equal(await recordStatus(mixed, mark, BRIEFLY), false)
+  assert.equal(await recordStatus(kafka.admin(), mark, BRIEFLY), true)
 })

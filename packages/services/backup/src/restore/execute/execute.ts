@@ -3,7 +3,7 @@
 import { OdradekError, SCHEMAS_TOPIC, type Uuid } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import { partitionKey } from '@odradek/client/internal'
-import { recordBackup } from '@odradek/operations/last-backup'
+import { recordStatus } from '@odradek/operations/last-backup'
 import { runTask } from '@odradek/operations/tasks'
 import { CommandSetting, ErrorCode, type RecordBatch } from '@odradek/protocol'
 import { offsetCount, type SavedLog } from '../../archive/manifest.ts'
@@ -85,7 +85,7 @@ async function writeSchemas(job: Job, schemas: Actions['schemas']): Promise<void
  */
 async function recordRestoreState({ admin }: Job, value: 'restoring' | 'used'): Promise<void> {
   try {
-    await recordBackup(admin, { name: CommandSetting.RESTORE_STATE, op: 'SET', value }, { timeoutMs: 60_000 })
+    await recordStatus(admin, { name: CommandSetting.RESTORE_STATE, op: 'SET', value }, { timeoutMs: 60_000 })
   } catch (error) {
     if (!isDenied(error)) throw error
   }
