@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.ts'
 
 export const backupMutants: readonly Mutant[] = [
   {
+    name: "restore: one topic's --config applies to all",
+    breaks: 'advice changes only the topic concerned',
+    file: 'packages/services/backup/src/restore/options.ts',
+    edits: [['else if (topic === savedName || topic === newName) scoped', 'else scoped']],
+    killedBy: { file: 'packages/services/backup/test/restore/topic-settings.sim.ts', title: 'changes no other: named' }
+  },
+  {
     name: 'backups: a backup continues that of another cluster',
     breaks: 'a location has the backups of one cluster',
     file: 'packages/services/backup/src/backup/backup.ts',

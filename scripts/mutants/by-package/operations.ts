@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.ts'
 
 export const operationsMutants: readonly Mutant[] = [
   {
+    name: 'follower: a new read gets deleted records from the cache',
+    breaks: 'deleted records are not served',
+    file: 'packages/services/operations/src/live/subscription.ts',
+    edits: [['if (isResumed) await', 'if (false) await']],
+    killedBy: { file: 'packages/services/rest-server/test/following.sim.ts', title: 'the cache serves no record' }
+  },
+  {
     name: 'restricted: the ACLs for every user are ignored after a grant or revocation',
     breaks: 'a revocation reports the access that remains',
     file: 'packages/services/operations/src/access/decisions.ts',

@@ -16,7 +16,7 @@ import type { Logger } from '@odradek/world'
 import { nodeDisk } from '@odradek/world/node'
 import { APPLY_LOGGER } from './topic-creator.ts'
 
-const { KNOWN_USERS } = CommandSetting
+const KNOWN_USERS = CommandSetting.KNOWN_USERS
 /** 60 bits of base64url. */
 const HASH_CHARS = 10
 const TIMEOUT = { timeoutMs: 30_000 }

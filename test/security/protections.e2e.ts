@@ -9,10 +9,10 @@ import { type TestContext, test } from 'node:test'
 import { Kafka } from '@odradek/client'
 import { developmentProperties } from '@odradek/config'
 import { freePort } from '@odradek/server/free-port'
-import type { PROTECTIONS } from '../../../server/src/saved-protections.ts'
-import { userFile } from '../declared/files.ts'
+import { userFile } from '../../packages/programs/odradek/test/declared/files.ts'
+import type { PROTECTIONS } from '../../packages/programs/server/src/saved-protections.ts'
 
-const bin = join(import.meta.dirname, '../../bin/odradek.mjs')
+const bin = join(import.meta.dirname, '../../packages/programs/odradek/bin/odradek.mjs')
 const timeout = 240_000
 const OPEN_ACLS = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
