@@ -7,7 +7,10 @@ export const backupMutants: readonly Mutant[] = [
     breaks: 'advice changes only the topic concerned',
     file: 'packages/services/backup/src/restore/options.ts',
     edits: [['else if (topic === savedName || topic === newName) scoped', 'else scoped']],
-    killedBy: { file: 'packages/services/backup/test/restore/topic-settings.sim.ts', title: 'changes no other: named' }
+    killedBy: {
+      file: 'packages/services/backup/test/restore/topic-settings.sim.ts',
+      title: 'keeps its records, and changes no other'
+    }
   },
   {
     name: 'backups: a backup continues that of another cluster',

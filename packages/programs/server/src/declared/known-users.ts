@@ -16,7 +16,7 @@ import type { Logger } from '@odradek/world'
 import { nodeDisk } from '@odradek/world/node'
 import { APPLY_LOGGER } from './topic-creator.ts'
 
-const KNOWN_USERS = CommandSetting.KNOWN_USERS
+const { KNOWN_USERS } = CommandSetting
 /** 60 bits of base64url. */
 const HASH_CHARS = 10
 const TIMEOUT = { timeoutMs: 30_000 }
@@ -35,7 +35,7 @@ export class KnownUsers {
       users.#lines = new Set(String(await nodeDisk.readFile(users.#path)).match(/\S+/g))
 
     const [{ entries }] = (await admin.describeConfigs([{ type: 'BROKER', name: '' }], TIMEOUT)).values()
-    users.#hashes = new Set(entries.get(KNOWN_USERS)?.value?.match(/[^\s,]+/g))
+    users.#hashes = new Set(entries.get(CommandSetting.KNOWN_USERS)?.value?.match(/[^\s,]+/g))
     return users
   }
 
