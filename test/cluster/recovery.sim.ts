@@ -27,6 +27,13 @@ incident('the last leader is not elected with an empty disk', { brokers: 3, sett
   assert.equal(steps.logged(/WARN.*Unclean recovery of orders-0 elects broker 2: broker 1 ends at offset 0/).length, 1)
 })
 
+incident('a clean stop of a follower, and then of the leader, logs no warning', { brokers: 3 }, async (steps) => {
+  await steps.create([[1, 2, 3]])
+  await steps.commit(['a'])
+  await steps.stop(3, 1)
+  assert.deepEqual(steps.logged(/(WARN|ERROR) (?!Listener)/), [])
+})
+
 for (const releaseVersion of [undefined, '3.9']) {
   incident(
     `an empty replica waits for the others without a limit, and the controller reports it (${releaseVersion ?? 'ELR'})`,

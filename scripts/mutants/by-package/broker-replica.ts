@@ -361,8 +361,8 @@ export const brokerReplicaMutants: readonly Mutant[] = [
   {
     name: 'replica: the containers of one kernel count as several machines',
     breaks: 'D2',
-    file: 'packages/node/broker/src/replica/durability.ts',
-    edits: [['if (kernelId === undefined) return id', 'return id']],
+    file: 'packages/node/metadata/src/image/incarnation.ts',
+    edits: [["if (kernelId !== undefined) hash('sha256', kernelId, 'buffer').copy(bytes, KERNEL_AT)", '']],
     killedBy: {
       file: 'packages/node/broker/test/replica/durability.test.ts',
       title: 'replicas sync unless they are on two machines'

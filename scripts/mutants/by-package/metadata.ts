@@ -448,5 +448,12 @@ export const metadataMutants: readonly Mutant[] = [
       file: 'packages/node/metadata/test/controller/growth.test.ts',
       title: 'the minimum ISR rises only when three replicas are complete, and two are in sync'
     }
+  },
+  {
+    name: 'recovery: a power cut of unsynced replicas counts as lossless',
+    breaks: 'a recovery that may have lost records warns',
+    file: 'packages/node/metadata/src/image/incarnation.ts',
+    edits: [['replicas.every(wasOnSameMachine)', 'replicas.some(wasOnSameMachine)']],
+    killedBy: { file: 'test/cluster/failures/power-cuts.sim.ts', title: 'of all brokers' }
   }
 ]

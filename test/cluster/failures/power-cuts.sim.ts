@@ -86,6 +86,74 @@ sweepSeeds('the containers of one kernel lose nothing together', { seeds: 2, sim
   await load.finish()
 })
 
+const logLines: string[] = []
+const logging = () => ({ ...simulation(), onLog: (line: string) => logLines.push(line) })
+
+sweepSeeds(
+  'files that a power cut has torn are rebuilt without a warning',
+  { seeds: 1, simulation: logging },
+  async (sim) => {
+    const cluster = await SimCluster.start(sim, { brokers: 1, replicationFactor: 1 })
+    const load = startLoad(cluster)
+    await load.nextAck()
+    await load.stop()
+
+    const [server] = cluster.brokers
+    const { path, logEndOffset } = cluster.replica(1)?.log ?? assert.fail('no log')
+    server.node.losePower()
+    const world = server.node.restart()
+    const snapshot = `${path}/${String(logEndOffset).padStart(20, '0')}.snapshot`
+    for (const file of ['/data/replication-offset-checkpoint', `${path}/leader-epoch-checkpoint`, snapshot])
+      await sim.complete(world.disk.writeFileAtomic(file, Buffer.alloc(30)))
+    logLines.length = 0
+    server.boot(world)
+    await load.finish()
+
+    const levels = logLines.filter((line) => line.includes('is damaged')).map((line) => /INFO|WARN/.exec(line)?.[0])
+    assert.deepEqual(new Set(levels), new Set(['INFO']))
+  }
+)
+
+for (const [machines, durability, failure, warns] of [
+  [1, undefined, 'power cut', false],
+  [1, 'page-cache', 'power cut', true],
+  [1, 'page-cache', 'kill', false],
+  [3, undefined, 'power cut', true],
+  [3, undefined, 'kill', false],
+  [3, 'sync', 'power cut', false]
+] as const) {
+  const lines: string[] = []
+  let boots = 0
+  const kernelOf = (name: string) => `${machines === 1 ? 'shared' : name} ${boots}`
+  const options = {
+    seeds: 1,
+    simulation: () => ({ ...simulation(), kernelOf, onLog: (line: string) => lines.push(line) })
+  }
+  const title = `a ${failure} of all brokers ${warns ? 'warns' : 'is quiet'} (machines: ${machines}, durability: ${durability})`
+
+  sweepSeeds(title, options, async (sim) => {
+    boots = 0
+    const settings: Record<string, string> = durability === undefined ? {} : { 'odradek.durability': durability }
+    const cluster = await SimCluster.start(sim, { brokers: 3, topicConfigs: { 'min.insync.replicas': '2' }, settings })
+    const load = startLoad(cluster)
+    for (let acks = 0; acks < 5; acks++) await load.nextAck()
+    await load.stop()
+    if (warns) cluster.oracles.length = 0
+
+    lines.length = 0
+    if (failure === 'power cut') boots++
+    for (const { node } of cluster.servers) node.crash(failure === 'kill' ? 'kill' : 'power-loss')
+    for (const server of cluster.servers) server.boot(server.node.restart())
+    const isRecovered = () => lines.some((line) => /Unclean recovery by|after an unclean shutdown, with all/.test(line))
+    await sim.run({ until: isRecovered, maxVirtualMs: 120_000 })
+    if (!warns) await load.finish()
+
+    const warnings = lines.filter((line) => /(WARN|ERROR) (?!Listener)/.test(line))
+    if (warns) assert.match(warnings.join(), /records that had not reached its disk may be lost/)
+    else assert.deepEqual(warnings, [])
+  })
+}
+
 for (const role of ['leader', 'follower']) {
   sweepSeeds(`the machine that a ${role} leaves behind syncs all records`, { seeds: 2, simulation }, async (sim) => {
     const cluster = await SimCluster.start(sim, { brokers: 2 })

@@ -66,7 +66,7 @@ export class Bucket {
       const response = await this.#client.send(sent)
       const hasAcceptedCode = acceptsCode !== undefined && s3ErrorCode(response) === acceptsCode
       if (isS3Success(sent, response) || accepts.includes(response.status) || hasAcceptedCode) return response
-      throw new BucketRefusal(this.#client.explain(response, this.#owner.wording), response)
+      throw new BucketRefusal(this.#client.explain(response, this.#owner.wording, sent), response)
     })
   }
 

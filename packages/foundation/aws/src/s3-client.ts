@@ -125,8 +125,8 @@ export class S3Client {
   }
 
   /** The code of an error in brackets, and what to do about it. */
-  explain(response: HttpResponse, wording: S3Wording): string {
-    const remedy = findRemedy(response, this.#region, wording)
+  explain(response: HttpResponse, wording: S3Wording, request: Pick<S3Request, 'method' | 'headers'>): string {
+    const remedy = findRemedy(response, this.#region, wording, request)
     return `(${s3ErrorCode(response) ?? `HTTP ${response.status}`})${remedy === undefined ? '' : `: ${remedy}`}`
   }
 

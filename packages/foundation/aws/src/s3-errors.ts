@@ -30,6 +30,7 @@ const KINDS = {
 
 /** Amazon S3 redirects requests for a new bucket for up to a day, which is too long to retry. */
 const TEMPORARY_REDIRECT = 307
+const NOT_IMPLEMENTED = 501
 
 type ErrorKind = keyof typeof KINDS
 
@@ -67,9 +68,23 @@ export interface S3Wording {
   readonly regionSetting: string
   readonly bucketSetting: string
   readonly permissions: string
+  /** The setting that adds the encryption header, if there is one. */
+  readonly encryptionSetting?: string
+  /** What to do if the store has no conditional writes. */
+  readonly withoutConditionalWrites?: string
 }
 
-export function findRemedy(response: HttpResponse, signedRegion: string, wording: S3Wording): string | undefined {
+interface RefusedRequest {
+  readonly method: string
+  readonly headers?: Readonly<Record<string, string>> | undefined
+}
+
+export function findRemedy(
+  response: HttpResponse,
+  signedRegion: string,
+  wording: S3Wording,
+  request: RefusedRequest
+): string | undefined {
   const [code, kind] = [s3ErrorCode(response), s3ErrorKind(response)]
   const region = bucketRegion(response) ?? signedRegion
   if (region !== signedRegion) return `set ${wording.regionSetting}=${region}`
@@ -80,5 +95,14 @@ export function findRemedy(response: HttpResponse, signedRegion: string, wording
     return 'the object is archived; restore it, and use a storage class that can be read at once'
   if (kind === 'clock') return 'set the clock of this machine'
   if (kind === 'keys') return 'check the credentials, which are wrong or have expired'
-  return kind === 'denied' ? `check the credentials, and their permissions ${wording.permissions}` : undefined
+
+  const { method, headers = {} } = request
+  if (response.status === NOT_IMPLEMENTED && 'if-none-match' in headers) return wording.withoutConditionalWrites
+  if (kind !== 'denied') return undefined
+
+  const remedy = `check the credentials, and their permissions ${wording.permissions}`
+  if (!['PUT', 'POST'].includes(method) || 'x-amz-server-side-encryption' in headers) return remedy
+  const { encryptionSetting } = wording
+  const step = encryptionSetting ? `set ${encryptionSetting}` : 'replace that condition with default encryption'
+  return `${remedy}; if the bucket's policy requires an encryption header, ${step}`
 }

@@ -145,7 +145,17 @@ test('a refusal is explained with its remedy', () => {
     [refusal(400, 'ExpiredToken'), /have expired$/],
     [refusal(403, 'AccessDenied'), /permissions to read$/]
   ]
-  for (const [response, remedy] of rows) assert.match(client.explain(response, wording), remedy)
+  for (const [response, remedy] of rows) assert.match(client.explain(response, wording, { method: 'GET' }), remedy)
+
+  const ofSink = { ...wording, encryptionSetting: 'sse', withoutConditionalWrites: 'turn them off' }
+  for (const [response, words, headers, remedy] of [
+    [refusal(403, 'AccessDenied'), wording, {}, /encryption header, replace that condition/],
+    [refusal(403, 'AccessDenied'), ofSink, {}, /encryption header, set sse$/],
+    [refusal(403, 'AccessDenied'), ofSink, { 'x-amz-server-side-encryption': 'AES256' }, /permissions to read$/],
+    [refusal(501, 'NotImplemented'), ofSink, { 'if-none-match': '*' }, /: turn them off$/],
+    [refusal(501, 'NotImplemented'), ofSink, {}, /^\(NotImplemented\)$/]
+  ] as const)
+    assert.match(client.explain(response, words, { method: 'PUT', headers }), remedy)
   for (const status of [408, 425, 429, 500]) assert.equal(s3ErrorKind(refusal(status)), 'temporary')
   assert.equal(s3ErrorKind(refusal(307, 'TemporaryRedirect')), 'final')
 })

@@ -331,9 +331,9 @@ export const ExtensionValue = {
    */
   IDS_PER_GENERATION: 1e12,
   /**
-   * The UUID version of a broker's incarnation id whose last 8 bytes identify the broker's running kernel.
-   * Writer: a broker on Linux. Reader: the other replicas of its partitions.
-   * Without it: brokers count as one machine if their inter-broker listeners have the same host.
+   * The UUID version of a broker's incarnation id that has the broker's durability and, on Linux, its running kernel.
+   * Writer: a broker. Reader: the other replicas of its partitions, and the controller after a crash.
+   * Without it: brokers count as one machine if their inter-broker listeners have the same host, and a recovery warns.
    * Apache Kafka: treats it as an ordinary incarnation id.
    */
   INCARNATION_WITH_KERNEL: 8

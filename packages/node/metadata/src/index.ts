@@ -26,6 +26,7 @@ export { encodeUsedDirectories } from './controller/used-directories.ts'
 export type { ForwardedClient } from './controller-port.ts'
 export { isNotController } from './controller-port.ts'
 export { ClusterHistory, type DatedEvent } from './events/cluster-history.ts'
+export { listLosslessRecoveries } from './events/notes.ts'
 export { featureDefinition, featureDependencyProblem, type SupportedRange, supportedFeatures } from './features.ts'
 export {
   type FormatOptions,
@@ -48,6 +49,7 @@ export { countAclCandidates, findAcls } from './image/find-acls.ts'
 export type { Publication } from './image/image-chain.ts'
 export { deltaFromEmpty } from './image/image-difference.ts'
 export { imageHash, imageToRecords } from './image/image-writer.ts'
+export { createIncarnationId, readIncarnation } from './image/incarnation.ts'
 export { MetadataDelta, type TopicDelta } from './image/metadata-delta.ts'
 export {
   type AccessControlEntry,

@@ -108,13 +108,10 @@ test('a controlled shutdown has no warning, and a broker that returns without it
   assert.equal(decide(register(1, [], 2))[1], `WARN Broker 1 has returned without its log directory ${topicId}`)
 })
 
-test('a restart after a crash is a warning only if the partition may wait for another replica', () => {
-  for (const [replicas, level] of [
-    [[1], 'INFO'],
-    [[1, 2], 'WARN']
-  ] as const) {
-    const lines = controller(1, [...replicas]).decide(partitionChange(0, { leader: -1 }), register(1, [topicId], 2))
-    assert.equal(lines.at(-1), `${level} No leader, because broker 1 has restarted; reads and writes wait: orders-0`)
+test('a partition that waits for its restarted leader is not a warning', () => {
+  for (const replicas of [[1], [1, 2]]) {
+    const lines = controller(1, replicas).decide(partitionChange(0, { leader: -1 }), register(1, [topicId], 2))
+    assert.equal(lines.at(-1), 'INFO No leader, because broker 1 has restarted; reads and writes wait: orders-0')
   }
 })
 

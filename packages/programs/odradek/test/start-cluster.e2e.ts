@@ -34,6 +34,10 @@ async function started(...args: string[]) {
         children.find((id) => readFileSync(`/proc/${id}/cmdline`, 'utf8').includes(`"node.id":"${nodeId}"`))
       )
     },
+    kill: async () => {
+      child.kill('SIGKILL')
+      await once(child, 'exit')
+    },
     stop: async () => {
       child.kill('SIGINT')
       const [code] = await once(child, 'close')
@@ -121,6 +125,21 @@ describe('odradek start --brokers', () => {
     while (!/Broker 3 has exited .* stays down/.test(cluster.output())) await setTimeout(20)
     assert.match(cluster.output(), /Broker 2 is running again/)
     assert.equal(await cluster.stop(), 0)
+  })
+
+  test('restarts at once after kill -9, with its records and without a warning', { timeout: 120_000 }, async () => {
+    const options = ['--brokers', '3', '--data', join(folder, 'orphans'), '--console', 'off']
+    const port = String(await freePort('127.0.0.1', 9))
+    for (const offset of [0, 1]) {
+      const cluster = await started(...options, '--port', port)
+      try {
+        await using kafka = new Kafka({ brokers: cluster.bootstrapServers })
+        assert.equal((await kafka.producer().send({ topic: 'kept', value: 'x' })).offset, offset)
+      } finally {
+        await (offset === 0 ? cluster.kill() : cluster.stop())
+      }
+      assert.doesNotMatch(cluster.output(), /WARN|ERROR/)
+    }
   })
 
   test('exits with the message of a broker that cannot start', async () => {

@@ -88,12 +88,13 @@ test('rows of units and totals are kept, with a note', async () => {
 })
 
 test('indented JSON gives a record for each object, with its digits', async () => {
-  const read = (text: string) => texts(objectLines(inputLines(bytewise(text))))
+  const read = (text: string) => texts(objectLines(inputLines(bytewise(text), { isJson: true })))
   const values = [{ a: 'à "],{ \\', b: [1, { c: null }] }, { a: [] }]
   const lines = values.map((value) => JSON.stringify(value))
   assert.deepEqual(await read(JSON.stringify(values, null, 2).replaceAll('\n', '\r\n')), lines)
   assert.deepEqual(await read(values.map((value) => JSON.stringify(value, null, '\t')).join('\n')), lines)
   assert.deepEqual(await read(`[${lines.join(',\n')}]`), lines)
+  assert.deepEqual(await read(`${lines.join('\r')}\r`), lines)
   assert.deepEqual(await read('[\n9007199254740993, 1.10, 1\n2]'), ['9007199254740993', '1.10', '1\n2'])
   assert.deepEqual(await read('[1, 2]\n{"a": \n'), ['[1, 2]', '{"a": '])
   await assert.rejects(read('[\n{"a":1},\n{"a":'), /ends within record 2/)

@@ -11,7 +11,7 @@ import { checkProtections, saveProtections } from './saved-protections.ts'
 import { dieWithParent } from './services/supervisor.ts'
 
 const report = (message: FromBroker): void => void process.send?.(message, () => {})
-/** The user may restart a killed node immediately, and its ports and directories must be free by then. */
+/** The user may restart a killed node or local cluster immediately, and its ports and directories must be free by then. */
 const crash = (): void => void process.kill(process.pid, 'SIGKILL')
 
 export async function runNode(): Promise<number> {
@@ -20,8 +20,6 @@ export async function runNode(): Promise<number> {
   const given = Promise.withResolvers<NodeTask>()
   const mayServe = Promise.withResolvers<void>()
   let server: BrokerServer | undefined
-  let onOrphaned = crash
-  const onDisconnect = (): void => onOrphaned()
   const onMessage = (message: NodeTask | ToBroker): void => {
     if (!('type' in message)) given.resolve(message)
     else if ('brokerIds' in message) void retire(server, message)
@@ -30,12 +28,11 @@ export async function runNode(): Promise<number> {
     else if (message.type !== 'audit') signalStop()
     else if (server !== undefined) writeAudit(server, message.event)
   }
-  process.once('disconnect', onDisconnect).on('message', onMessage)
+  process.once('disconnect', crash).on('message', onMessage)
   report({ type: 'loaded' })
   try {
     const task = await given.promise
-    if (task.isCore) dieWithParent()
-    else onOrphaned = signalStop
+    dieWithParent()
     return await runServer({
       ...serverOptions(task, mayServe.promise),
       onStarted: async (started) => {
@@ -46,7 +43,7 @@ export async function runNode(): Promise<number> {
       }
     })
   } finally {
-    process.off('disconnect', onDisconnect).off('message', onMessage)
+    process.off('disconnect', crash).off('message', onMessage)
     if (process.connected) process.disconnect?.()
   }
 }

@@ -227,7 +227,7 @@ function syncDirectory(path: string): void {
   } catch (error) {
     // Windows and some network file systems cannot sync a directory.
     const { code = '' } = error as NodeJS.ErrnoException
-    if (!['EACCES', 'EINVAL', 'EISDIR', 'ENOTSUP', 'EPERM'].includes(code)) throw error
+    if (!['EACCES', 'EBADF', 'EINVAL', 'EISDIR', 'ENOTSUP', 'EPERM'].includes(code)) throw error
   } finally {
     if (descriptor !== undefined) closeSync(descriptor)
   }

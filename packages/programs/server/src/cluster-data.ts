@@ -26,14 +26,15 @@ export async function checkClusterData(path: string, brokers: number): Promise<s
   const formatted = ids.filter((id) => existsSync(join(folder(id), 'meta.properties')))
   if (formatted.length === 0) return undefined
   const clusterId = parseProperties(readFileSync(join(folder(formatted[0]), 'meta.properties'))).get('cluster.id')
+  // An interrupted first startup has formatted only some nodes, and none of them has used its directory.
+  const unused = await Promise.all(formatted.map((id) => isHalfFormatted(nodeDisk, folder(id))))
+  if (!unused.includes(false)) return clusterId
   const found = Math.max(...ids, ...formatted.map((id) => voterCount(folder(id))))
   if (found > brokers || controllersFor(found) !== controllersFor(brokers))
     throw new OdradekError(
       'DATA_DIR_FOREIGN',
       `${path} holds a cluster of ${found} brokers: start it with --brokers ${found}${found < 3 ? '' : ' or more'}, or choose a new directory with --data`
     )
-  const unused = await Promise.all(formatted.map((id) => isHalfFormatted(nodeDisk, folder(id))))
-  if (!unused.includes(false)) return clusterId
   const controllers = controllersFor(brokers)
   // A majority of empty controllers would elect an empty leader, and the other controllers would drop their metadata.
   if (formatted.filter((id) => id <= controllers).length <= controllers / 2)

@@ -41,6 +41,10 @@ const clusterId = `${'B'.repeat(21)}A`
 function setUp(t: TestContext) {
   const [root, pass] = [temporaryFolder(t), fakeTime(t)]
   const data = join(root, 'data')
+  const { getBuiltinModule } = process
+  t.mock.method(process, 'getBuiltinModule', (name: string) =>
+    name === 'node:ffi' ? undefined : getBuiltinModule(name)
+  )
   const calls: string[] = []
   const start = t.mock.method(BrokerServer, 'start', async ({ config, supervision }: BrokerServerOptions) => {
     await supervision?.onRegistered('c', [])
@@ -117,7 +121,7 @@ test('a node of one core still runs the core of an earlier start, and stops all 
   assert.deepEqual(children[2].sent, [{ type: 'stop' }], 'after the signal')
 })
 
-test('the broker of a local cluster formats a private folder, audits, and stops cleanly when its parent is gone', async (t) => {
+test('the broker of a local cluster formats a private folder, audits, and dies with its parent', async (t) => {
   await assert.rejects(runNode(), { code: 'USAGE' })
   const { task, data, events, sent, calls } = setUp(t)
   const running = runNode()
@@ -128,18 +132,15 @@ test('the broker of a local cluster formats a private folder, audits, and stops 
   if (process.platform !== 'win32') assert.equal(statSync(data).mode & 0o777, 0o700)
   for (const outcome of ['DONE', 'DENIED']) events.emit('message', { type: 'audit', event: { outcome } })
   events.emit('disconnect')
+  events.emit('message', { type: 'stop' })
   assert.equal(await running, 0)
   assert.deepEqual(calls, ['log', 'logOnce', 'shutdown 500'])
-  assert.deepEqual(sent.slice(2), ['disconnect'])
+  assert.deepEqual(sent.slice(2), ['SIGKILL', 'disconnect'])
   assert.equal(events.listenerCount('message'), 0)
 })
 
 test('the broker of a core formats nothing, waits for its turn, reports failed steps, and dies with its parent', async (t) => {
   const { task, root, events, sent, calls } = setUp(t)
-  const { getBuiltinModule } = process
-  t.mock.method(process, 'getBuiltinModule', (name: string) =>
-    name === 'node:ffi' ? undefined : getBuiltinModule(name)
-  )
   const running = runNode()
   const step = { type: 'drain', brokerIds: [2] }
   for (const [message, response] of [

@@ -40,7 +40,7 @@ test('each format stores the records of its preview', async () => {
     jsonl: rows.map((row) => `${JSON.stringify(row)}\r\n`).join('')
   })) {
     const topic = await createTopic(format)
-    const fields = { format, lines, keyField: 'id', only: '1-2' }
+    const fields = { format, lines, keyField: format === 'csv' ? 'ID' : 'id', only: '1-2' }
     assert.deepEqual(await topic.post({ ...fields, isDryRun: true }), { records: 2, notes: [], samples: expected })
     assert.deepEqual(await topic.post(fields), { records: 2 })
     assert.deepEqual(

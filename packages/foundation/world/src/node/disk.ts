@@ -7,7 +7,7 @@ import { FILE_IN_USE, patientDisk } from '../patient-disk.ts'
 import type { Disk, DiskFile, Logger, OpenMode } from '../ports.ts'
 import { nodeClock, nodeTimers } from './clock.ts'
 import { DurableFile, durableFlags } from './durable-file.ts'
-import { blockingDisk, NodeFile, type NodeFileOptions, runInLane, toFileStat } from './file.ts'
+import { blockingDisk, ignoreUnsupportedSync, NodeFile, type NodeFileOptions, runInLane, toFileStat } from './file.ts'
 import { isolateDirectories } from './isolated-disk.ts'
 import { type LinuxCalls, loadLinuxCalls } from './linux-calls.ts'
 import type { LoopWatch } from './loop-watch.ts'
@@ -122,7 +122,9 @@ const stateless: Omit<Disk, 'open' | 'mkdir' | 'writeFileAtomic'> = {
 
   async space(path) {
     const stats = await fsp.statfs(path)
-    return { freeBytes: stats.bavail * stats.bsize, totalBytes: stats.blocks * stats.bsize }
+    // Blocks are counted in fragments. `bsize` is the preferred size of a transfer, which can be far larger.
+    const blockBytes = stats.frsize || stats.bsize
+    return { freeBytes: stats.bavail * blockBytes, totalBytes: stats.blocks * blockBytes }
   },
 
   async lock(path) {
@@ -249,7 +251,8 @@ async function replaceOnThreads(path: string, data: Buffer, sync: boolean): Prom
 }
 
 async function syncDir(path: string): Promise<void> {
-  if (process.platform !== 'win32') return withDescriptor(path, 'r', promisify(fs.fsync))
+  if (process.platform !== 'win32')
+    return withDescriptor(path, 'r', (fd) => promisify(fs.fsync)(fd).catch(ignoreUnsupportedSync))
   // Windows does not guarantee a directory sync. Its journal orders directory changes, and the next file sync flushes
   // the journal.
   await withDescriptor(path, 'r+', promisify(fs.fsync)).catch(() => undefined)

@@ -4,7 +4,7 @@
 
 import * as fs from 'node:fs'
 import { dirname } from 'node:path'
-import { createDiskError } from '../disk-error.ts'
+import { createDiskError, systemErrorCode } from '../disk-error.ts'
 import type { BlockingDisk, DiskError, DiskFile, FileStat, PageCache } from '../ports.ts'
 import { WRITTEN } from '../written.ts'
 import { nodeScheduler } from './clock.ts'
@@ -257,7 +257,20 @@ export const blockingDisk: BlockingDisk = {
       fs.fdatasyncSync(fd)
     })
     // On Windows, the sync of the file has also flushed the journal of its folder.
-    if (position === 0 && process.platform !== 'win32') withDescriptor(dirname(path), 'r', fs.fsyncSync)
+    if (position === 0 && process.platform !== 'win32') withDescriptor(dirname(path), 'r', syncDirectory)
+  }
+}
+
+/** Some file systems, such as shared folders, cannot sync a directory. Any other failure is rethrown. */
+export function ignoreUnsupportedSync(error: unknown): void {
+  if (!['EINVAL', 'EBADF', 'ENOTSUP'].includes(systemErrorCode(error) ?? '')) throw error
+}
+
+function syncDirectory(fd: number): void {
+  try {
+    fs.fsyncSync(fd)
+  } catch (error) {
+    ignoreUnsupportedSync(error)
   }
 }
 

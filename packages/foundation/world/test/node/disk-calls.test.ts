@@ -56,6 +56,8 @@ describe('the disk of a machine', { skip: process.platform === 'win32' }, () => 
     for (const disk of [plain, isolated]) {
       assert.deepEqual(await run(() => disk.writeFileAtomic('/d/f', DATA)), [undefined, ...steps.slice(2)])
       assert.deepEqual(await run(() => disk.syncDir('/d'), { 1: 'EIO' }), ['EIO', ...steps.slice(-3)])
+      for (const unsupported of ['EINVAL', 'EBADF', 'ENOTSUP'])
+        assert.deepEqual(await run(() => disk.syncDir('/d'), { 1: unsupported }), [undefined, ...steps.slice(-3)])
       for (const [at, step] of steps.entries()) {
         const closing = at > 2 && /write|sync/.test(step) ? [step.replace(/\w+/, 'close')] : []
         assert.deepEqual(await run(() => disk.writeFileAtomic('/d/f', DATA, { isPrivate: true }), { [at]: 'EIO' }), [
@@ -124,7 +126,9 @@ describe('the disk of a machine', { skip: process.platform === 'win32' }, () => 
   })
 
   test('does not count the blocks that are reserved for root as free', async (t) => {
-    replaceBuiltin(t, fs.promises, { statfs: async () => ({ bsize: 10, blocks: 9, bfree: 3, bavail: 2 }) })
+    replaceBuiltin(t, fs.promises, {
+      statfs: async () => ({ bsize: 2560, frsize: 10, blocks: 9, bfree: 3, bavail: 2 })
+    })
     assert.deepEqual(await plain.space('/d'), { freeBytes: 20, totalBytes: 90 })
   })
 

@@ -4,6 +4,7 @@
 import { OdradekError, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import {
+  createIncarnationId,
   encodeLinkReport,
   encodeLogEnds,
   encodeUsedDirectories,
@@ -22,7 +23,7 @@ import {
   type UnknownTaggedField
 } from '@odradek/protocol'
 import { backoffMs, type TimerHandle, type World } from '@odradek/world'
-import { createIncarnationId } from '../replica/durability.ts'
+import { findFixedDurability } from '../replica/durability.ts'
 import type { DiskReport } from './disk-failover.ts'
 
 export interface BrokerLifecycleOptions {
@@ -234,7 +235,7 @@ export class BrokerLifecycle {
 
   #registration() {
     const { clusterId, config, world, listeners, features, directories, previousBrokerEpoch } = this.#options
-    const incarnationId = createIncarnationId(world)
+    const incarnationId = createIncarnationId(world, findFixedDurability({ world, config }))
     return {
       brokerId: this.#nodeId,
       clusterId,

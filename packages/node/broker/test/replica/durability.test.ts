@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { BrokerConfig } from '@odradek/config'
-import type { BrokerRegistration, MetadataImage } from '@odradek/metadata'
+import { type BrokerRegistration, createIncarnationId, type MetadataImage } from '@odradek/metadata'
 import { coreBrokerId } from '@odradek/placement'
-import { chooseDurability, createIncarnationId } from '../../src/replica/durability.ts'
+import { chooseDurability } from '../../src/replica/durability.ts'
 
 const CORE = coreBrokerId({ nodeId: 1, core: 2 })
 const random = createPrng(1)

@@ -14,6 +14,8 @@ interface BrokerSession {
   controlledShutdownOffset: number | undefined
   /** From the last heartbeat, unless the broker would be fenced or shutting down even with working links. */
   links?: LinkReport
+  /** Another process has tried to register with this id since the last heartbeat. */
+  hasSuccessor?: boolean
 }
 
 type Contact = Pick<BrokerSession, 'metadataOffset' | 'isFenced' | 'links'>
@@ -66,6 +68,15 @@ export class BrokerSessions {
     if (session === undefined) return
     session.isFenced = true
     session.links = undefined
+  }
+
+  markSuccessor(brokerId: number): void {
+    const session = this.#sessions.get(brokerId)
+    if (session !== undefined) session.hasSuccessor = true
+  }
+
+  hasSuccessor(brokerId: number): boolean {
+    return this.#sessions.get(brokerId)?.hasSuccessor === true
   }
 
   remove(brokerId: number): void {

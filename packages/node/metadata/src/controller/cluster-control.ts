@@ -16,7 +16,7 @@ import {
   type UnregisterBrokerResponse
 } from '@odradek/protocol'
 import { info, warning } from '../events/cluster-event.ts'
-import { noteRecord } from '../events/notes.ts'
+import { noteRecord, restartNote, stopNote } from '../events/notes.ts'
 import { type BrokerRegistration, hasOnlineDirectory } from '../image/cluster.ts'
 import { CONFIG_RESOURCE_BROKER, MetadataImage } from '../image/metadata-image.ts'
 import { DIRECTORY_LOST, isReservedDirectory, NO_LEADER, replicaDirectory } from '../image/partition-registration.ts'
@@ -114,6 +114,7 @@ function registrationProblem(
     existing.incarnationId !== request.incarnationId &&
     state.sessions.hasValidSession(request.brokerId, state.now)
   if (isDuplicate) {
+    state.sessions.markSuccessor(request.brokerId)
     return apiError(
       'DUPLICATE_BROKER_REGISTRATION',
       'Another broker is registered with that broker id. If the broker was recently restarted this should self-resolve once the ' +
@@ -189,6 +190,8 @@ function shutdownRecords(
   const used = decodeUsedDirectories(request)
   const hasNewDisk = added.some((directory) => !used.includes(directory))
 
+  const hasKeptWrites = recovery.onRestarted(image, request)
+
   // Sort the replicas by what they may have lost: nothing, their unsynced records, or their whole log.
   const intact: PartitionAt[] = []
   const unsynced: PartitionAt[] = []
@@ -202,7 +205,7 @@ function shutdownRecords(
     const isEligible = isr.includes(brokerId) || elr.includes(brokerId)
 
     if (replicas.length > 1 && (leader === NO_LEADER || leader === brokerId))
-      recovery.onReturned(at, brokerId, { isEmptied: isReplaced })
+      recovery.onReturned(at, brokerId, { isEmptied: isReplaced, isIntact: hasDirectory && hasKeptWrites(replicas) })
     if (isReplaced && replicas.length > 1) {
       if (isEligible || lastKnownElr.includes(brokerId)) emptied.push(at)
     } else if (isElrEnabled(image) && !(isCleanShutdown && hasDirectory)) {
@@ -296,6 +299,8 @@ export function brokerHeartbeat(
 
   const heartbeat = { brokerEpoch: broker.epoch, metadataOffset: request.currentMetadataOffset }
   const notes = decodeDiskDecisions(request).map((text) => noteRecord(info('balancing', `Broker ${broker.id} ${text}`)))
+  if (current === 'unfenced' && next === 'shutdownNow' && records.length > 1)
+    notes.push(noteRecord(stopNote(broker.id)))
   if (hasBrokenLinks && !broker.fenced) notes.push(noteRecord(describeBrokenLinks(broker.id, links)))
   state.recovery.onHeartbeat(broker.id, heartbeat, decodeLogEnds(request))
 
@@ -397,9 +402,11 @@ export function fenceRecords(state: ControllerState, broker: BrokerRegistration)
 export function fenceStaleBroker(state: ControllerState): ControllerOutcome<{ brokerId: number | undefined }> {
   const brokerId = state.sessions.findStale(state.now)
   if (brokerId === undefined) return { records: [], response: { brokerId } }
+  const notes = state.sessions.hasSuccessor(brokerId) ? [noteRecord(restartNote(brokerId))] : []
   state.sessions.remove(brokerId)
   const broker = state.image.brokers.get(brokerId)
-  return { records: broker === undefined || broker.fenced ? [] : fenceRecords(state, broker), response: { brokerId } }
+  const records = broker === undefined || broker.fenced ? [] : [...notes, ...fenceRecords(state, broker)]
+  return { records, response: { brokerId } }
 }
 
 /**

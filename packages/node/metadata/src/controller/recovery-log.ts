@@ -22,14 +22,13 @@ export class RecoveryLog {
   }
 
   write({ elected, leaderless }: RecoveryRound, nowMs: number): void {
-    for (const { name, leader, logs } of elected.slice(0, NAMES_MAX))
-      this.#logger.log('WARN', LOGGER, `Unclean recovery of ${name} elects broker ${leader}: ${logs}`)
-    if (elected.length > NAMES_MAX)
-      this.#logger.log(
-        'WARN',
-        LOGGER,
-        `Unclean recovery elects leaders for ${elected.length - NAMES_MAX} more partitions`
-      )
+    for (const [level, partitions] of Map.groupBy(elected, ({ isLossless }) => (isLossless ? 'INFO' : 'WARN'))) {
+      for (const { name, leader, logs } of partitions.slice(0, NAMES_MAX))
+        this.#logger.log(level, LOGGER, `Unclean recovery of ${name} elects broker ${leader}: ${logs}`)
+      const rest = partitions.length - NAMES_MAX
+      if (rest > 0) this.#logger.log(level, LOGGER, `Unclean recovery elects leaders for ${rest} more partitions`)
+    }
+
     const loggedMs = new Map<string, number>()
     const groups = Map.groupBy(leaderless, ({ cause, isLasting }) => `${cause.kind} ${cause.brokers} ${isLasting}`)
     for (const [key, partitions] of groups) {

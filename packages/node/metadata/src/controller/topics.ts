@@ -377,8 +377,10 @@ export function createPartitions(
 ): ControllerOutcome<CreatePartitionsResponse> {
   // Check the count first. Placing the partitions of many topics would use the controller's time and memory before the
   // request is rejected.
-  if (additionalPartitionCount(state, request) > MAX_RECORDS_PER_OPERATION)
-    return apiError('POLICY_VIOLATION', 'Excessively large number of additional partitions per request.')
+  if (additionalPartitionCount(state, request) > MAX_RECORDS_PER_OPERATION) {
+    const advice = request.topics.length === 1 ? ` ${CREATION_LIMIT}` : ''
+    return apiError('POLICY_VIOLATION', `Excessively large number of additional partitions per request.${advice}`)
+  }
   const records: MetadataRecord[] = []
   const results = Array.from(
     Map.groupBy(request.topics, (topic) => topic.name),

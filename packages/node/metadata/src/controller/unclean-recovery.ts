@@ -9,7 +9,11 @@
 // heartbeats.
 
 import { partitionKey, type Uuid } from '@odradek/base'
-import { hasOnlineDirectory } from '../image/cluster.ts'
+import type { BrokerRegistrationRequest } from '@odradek/protocol'
+import { info } from '../events/cluster-event.ts'
+import { LOSSLESS_RECOVERY, noteRecord } from '../events/notes.ts'
+import { type BrokerRegistration, hasOnlineDirectory } from '../image/cluster.ts'
+import { keptWritesTest } from '../image/incarnation.ts'
 import type { MetadataImage } from '../image/metadata-image.ts'
 import { DIRECTORY_LOST, NO_LEADER, replicaDirectory } from '../image/partition-registration.ts'
 import type { MetadataRecord } from '../records.ts'
@@ -34,7 +38,12 @@ export interface LeaderlessCause {
 
 export interface RecoveryRound {
   readonly records: MetadataRecord[]
-  readonly elected: { readonly name: string; readonly leader: number; readonly logs: string }[]
+  readonly elected: {
+    readonly name: string
+    readonly leader: number
+    readonly logs: string
+    readonly isLossless: boolean
+  }[]
   /** `isLasting`: the partition has had no leader for the timeout. */
   readonly leaderless: { readonly name: string; readonly cause: LeaderlessCause; readonly isLasting: boolean }[]
 }
@@ -51,6 +60,8 @@ interface Outage {
   readonly formerlyEligible: Set<number>
   /** Replicas that have returned with a replacement directory. */
   readonly emptied: Set<number>
+  /** The formerly eligible replicas that are known to have kept their acknowledged writes. */
+  readonly intact: Set<number>
 }
 
 /** A partition's replicas, grouped by what the controller knows about their logs. */
@@ -88,6 +99,8 @@ export class UncleanRecovery {
   #outages = new Map<string, Outage>()
   readonly #earlyReturns = new Map<string, EarlyReturns>()
   readonly #reports = new Map<number, Report>()
+  /** The registration that each broker had before its current one. */
+  readonly #previous = new Map<number, BrokerRegistration>()
   /** The partitions without a leader in `topics`, so that a heartbeat in a healthy cluster looks at no partition. */
   #leaderless: { readonly topics: MetadataImage['topicsById']; readonly partitions: PartitionAt[] } | undefined
 
@@ -100,6 +113,7 @@ export class UncleanRecovery {
     this.#outages.clear()
     this.#earlyReturns.clear()
     this.#reports.clear()
+    this.#previous.clear()
   }
 
   onHeartbeat(brokerId: number, heartbeat: Omit<Report, 'logEnds'>, logEnds: readonly LogEnd[]): void {
@@ -108,16 +122,45 @@ export class UncleanRecovery {
   }
 
   /**
+   * Call this before writing the records for a new process's registration. Returns a test of whether the broker has kept
+   * its acknowledged writes to a partition with the given replicas.
+   */
+  onRestarted(
+    { brokers }: MetadataImage,
+    request: BrokerRegistrationRequest
+  ): (replicas: readonly number[]) => boolean {
+    const { brokerId, incarnationId, previousBrokerEpoch } = request
+    const crashed = brokers.get(brokerId)
+    if (crashed === undefined) return () => false
+    this.#previous.set(brokerId, crashed)
+    // The epoch of an earlier clean stop indicates a rollback of the data directory.
+    if (previousBrokerEpoch !== -1) return () => false
+    return keptWritesTest({
+      crashed,
+      incarnationId,
+      findRegistrations: (id) => [brokers.get(id), this.#previous.get(id)]
+    })
+  }
+
+  /**
    * Call this before writing the records for a registration or a new directory, for each partition that has no leader
    * or loses its leader through those records.
    */
-  onReturned(at: PartitionAt, brokerId: number, { isEmptied }: { readonly isEmptied: boolean }): void {
+  onReturned(
+    at: PartitionAt,
+    brokerId: number,
+    { isEmptied, isIntact = false }: { readonly isEmptied: boolean; readonly isIntact?: boolean }
+  ): void {
     const { leader, leaderEpoch, isr, elr } = at.partition
-    const { formerlyEligible, emptied } = this.#outage(at, leader === NO_LEADER ? leaderEpoch : leaderEpoch + 1)
+    const { formerlyEligible, emptied, intact } = this.#outage(at, leader === NO_LEADER ? leaderEpoch : leaderEpoch + 1)
+    if (!isIntact) intact.delete(brokerId)
     if (isEmptied) {
       emptied.add(brokerId)
       formerlyEligible.delete(brokerId)
-    } else if (isr.includes(brokerId) || elr.includes(brokerId)) formerlyEligible.add(brokerId)
+    } else if (isr.includes(brokerId) || elr.includes(brokerId)) {
+      formerlyEligible.add(brokerId)
+      if (isIntact) intact.add(brokerId)
+    }
   }
 
   /**
@@ -182,8 +225,10 @@ export class UncleanRecovery {
       }
 
       const record = partitionChangeRecord({ ...partitionChange(state, at), recoveredLeader: choice })
+      const isLossless = outage.intact.values().some((replica) => containsLog(knownLogs, choice, replica))
+      if (isLossless) round.records.push(noteRecord(info(LOSSLESS_RECOVERY, name)))
       if (record !== undefined) round.records.push(record)
-      round.elected.push({ name, leader: choice, logs: describeLogs(knownLogs) })
+      round.elected.push({ name, leader: choice, logs: describeLogs(knownLogs), isLossless })
     }
 
     this.#outages = outages
@@ -208,7 +253,12 @@ export class UncleanRecovery {
     const key = partitionKey(at.topic.id, at.partitionId)
     const known = this.#outages.get(key)
     if (known?.leaderEpoch === leaderEpoch) return known
-    const outage: Outage = { leaderEpoch, formerlyEligible: new Set(this.#returnedEarly(at)), emptied: new Set() }
+    const outage: Outage = {
+      leaderEpoch,
+      formerlyEligible: new Set(this.#returnedEarly(at)),
+      emptied: new Set(),
+      intact: new Set()
+    }
     this.#outages.set(key, outage)
     return outage
   }
@@ -279,6 +329,11 @@ function mostComplete({ logs, wasEligible }: KnownLogs): number[] {
   const candidates = [...logs].filter(([, log]) => eligible === undefined || continues(log, eligible))
   const best = bestAmong(candidates.map(([, log]) => log))
   return candidates.flatMap(([replica, log]) => (best === undefined || isMoreComplete(best, log) ? [] : [replica]))
+}
+
+function containsLog({ logs }: KnownLogs, leader: number, replica: number): boolean {
+  const [whole, part] = [logs.get(leader), logs.get(replica)]
+  return whole !== undefined && part !== undefined && continues(whole, part)
 }
 
 function describeLogs({ logs, silent, absent }: KnownLogs): string {

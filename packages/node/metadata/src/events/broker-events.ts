@@ -3,6 +3,7 @@ import type { BrokerRegistration } from '../image/cluster.ts'
 import type { MetadataDelta } from '../image/metadata-delta.ts'
 import { DIRECTORY_LOST } from '../image/partition-registration.ts'
 import { type ClusterEvent, info, warning, without } from './cluster-event.ts'
+import { isFencingExpected } from './notes.ts'
 
 export function brokerEvents(
   id: number,
@@ -18,7 +19,8 @@ export function brokerEvents(
   if (before.fenced && !after.fenced)
     events.push(info('broker-unfenced', `Broker ${id} is unfenced and serves clients`))
   // A broker without partitions is fenced at once when it shuts down.
-  const hasFailed = isTopicsChanged && !before.inControlledShutdown && !after.inControlledShutdown
+  const isStopping = before.inControlledShutdown || after.inControlledShutdown
+  const hasFailed = isTopicsChanged && !isStopping && !isFencingExpected(notes, id)
   const hasReason = notes.some(({ type }) => type === 'broker-unreachable')
   const usualReason = hasReason ? '' : ': it has stopped, or its heartbeats do not reach the controller'
   if (!before.fenced && after.fenced)

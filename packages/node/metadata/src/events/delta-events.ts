@@ -4,13 +4,14 @@ import type { MetadataDelta } from '../image/metadata-delta.ts'
 import type { MetadataImage } from '../image/metadata-image.ts'
 import { brokerEvents } from './broker-events.ts'
 import { type ClusterEvent, info } from './cluster-event.ts'
+import { LOSSLESS_RECOVERY } from './notes.ts'
 import { partitionEvents } from './partition-events.ts'
 import { settingEvents } from './setting-events.ts'
 
 /** Causes come before their effects. */
 export function deltaEvents(delta: MetadataDelta, image: MetadataImage): ClusterEvent[] {
   return [
-    ...delta.notes,
+    ...delta.notes.filter(({ type }) => type !== LOSSLESS_RECOVERY),
     ...[...delta.changedBrokers].flatMap((id) =>
       brokerEvents(id, delta.base.brokers.get(id), image.brokers.get(id), delta)
     ),

@@ -11,6 +11,7 @@ import {
   RECOVERING
 } from '../image/partition-registration.ts'
 import { abbreviatePartitions, type ClusterEvent, info, warning, without } from './cluster-event.ts'
+import { isFencingExpected, listLosslessRecoveries } from './notes.ts'
 
 /** Each unclean election may have lost records, so an event lists many more of these partitions. */
 const UNCLEAN_NAMES_MAX = 1000
@@ -22,21 +23,24 @@ interface Change {
   cause(brokerId: number): string | undefined
   isStopping(brokerId: number): boolean
   hasRestarted(brokerId: number): boolean
+  readonly isLossless: boolean
 }
 
 export function partitionEvents(delta: MetadataDelta, image: MetadataImage): ClusterEvent[] {
   const groups = new Map<string, { event: ClusterEvent; names: string[] }>()
   const cause = (brokerId: number) => brokerCause(delta, image, brokerId)
-  const isStopping = (brokerId: number) => image.brokers.get(brokerId)?.inControlledShutdown === true
+  const isStopping = (brokerId: number) =>
+    image.brokers.get(brokerId)?.inControlledShutdown === true || isFencingExpected(delta.notes, brokerId)
   const hasRestarted = (brokerId: number) =>
     (image.brokers.get(brokerId)?.epoch ?? -1) > (delta.base.brokers.get(brokerId)?.epoch ?? -1)
+  const lossless = listLosslessRecoveries(delta.notes)
   for (const { id, name, before: topicBefore, changedPartitions } of delta.changedTopics.values()) {
     const partitions = image.topicById(id)?.partitions
     for (const index of changedPartitions) {
       const before = topicBefore?.partitions.get(index)
       const after = partitions?.get(index)
       if (before === undefined || after === undefined) continue
-      const change = { before, after, cause, isStopping, hasRestarted }
+      const change = { before, after, cause, isStopping, hasRestarted, isLossless: lossless.has(`${name}-${index}`) }
       for (const event of [reassignmentEvent(change), leaderEvent(change), isrEvent(change)]) {
         if (event === undefined) continue
         const group = groups.getOrInsertComputed(event.message, () => ({ event, names: [] }))
@@ -63,13 +67,12 @@ function brokerCause(delta: MetadataDelta, image: MetadataImage, id: number): st
 
 const because = (cause: string | undefined): string => (cause === undefined ? '' : `, because ${cause}`)
 
-function leaderEvent({ before, after, cause, isStopping, hasRestarted }: Change): ClusterEvent | undefined {
+function leaderEvent({ before, after, cause, isStopping, hasRestarted, isLossless }: Change): ClusterEvent | undefined {
   const { leader } = after
   if (leader === before.leader) return undefined
   if (leader === NO_LEADER) {
-    // An only replica that has restarted leads again as soon as it has loaded its logs.
-    const isReturning = after.replicas.length === 1 && hasRestarted(before.leader)
-    const report = isStopping(before.leader) || isReturning ? info : warning
+    // After a restart, the recovery reports a loss, or a partition that stays without a leader.
+    const report = isStopping(before.leader) || hasRestarted(before.leader) ? info : warning
     return report('leader-lost', `No leader${because(cause(before.leader))}; reads and writes wait`)
   }
   // The last step of a reassignment adds a replica to the ISR and elects it in one record.
@@ -78,10 +81,12 @@ function leaderEvent({ before, after, cause, isStopping, hasRestarted }: Change)
     const wasLast = before.isr.length === 0 && before.elr.length === 0
     if (wasLast && after.replicas.length === 1)
       return info('leader-changed', `Broker ${leader} leads again after an unclean shutdown, as the only replica`)
+    if (isLossless)
+      return info('leader-changed', `Broker ${leader} leads after an unclean shutdown, with all committed records`)
     return warning(
       'unclean-election',
       wasLast
-        ? `Unclean recovery by broker ${leader}, after all in-sync replicas stopped uncleanly; records that had not reached its disk are lost`
+        ? `Unclean recovery by broker ${leader}, after all in-sync replicas stopped uncleanly; records that had not reached its disk may be lost`
         : `Unclean leader election of broker ${leader}, which was not in sync; committed records that it lacks are lost`
     )
   }

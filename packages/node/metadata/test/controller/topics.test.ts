@@ -252,6 +252,7 @@ test('a request for more than 10,000 additional partitions is refused as a whole
       .results.map(named)
   const refusal = ['POLICY_VIOLATION', 'Excessively large number of additional partitions per request.']
   assert.deepEqual(add({ a: 2, b: 10_002 }), [refusal, refusal])
+  assert.match(String(add({ b: 10_002 })), /POLICY_VIOLATION.*One request can create 10000/)
   assert.deepEqual(add({ a: 5_001, b: 5_002, c: -9 }), [refusal, refusal, refusal])
   assert.deepEqual(add({ a: 10_001, none: 50 }), [
     ['NONE', null],

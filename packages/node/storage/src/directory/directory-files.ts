@@ -132,7 +132,9 @@ async function readCheckpoint(directory: CheckpointedDirectory, name: string): P
       offsets.set(partitionName(topic, partition), offset)
   } catch (error) {
     if ((error as { code?: string }).code !== 'STORAGE_CHECKPOINT_MALFORMED') throw error
-    logger.log('WARN', 'kafka.server.LogDirFailureChannel', `${path} is damaged and not used`, error)
+    // The high watermarks are saved without a sync, and replication finds them again.
+    const level = name === HIGH_WATERMARK_CHECKPOINT ? 'INFO' : 'WARN'
+    logger.log(level, 'kafka.server.LogDirFailureChannel', `${path} is damaged and not used`, error)
   }
   return offsets
 }

@@ -184,10 +184,11 @@ export class LogDirectory {
     this.state = 'offline'
     const reason = systemMessage(error)
     this.failure = `${what} failed${reason === undefined ? '' : ` (${reason})`}`
+    const remedy = isDiskFull(error) ? 'free space on the disk' : 'replace the disk'
     this.node.world.logger.log(
       'ERROR',
       'kafka.log.LogManager',
-      `log directory ${this.path} goes offline: ${this.failure}; replace the disk and start the node again`,
+      `log directory ${this.path} goes offline: ${this.failure}; ${remedy} and start the node again`,
       reason === undefined ? error : undefined
     )
     for (const log of this.logs) log.onDirectoryFailed(error)

@@ -323,7 +323,9 @@ class Loader {
       this.epochs.reset(parseEpochCheckpoint(await disk.readFile(path)))
     } catch (error) {
       if ((error as { code?: string }).code !== 'STORAGE_CHECKPOINT_MALFORMED') throw error
-      logger.log('WARN', 'kafka.log.UnifiedLog', `${path} is damaged; the epochs are read from the batches`, error)
+      // After an unclean stop, the file may not have been synced yet.
+      const level = this.options.wasCleanlyShutDown ? 'WARN' : 'INFO'
+      logger.log(level, 'kafka.log.UnifiedLog', `${path} is damaged; the epochs are read from the batches`, error)
     }
     return this.epochs.entries.length > 0 ? 'intact' : 'empty'
   }

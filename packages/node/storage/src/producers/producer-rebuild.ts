@@ -101,8 +101,9 @@ async function readSnapshot(
   if (bytes === undefined) return undefined
   const entries = parseProducerSnapshot(bytes)
   if (entries !== undefined) return entries
+  // A power cut damages unsynced snapshots. Only the first segment's snapshot has state that the batches lack.
   home.node.world.logger.log(
-    'WARN',
+    offset > log.segments[0].baseOffset ? 'INFO' : 'WARN',
     'kafka.log.UnifiedLog',
     `removing ${path}: it is damaged; the state is rebuilt from an older one and the batches`
   )

@@ -161,7 +161,9 @@ async function endLogAt(
     ? `. The removed bytes are kept in the ${DAMAGED_SUFFIX} files of that folder until you delete them`
     : ''
   const message = `${segment.file.path} ends at offset ${endOffset} after recovery: ${why}${kept}`
-  home.node.world.logger.log('WARN', 'kafka.log.UnifiedLog', message)
+  // A log that syncs has not acknowledged an unfinished write at its end.
+  const isUnacknowledged = home.mustRewrite && !isKept && !mayBeCommitted
+  home.node.world.logger.log(isUnacknowledged ? 'INFO' : 'WARN', 'kafka.log.UnifiedLog', message)
 
   // Delete the later segments first, because only the damage shows the next recovery that they follow a hole.
   await dropSegments(home, index + 1, isKept)

@@ -56,7 +56,13 @@ function connect(world: World, { settings, signal }: Pick<SinkContext, 'settings
       request: (request) => exchange(world, request).catch(unlessTemporary)
     },
     {
-      wording: { regionSetting: 's3.region', bucketSetting: 's3.bucket.name', permissions },
+      wording: {
+        regionSetting: 's3.region',
+        bucketSetting: 's3.bucket.name',
+        encryptionSetting: 's3.ssea.name',
+        permissions,
+        withoutConditionalWrites: 'if the store has no conditional writes, set enable.conditional.writes=false'
+      },
       malformedError: (problem) => new RetriableError(`the bucket ${name} ${problem}`),
       // Each request is attempted once, because the task retries after a RetriableError.
       perform: async (request, attempt) => {

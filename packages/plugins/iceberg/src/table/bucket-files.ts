@@ -14,7 +14,9 @@ const ENCRYPTIONS: Settings = { none: '', s3: 'AES256', kms: 'aws:kms', 'dsse-km
 const WORDING = {
   regionSetting: 'iceberg.catalog.client.region',
   bucketSetting: 'the location of the warehouse',
-  permissions: 's3:PutObject, s3:GetObject, s3:DeleteObject and s3:ListBucket'
+  permissions: 's3:PutObject, s3:GetObject, s3:DeleteObject and s3:ListBucket',
+  encryptionSetting: 'iceberg.catalog.s3.sse.type',
+  withoutConditionalWrites: 'a store without conditional writes needs a catalog, such as a REST catalog'
 }
 
 /** How the requests for some files are signed. */

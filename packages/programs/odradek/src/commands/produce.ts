@@ -167,7 +167,7 @@ async function sendAll(
     const input = withoutMark(io.input, isJson ? undefined : warnTo(io))
     const form = args.text('input')
     const spaces = { trims: args.has('trim'), warn: warnTo(io) }
-    const source = form === 'csv' ? csvLines(input, numbers, spaces) : inputLines(input)
+    const source = form === 'csv' ? csvLines(input, numbers, spaces) : inputLines(input, { isJson })
     for await (const lines of form === 'objects' ? objectLines(source) : source) {
       for (const line of lines) {
         if (failure !== undefined) break

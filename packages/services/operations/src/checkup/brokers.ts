@@ -105,7 +105,7 @@ export async function brokerFindings(
     ...createFinding('log-directories-offline', 'error', offline, () => ({
       what: `${counted(offline.length, 'log directory is', 'log directories are')} offline: its replicas are not served`,
       advice:
-        "Look for the disk's error in the broker's log, repair or replace the disk, and start the broker again. A new disk first needs kafka-storage format --ignore-formatted; the broker prints the full command at startup."
+        "Look for the disk's error in the broker's log, free space or repair or replace the disk, and start the broker again. A new disk first needs kafka-storage format --ignore-formatted; the broker prints the full command at startup."
     })),
     ...createFinding('log-directories-hanging', 'error', hanging, () => ({
       what: `${counted(hanging.length, 'log directory hangs', 'log directories hang')}: leadership moves to other replicas, and partitions without another replica are blocked`,

@@ -53,7 +53,9 @@ export async function readInput(clients: Clients, input: ImportInput, note: Note
   const only = parseRanges(input.only ?? '')
   if (only === undefined) throw new Refusal('USAGE', INVALID_RANGES)
   const holdsValues = input.holdsValues || format === 'csv' || keyField !== undefined
-  const read = holdsValues ? objectReader(keyField, note) : createJsonReader('refuse', parseTime)
+  const read = holdsValues
+    ? objectReader(keyField, note, { isTable: format === 'csv' })
+    : createJsonReader('refuse', parseTime)
   const findEncoder = createEncoderCache(clients, input, note)
 
   const lines: InputLine[] = []
@@ -109,20 +111,21 @@ async function splitInput(
   warn: Note
 ): Promise<AsyncIterable<readonly Buffer[]>> {
   const text = lines.replace(/^\ufeff/, '')
+  // The lines are counted before any of them is parsed.
+  const split = text.split(text.includes('\n') ? /\r?\n/ : '\r', LINES_MAX + 1)
+  if (split.length > LINES_MAX) throw tooManyLines()
   if (format === 'csv') {
     const has = (await findEncoder('value'))?.isNumberColumn
     return csvLines(toChunks(Buffer.from(text)), has && { has, decimalMark }, { trims, warn })
   }
-  return format === 'json' ? objectLines(toLines(text)) : toLines(text)
+  return format === 'json' ? objectLines(toBatches(split)) : toBatches(split)
 }
 
 async function* toChunks(bytes: Buffer): AsyncGenerator<Buffer> {
   for (let at = 0; at < bytes.length; at += CHUNK_BYTES) yield bytes.subarray(at, at + CHUNK_BYTES)
 }
 
-async function* toLines(text: string): AsyncGenerator<Buffer[]> {
-  const lines = text.split(text.includes('\n') ? /\r?\n/ : '\r', LINES_MAX + 1)
-  if (lines.length > LINES_MAX) throw tooManyLines()
+async function* toBatches(lines: readonly string[]): AsyncGenerator<Buffer[]> {
   yield lines.map((line) => Buffer.from(line))
 }
 

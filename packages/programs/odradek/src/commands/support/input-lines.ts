@@ -7,10 +7,14 @@ const LINE_BYTES_MAX = 128 * 1024 * 1024
 const NEWLINE = 10
 const RETURN = 13
 
-/** Data after the last line break is a line too. */
-export async function* inputLines(input: AsyncIterable<Uint8Array>): AsyncGenerator<readonly Buffer[]> {
+/** Data after the last line break is a line too. The lines of JSON without any LF end with CR. */
+export async function* inputLines(
+  input: AsyncIterable<Uint8Array>,
+  { isJson = false } = {}
+): AsyncGenerator<readonly Buffer[]> {
   let pieces: Buffer[] = []
   let length = 0
+  let hasNewline = false
   for await (const bytes of input) {
     const chunk = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
     const lines: Buffer[] = []
@@ -20,6 +24,7 @@ export async function* inputLines(input: AsyncIterable<Uint8Array>): AsyncGenera
       lines.push(stripCarriageReturn(pieces.length === 0 ? line : Buffer.concat([...pieces, line])))
       if (pieces.length > 0) [pieces, length] = [[], 0]
       start = end + 1
+      hasNewline = true
     }
     if (start < chunk.length) pieces.push(chunk.subarray(start))
     length += chunk.length - start
@@ -27,7 +32,16 @@ export async function* inputLines(input: AsyncIterable<Uint8Array>): AsyncGenera
       throw new OdradekError('INPUT_INVALID', `A line of more than ${LINE_BYTES_MAX} bytes is too long for a record`)
     if (lines.length > 0) yield lines
   }
-  if (pieces.length > 0) yield [stripCarriageReturn(Buffer.concat(pieces))]
+  if (pieces.length === 0) return
+  const rest = stripCarriageReturn(Buffer.concat(pieces))
+  yield isJson && !hasNewline ? splitAtReturns(rest) : [rest]
+}
+
+function splitAtReturns(bytes: Buffer): Buffer[] {
+  return bytes
+    .toString('latin1')
+    .split('\r')
+    .map((line) => Buffer.from(line, 'latin1'))
 }
 
 const stripCarriageReturn = (line: Buffer): Buffer => (line.at(-1) === RETURN ? line.subarray(0, -1) : line)
