@@ -178,3 +178,29 @@ scenario('a restored topic follows the cluster if nobody has chosen its factor',
     ['orders']
   )
 })
+
+scenario(
+  "the advice for too few running brokers lowers only that topic's minimum ISR",
+  { brokers: 3 },
+  async (site) => {
+    const create = (name: string, minIsr: number) => ({
+      name,
+      replicationFactor: 3,
+      configs: { 'min.insync.replicas': minIsr }
+    })
+    await site.admin.createTopics([create('orders', 3), create('other', 1)])
+    await site.nodes.settle()
+    await site.backUp()
+    await site.admin.deleteTopics(['orders', 'other'])
+    await site.nodes.settle()
+    site.nodes.brokers[2].node.kill()
+    while ((await site.admin.describeCluster()).nodes.length > 2) await site.sleep(1000)
+
+    const error: unknown = await site.restore().catch((refusal) => refusal)
+    assert.ok(hasReason(error, 'RESTORE_BLOCKED'))
+    assert.deepEqual(error.details.addedArguments, ['--config', 'orders:min.insync.replicas=2'])
+    await site.restore({ configs: { 'orders:min.insync.replicas': '2' } })
+    assert.equal((await site.observe('orders')).effective['min.insync.replicas'], '2')
+    assert.equal((await site.observe('other')).effective['min.insync.replicas'], '1')
+  }
+)
