@@ -50,6 +50,14 @@ test('each format stores the records of its preview', async () => {
   }
 })
 
+test('too many lines are refused before the first one is parsed', async () => {
+  const { post } = await createTopic('many-lines')
+  for (const format of ['csv', 'json', 'jsonl']) {
+    const { message } = await post({ format, keyField: 'missing', lines: 'a\n'.repeat(1_200_000) })
+    assert.match(message, /at most 1048576 lines/)
+  }
+})
+
 test('records that retention would delete at once are imported only by choice', async () => {
   const timestamp = Date.now() - 30 * 86_400_000
   const lines = `{"key":"a","value":"new"}\n${JSON.stringify({ key: 'b', value: 'old', timestamp })}`

@@ -167,7 +167,8 @@ function crash(node: SimNode): void {
 }
 
 test('a disk that is full during a sync goes offline, because written data may be lost', async () => {
-  await simulate({ seed: 'full-at-sync', onHalt: () => undefined }, async (sim) => {
+  const lines: string[] = []
+  await simulate({ seed: 'full-at-sync', onHalt: () => undefined, onLog: (line) => lines.push(line) }, async (sim) => {
     const node = sim.node('a')
     const manager = await sim.complete(openManager(node.world))
     const watched = watch(await sim.complete(createLog(manager)))
@@ -179,6 +180,7 @@ test('a disk that is full during a sync goes offline, because written data may b
     watched.log.flush().catch(() => undefined)
     await sim.run({ until: () => node.halts.length > 0 })
     assert.equal(watched.log.state.syncedOffset, 1)
+    assert.match(lines.join(), /goes offline: .*; free space on the disk/)
   })
 })
 
