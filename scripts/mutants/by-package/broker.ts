@@ -136,7 +136,7 @@ export const brokerMutants: readonly Mutant[] = [
     name: 'metrics: the crash of a sole replica counts as an unclean election',
     breaks: 'every incident has a series, and a healthy node has none',
     file: 'packages/node/broker/src/metrics/elections.ts',
-    edits: [['if (old.replicas.length > 1) ', '']],
+    edits: [['old.replicas.length > 1 && ', '']],
     killedBy: {
       file: 'packages/node/broker/test/metrics/incidents.test.ts',
       title: 'every node reports the age of an unclean election'

@@ -86,13 +86,14 @@ test('an observer misses its vote if the voters include its id, or are only two'
   }
 })
 
-test('every node reports the age of an unclean election, except of a sole replica', () => {
-  const report = (replicas: number[], leaderRecoveryState: number) => {
+test('every node reports the age of an unclean election, except of a sole replica or one that has lost nothing', () => {
+  const report = (replicas: number[], leaderRecoveryState: number, lossless = 'other-0') => {
     const node = new VirtualNode()
     node.place({ replicas, leader: -1, isr: [] })
     const delta = new MetadataDelta(node.image)
     const change = { topicId: TOPIC_ID, partitionId: 0, leader: 1, isr: [1], leaderRecoveryState }
     delta.replay(metadataRecord('PartitionChangeRecord', 0, change))
+    delta.notes.push({ level: 'INFO', type: 'lossless-recovery', message: lossless })
     const elections = new Elections(() => false)
     elections.onImage(delta, delta.apply({ offset: 100, epoch: 0, timestampMs: 5000 }))
     return format(uncleanElectionFamilies(partial({ world: { clock: { now: () => 12_000 } } }), elections))
@@ -100,6 +101,7 @@ test('every node reports the age of an unclean election, except of a sole replic
   assert.deepEqual(report([1, 2], 1), ['unclean_election_age_seconds 7'])
   assert.deepEqual(report([1, 2], 0), [])
   assert.deepEqual(report([1], 1), [])
+  assert.deepEqual(report([1, 2], 1, 'events-0'), [])
 })
 
 test('a scrape probes only the active brokers that left a transaction request unanswered', async () => {

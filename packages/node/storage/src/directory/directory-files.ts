@@ -28,6 +28,8 @@ import {
 import { LOG_START_OFFSET_COPY } from './own-files.ts'
 import type { StorageNode } from './storage-node.ts'
 
+const LOGGER = 'kafka.server.LogDirFailureChannel'
+
 /** The fields of a log that are written to checkpoints. */
 export interface CheckpointedLog {
   readonly topicPartition: TopicPartition
@@ -134,7 +136,7 @@ async function readCheckpoint(directory: CheckpointedDirectory, name: string): P
     if ((error as { code?: string }).code !== 'STORAGE_CHECKPOINT_MALFORMED') throw error
     // The high watermarks are saved without a sync, and replication finds them again.
     const level = name === HIGH_WATERMARK_CHECKPOINT ? 'INFO' : 'WARN'
-    logger.log(level, 'kafka.server.LogDirFailureChannel', `${path} is damaged and not used`, error)
+    logger.log(level, LOGGER, `${path} is damaged and not used`, error)
   }
   return offsets
 }
