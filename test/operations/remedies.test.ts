@@ -29,6 +29,7 @@ test('a scenario follows the remedy of every finding', () => {
     ...findNames('test/operations/queues.slow.test.ts', /(jobs-failed)/g),
     ...findNames('packages/services/console/test/absences.test.ts', /(connectors-failed)/g),
     ...findNames('packages/plugins/connect-postgres/test/integration/omissions.e2e.ts', /(connectors-omit-data)/g),
+    ...findNames('packages/services/operations/test/tasks/growth.sim.ts', /(topics-growing)/g),
     ...findNames('test/apply/users.sim.ts', /(roles-administer)/g),
     ...findNames('test/apply/last-applied.sim.ts', /(password-hashes-readable)/g)
   ]

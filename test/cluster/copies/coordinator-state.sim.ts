@@ -70,17 +70,17 @@ incident(
     await createRecordTopic(steps, 2, `${groupId}:${topicId}:0`)
     const { log } = steps.server(1).replicas.get(SHARE_STATE, 0) ?? assert.fail()
     const client = await connect(steps, 1)
-    const setStart = (startOffset: number) =>
+    const setStart = (startOffset: number, stateEpoch: number) =>
       sim.complete(
         client.request(protocol.InitializeShareGroupStateRequest, protocol.InitializeShareGroupStateResponse, 0, {
           groupId,
-          topics: [{ topicId, partitions: [{ partition: 0, stateEpoch: 1, startOffset }] }]
+          topics: [{ topicId, partitions: [{ partition: 0, stateEpoch, startOffset }] }]
         })
       )
-    await setStart(10)
+    await setStart(10, 1)
     await sim.complete(log.flush())
     await sim.advance(3_500)
-    await setStart(20)
+    await setStart(20, 2)
     await steps.until(() => log.logStartOffset > 0)
     await sim.complete(log.directory.keepLogStarts())
     const storage = steps.storage(1)

@@ -40,7 +40,7 @@ const ofBrokers = {
   },
   'odradek.apply.fewer.replicas.enable': flag(
     false,
-    'Caps the replication factor of a topic that a startup file or a program declares at the number of nodes, so that production declarations work on a smaller cluster. The topic grows when nodes join. It is true on a development node.'
+    'Caps a declared replication factor at the number of nodes, so that production declarations work on a smaller cluster. The topic grows when nodes join. It is true on a development node.'
   ),
   'odradek.apply.files': list(
     'Files and directories that declare topics, users and schemas, as for odradek apply. At startup, the node creates missing resources and reports other differences.'
@@ -206,7 +206,7 @@ const ofBrokers = {
   'odradek.move.bytes.per.second': {
     ...long(
       { default: 50 * MIB, min: 1 },
-      'Limits the bytes per second that a broker sends, and that it receives, for new replicas while healing or balancing is enabled, and while their topic grows with the cluster. A replication throttle on the topic takes precedence.'
+      'Limits the bytes per second that a broker sends, and that it receives, for new replicas during healing, balancing or growth. A replication throttle on the topic takes precedence.'
     ),
     dynamic: 'cluster-wide' as const
   },

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { OdradekError } from '@odradek/base'
-import { deadLetterTopic } from '@odradek/client/internal'
+import { deadLetterTopic, growing } from '@odradek/client/internal'
 import { partial } from '@odradek/testkit/partial'
 import { checkExactlyOnce } from '../../src/herder/exactly-once-checks.ts'
 import { OverridePolicy } from '../../src/herder/override-policy.ts'
@@ -91,6 +91,7 @@ test('a dead letter queue has a replica on each of up to three machines, unless 
       'errors.deadletterqueue.topic.name': 'dead',
       ...(given && { 'errors.deadletterqueue.topic.replication.factor': given })
     })
-    assert.deepEqual(created, [deadLetterTopic('dead', { numPartitions: 1, replicationFactor: expected })])
+    const shape = { numPartitions: 1, replicationFactor: expected, ...(given === undefined && growing()) }
+    assert.deepEqual(created, [deadLetterTopic('dead', shape)])
   }
 })
