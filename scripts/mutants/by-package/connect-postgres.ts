@@ -10,6 +10,16 @@ export const connectPostgresMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/plugins/connect-postgres/test/tables.test.ts', title: 'marked as a repeat' }
   },
   {
+    name: 'postgres repeats: the rows of a partition that was unlogged are marked',
+    breaks: 'a sink skips only the repeated rows that it has received before',
+    file: 'packages/plugins/connect-postgres/src/tables/logged-writes.ts',
+    edits: [['fileWriters?.every((writer) => isLogged(writer))', 'fileWriters']],
+    killedBy: {
+      file: 'packages/plugins/connect-postgres/test/integration/repeats.e2e.ts',
+      title: 'one that was unlogged'
+    }
+  },
+  {
     name: 'postgres source: a new table without a replica identity is omitted',
     breaks: 'a copy equals its source, or the task stops',
     file: 'packages/plugins/connect-postgres/src/tables/omissions.ts',

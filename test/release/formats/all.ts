@@ -3,9 +3,12 @@ import { changelogs } from './changelogs.ts'
 import { chartValues } from './chart-values.ts'
 import { interruptedSnapshot } from './connect/interrupted-snapshot.ts'
 import { lookbacks } from './connect/lookbacks.ts'
+import { lossNotes } from './connect/loss-notes.ts'
+import { matchedExclusions } from './connect/matched-exclusions.ts'
 import { mirrorNotes } from './connect/mirror-notes.ts'
 import { newConnectors } from './connect/new-connectors.ts'
 import { newTables } from './connect/new-tables.ts'
+import { publishedGenerations } from './connect/published-generations.ts'
 import { sinkFormats } from './connect/sink-formats.ts'
 import { sinkGaps } from './connect/sink-gaps.ts'
 import { sourceFormats } from './connect/source-formats.ts'
@@ -144,6 +147,9 @@ export const dataFormats = [
   lookbacks,
   ...sourceFormats,
   toleratedOmissions,
+  matchedExclusions,
+  publishedGenerations,
+  lossNotes,
   ...sinkFormats,
   sinkGaps
 ]

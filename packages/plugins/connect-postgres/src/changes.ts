@@ -157,8 +157,10 @@ export class Changes {
     const doubts = message.kind === 'row' ? this.#watchKeys(message, this.#transaction) : []
     const isDelivered = ++this.#count <= this.position.changes
     if (message.kind === 'row' && message.op !== 'd' && cached !== undefined && !isDelivered) {
-      // Without a TOAST table, only the rows can show that a table was unlogged.
-      const isWatched = cached.shape?.toast === 0 && cached.shape.partitions.length === 0 && canBeUnlogged(cached.shape)
+      // Only the rows can show that a partition, or a table without a TOAST table, was unlogged.
+      const { shape } = cached
+      const isWatched =
+        shape !== undefined && (shape.partitions.length > 0 || (shape.toast === 0 && canBeUnlogged(shape)))
       this.#session.loggedWrites.onRow(message.tableId, this.#transaction, isWatched)
     }
     if (message.kind === 'truncate') this.#session.loggedWrites.onTruncate(message.tableIds, this.#transaction)

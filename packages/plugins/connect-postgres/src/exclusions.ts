@@ -7,8 +7,10 @@ import { listExactPatterns, type NamePattern } from './name-patterns.ts'
 import { fromOffset, isDebeziumOffset } from './position.ts'
 import type { Session } from './session.ts'
 import { listHidingPatterns, listRestrictedNames, type NumberedTable } from './tables/restrictions.ts'
+import { digest } from './tables/shape.ts'
 import { qualifiedName } from './tables/state.ts'
 
+const DIGEST_LENGTH = 8
 const FORMS = { column: 'SCHEMA.TABLE.COLUMN', table: 'SCHEMA.TABLE', schema: 'SCHEMA' }
 
 interface ListedTable extends TableName {
@@ -20,13 +22,13 @@ export function refuseUnmatched(
   patterns: readonly Pick<NamePattern, 'setting' | 'text'>[],
   kind: keyof typeof FORMS,
   names: readonly string[],
-  { isCaseSensitive = false } = {}
+  { isCaseSensitive = false, hasMatched = (_exact: NamePattern): boolean => false } = {}
 ): void {
   for (const pattern of patterns) {
     const { setting, text } = pattern
     const unmatched = listExactPatterns(pattern).find((exact) => {
       const sensitive = isCaseSensitive ? wholePattern({ [setting]: exact.text }, setting) : undefined
-      return !names.some((name) => sensitive?.test(name) ?? exact.matches(name))
+      return !hasMatched(exact) && !names.some((name) => sensitive?.test(name) ?? exact.matches(name))
     })
     if (unmatched === undefined) continue
 
@@ -38,24 +40,34 @@ export function refuseUnmatched(
   }
 }
 
+const digestPattern = ({ setting, text }: NamePattern): string => digest([setting.split('.')[0], text], DIGEST_LENGTH)
+
+/** Call it before the slot is created. Returns `Position.exclusions`, by which an excluded table can be dropped later. */
+export async function checkTableExclusions({ database, settings, context, partition }: Session): Promise<string> {
+  const { excludedSchemas, excludedTables } = settings.patterns
+  const digests = [...excludedSchemas, ...excludedTables].flatMap(listExactPatterns).map(digestPattern)
+  if (digests.length === 0) return ''
+
+  // An offset without the list cannot tell a misspelled name from a dropped table.
+  const stored = await context.offsetOf(partition)
+  const matched = stored === undefined ? [] : (stored.exclusions?.toString().split(',') ?? digests)
+  const hasMatched = (exact: NamePattern): boolean => matched.includes(digestPattern(exact))
+  const all = await database.objects<{ schema: string; name: string | null }>(
+    'SELECT nspname AS schema, relname AS name FROM pg_namespace n LEFT JOIN pg_class ON relnamespace = n.oid'
+  )
+  const schemas = all.map(({ schema }) => schema)
+  const tables = all.flatMap(({ schema, name }) => (name === null ? [] : qualifiedName({ schema, name })))
+  refuseUnmatched(excludedSchemas, 'schema', schemas, { hasMatched })
+  refuseUnmatched(excludedTables, 'table', tables, { hasMatched })
+  return digests.join()
+}
+
 /**
  * Call it before the slot is created, so that a refused connector retains no WAL. Returns the columns that exact patterns
  * match, even in tables that are not captured yet. The offset records them, so that they can be renamed or dropped.
  */
 export async function checkExclusions({ database, settings, context, partition }: Session): Promise<NumberedTable[]> {
   const stored = await context.offsetOf(partition)
-  const { excludedSchemas, excludedTables } = settings.patterns
-  // The offset does not record excluded tables, so only a new connector knows that one has not been dropped.
-  if (stored === undefined && excludedSchemas.length + excludedTables.length > 0) {
-    const all = await database.objects<{ schema: string; name: string | null }>(
-      'SELECT nspname AS schema, relname AS name FROM pg_namespace n LEFT JOIN pg_class ON relnamespace = n.oid'
-    )
-    const schemas = all.map(({ schema }) => schema)
-    const tables = all.flatMap(({ schema, name }) => (name === null ? [] : qualifiedName({ schema, name })))
-    refuseUnmatched(excludedSchemas, 'schema', schemas)
-    refuseUnmatched(excludedTables, 'table', tables)
-  }
-
   const patterns = listHidingPatterns(settings)
   const exact = patterns.flatMap(listExactPatterns)
   if (exact.length === 0) return []

@@ -28,6 +28,8 @@ export interface Position {
   readonly horizon?: string | undefined
   /** The digests of the omissions that do not stop the source. Undefined until the source stops for others. */
   readonly tolerated?: string | undefined
+  /** The digests of the exclusions of tables and schemas that have matched. Offsets of earlier releases have none. */
+  readonly exclusions?: string | undefined
   /** The table fingerprints of release 0.5, until they are migrated to `registry`. */
   readonly versions?: string
 }
@@ -100,6 +102,7 @@ export function toOffset(position: Position): ConnectObject {
     ...(position.registry && { registry: encodeRegistry(position.registry) }),
     ...(position.horizon && { horizon: position.horizon }),
     ...(position.tolerated !== undefined && { tolerated: position.tolerated }),
+    ...(position.exclusions !== undefined && { exclusions: position.exclusions }),
     ...(versions && { versions })
   }
 }
@@ -135,6 +138,7 @@ export function fromOffset(offset: ConnectObject): Position {
     ...(typeof offset.registry === 'string' && { registry: decodeRegistry(offset.registry) }),
     ...(typeof offset.horizon === 'string' && /^\d+$/.test(offset.horizon) && { horizon: offset.horizon }),
     ...(typeof offset.tolerated === 'string' && { tolerated: offset.tolerated }),
+    ...(typeof offset.exclusions === 'string' && { exclusions: offset.exclusions }),
     ...(typeof versions === 'string' && { versions })
   }
 }

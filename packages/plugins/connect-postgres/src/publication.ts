@@ -20,6 +20,8 @@ const HAS_IDENTITY = `(NOT EXISTS (
 interface UnpublishedTable extends TableName {
   readonly hasIdentity: boolean
   readonly isUnlogged: boolean
+  /** Whether it is unlogged, and would otherwise be published with all tables or with its schema. */
+  readonly isCovered: boolean
   readonly isViaRoot: boolean
   /** A unique index that can be its replica identity. */
   readonly identityIndex: string | null
@@ -86,16 +88,20 @@ export async function captureScope({ database, settings }: Session): Promise<str
 export async function publishTables(session: Session, isFirstStart: boolean): Promise<Omission[]> {
   const { settings, warn } = session
   const mayAdd = settings.publicationMode === 'filtered'
-  if (!mayAdd && !(settings.stopsForOmissions && settings.hasTableList)) return []
+  if (!mayAdd && !settings.stopsForOmissions) return []
 
   const omissions: Omission[] = []
   for (const table of (await unpublishedTables(session)).filter(settings.isCaptured)) {
     const statement = `ALTER PUBLICATION ${quoteName(settings.publication)} ADD TABLE ${sqlName(table)}`
     const obstacle = findObstacle(table)
+    if (table.isCovered) {
+      if (settings.stopsForOmissions && obstacle) omissions.push(omittedTable(settings, table, obstacle))
+      continue
+    }
     // An administrator's publication chooses among the tables that match a wildcard. It may have a table's partitions.
     if (!mayAdd) {
       const remedy = obstacle === undefined ? `Let an owner run ${statement}` : `${obstacle}. Then run ${statement}`
-      if (settings.isListedByName(table) && (table.isViaRoot || !table.isPartitioned))
+      if (settings.hasTableList && settings.isListedByName(table) && (table.isViaRoot || !table.isPartitioned))
         omissions.push(omittedTable(settings, table, `it is not in the publication. ${remedy}`))
       continue
     }
@@ -139,13 +145,17 @@ function findObstacle(table: UnpublishedTable): string | undefined {
   return `${problem} or, if no sink needs a key, run ${alter} FULL`
 }
 
-function unpublishedTables({ database, settings }: Session): Promise<UnpublishedTable[]> {
+function unpublishedTables({ database, settings, serverVersion }: Session): Promise<UnpublishedTable[]> {
+  const hasSchema =
+    serverVersion >= 150_000 ? 'n.oid IN (SELECT pnnspid FROM pg_publication_namespace WHERE pnpubid = p.oid)' : 'false'
+  const isCovered = `(c.relpersistence = 'u' AND (p.puballtables OR ${hasSchema}))`
   return database.objects(
     `SELECT ${TABLE_NAME}, ${HAS_IDENTITY} AS "hasIdentity", pubviaroot AS "isViaRoot", c.relpersistence = 'u' AS "isUnlogged",
+       ${isCovered} AS "isCovered",
        (SELECT min(i.relname::text) FROM pg_index JOIN pg_class i ON i.oid = indexrelid
         WHERE indrelid = c.oid AND c.relkind = 'r' AND indisunique AND indimmediate AND indisvalid AND indexprs IS NULL AND indpred IS NULL
           AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (indkey) AND NOT attnotnull)) AS "identityIndex"
-     FROM ${TABLES} JOIN pg_publication p ON p.pubname = $1 AND NOT p.puballtables
+     FROM ${TABLES} JOIN pg_publication p ON p.pubname = $1 AND (NOT p.puballtables OR ${isCovered})
      WHERE ${IS_USER_TABLE} AND c.relpersistence <> 't' AND NOT (c.relispartition AND pubviaroot)
        AND c.oid NOT IN (SELECT prrelid FROM pg_publication_rel WHERE prpubid = p.oid)
        AND (n.nspname, c.relname) NOT IN (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $1)`,

@@ -98,6 +98,7 @@ export async function findStart(session: Session, reached: Position | undefined)
     requests: [],
     ...(known?.nextSignal !== undefined && { nextSignal: known.nextSignal }),
     ...(known?.registry !== undefined && { registry: known.registry }),
+    ...(known?.exclusions !== undefined && { exclusions: known.exclusions }),
     ...(tolerated !== undefined && { tolerated }),
     lsn,
     changes: 0,

@@ -69,6 +69,7 @@ export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRu
     canStartAnew: snapshotMode === 'when_needed' || snapshotMode === 'always' || read.get('slot.drop.on.stop'),
     skipped: new Set(list(skipped)),
     resnapshots,
+    dropsTruncates: hasTransformThatDropsTruncates(settings),
     /** Only a source that keeps its topics equal to their tables does. An archive may omit deletes on purpose. */
     needsDeletes: resnapshots && !list(skipped).includes('d') && !hasTransformThatDropsDeletes(settings),
     /** An outbox and a connector with the defaults of Debezium or of an early release only report them. */
@@ -183,6 +184,13 @@ function hasTransformThatDropsDeletes(settings: Settings): boolean {
     const own = withPrefix(settings, `transforms.${alias}.`)
     const mode = own['delete.tombstone.handling.mode'] ?? own['delete.handling.mode']
     return isEventRouter(own.type) || mode?.trim().toLowerCase() === 'drop'
+  })
+}
+
+function hasTransformThatDropsTruncates(settings: Settings): boolean {
+  return list(settings.transforms ?? '').some((alias) => {
+    const { type = '', predicate } = withPrefix(settings, `transforms.${alias}.`)
+    return /ExtractNewRecordState$/.test(type.trim()) && !predicate
   })
 }
 

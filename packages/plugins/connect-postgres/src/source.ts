@@ -6,7 +6,7 @@ import { checkInstalled, PG } from '@odradek/connectors/shared'
 import { exactBackoffMs, type World } from '@odradek/world'
 import { capturedTables } from './catalog.ts'
 import { loadDriver } from './database.ts'
-import { checkExclusions } from './exclusions.ts'
+import { checkExclusions, checkTableExclusions } from './exclusions.ts'
 import { Follower } from './follower.ts'
 import { contextHeaders } from './notices.ts'
 import { type Batch, fromOffset, isDebeziumOffset, type Position, toOffset } from './position.ts'
@@ -152,10 +152,11 @@ async function* readSession(
   try {
     const [[version]] = await database.query('SHOW server_version_num')
     const session = { ...source, database, guard, serverVersion: Number(version) }
+    const exclusions = reached?.exclusions ?? (await checkTableExclusions(session))
     const hidden = reached === undefined ? await checkExclusions(session) : []
     await setIdentities(session)
     let { position, hasEarlierRecords } = await findStart(session, reached)
-    position = withRestrictions(settings, position, hidden)
+    position = withRestrictions(settings, { ...position, exclusions }, hidden)
     const captured = await capturedTables(session)
     for (const table of captured) claimTopic(session, table)
     if (reached === undefined) await reportUnmatched(session, captured, position)

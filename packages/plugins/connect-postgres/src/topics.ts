@@ -9,16 +9,23 @@ const TOPICS_MAX = 100_000
 export const findTopic = (settings: Source['settings'], table: Pick<Relation, 'schema' | 'name'>): string =>
   settings.routedTopic(settings.tableTopic(table))
 
-/** A truncate record has no key, so a compacted topic would reject it. There, only a new generation removes rows. */
+/**
+ * A compacted topic would reject a truncate record, which has no key, and ExtractNewRecordState would drop it. Then only
+ * a new generation removes rows.
+ */
 export async function omitsTruncate(
   { settings, context, warn }: Source,
   table: Pick<Relation, 'schema' | 'name'>
 ): Promise<boolean> {
   const topic = findTopic(settings, table)
-  if (!settings.resnapshots || settings.skipped.has('t') || !(await context.isCompacted?.(topic))) return false
+  if (!settings.resnapshots || settings.skipped.has('t')) return false
+  if (!settings.dropsTruncates && !(await context.isCompacted?.(topic))) return false
 
+  const [cause, remedy] = settings.dropsTruncates
+    ? ['has no envelopes', 'remove the transform ExtractNewRecordState']
+    : ['is compacted', 'set cleanup.policy=delete']
   warn(
-    `the topic ${topic} is compacted, so it gets a new generation instead of a truncate record. Sinks remove the old rows once ${table.schema}.${table.name} has a row, and consumers that ignore the headers keep them. To send truncates, set cleanup.policy=delete`
+    `the topic ${topic} ${cause}, so it gets a new generation instead of a truncate record. Sinks remove the old rows once ${table.schema}.${table.name} has a row, and consumers that ignore the headers keep them. To send truncates, ${remedy}`
   )
   return true
 }

@@ -189,7 +189,7 @@ test('a new table is copied unless the stream has all its rows, and so is one th
     assert.deepEqual(await server.run({ ...settings, 'table.exclude.list': 'public.b' }), ['c a1 x'])
     assert.deepEqual(await server.run(settings), read('b1'))
     server.tables.b.mark = '2:9'
-    assert.deepEqual(await server.run({ ...settings, 'table.exclude.list': 'other' }), read('b1'))
+    assert.deepEqual(await server.run({ ...settings, 'table.exclude.list': '.*other' }), read('b1'))
   }
 })
 

@@ -67,6 +67,18 @@ export function findTransactionId({ value }: SinkRecord): string | undefined {
   return isChangeEvent(value) && isObject(value.source) ? value.source.txId?.toString() : undefined
 }
 
+const ENVELOPE_FIELD = /^source\.(name|db|schema|table)$/
+
+/**
+ * Whether only this delete event shows the router that the next record, a tombstone, needs no route. Tasks that share a
+ * topic wait for each other's committed offsets, so they cannot hold one back.
+ */
+export function explainsTombstone({ value }: SinkRecord, settings: IcebergSettings): boolean {
+  const field = settings['iceberg.tables.route-field']
+  if (field === undefined || !settings.upserts || settings['tasks.share.topics']) return false
+  return isChangeEvent(value) && value.op === 'd' && !ENVELOPE_FIELD.test(field)
+}
+
 export function createRouter(
   settings: IcebergSettings,
   warnOnce: (message: string) => void
@@ -76,7 +88,7 @@ export function createRouter(
   if (field === undefined) return () => all
   const path = field.split('.')
   // In a topic of change events, a tombstone only repeats the delete event before it.
-  const isEnvelopeField = /^source\.(name|db|schema|table)$/.test(field)
+  const isEnvelopeField = ENVELOPE_FIELD.test(field)
   const find = (root: ConnectValue): ConnectValue =>
     path.reduce((value: ConnectValue, name) => (isObject(value) ? ownField(value, name) : null), root)
   const changeTopics = new Set<string>()

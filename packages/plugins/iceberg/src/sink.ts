@@ -16,7 +16,14 @@ import {
 import { Retries } from '@odradek/connectors/shared'
 import type { World } from '@odradek/world'
 import { Batch, ShortLogError } from './batch.ts'
-import { createRouter, findTransactionId, type RowChange, type TableRecord, toChange } from './changes.ts'
+import {
+  createRouter,
+  explainsTombstone,
+  findTransactionId,
+  type RowChange,
+  type TableRecord,
+  toChange
+} from './changes.ts'
 import { adviseSettings } from './columns/rules.ts'
 import { loadParquet } from './data/parquet.ts'
 import { PendingSwaps } from './generations/pending-swaps.ts'
@@ -49,6 +56,8 @@ interface Position extends Source {
   /** The first offset since the last commit of all tables. */
   heldFrom: number | undefined
   next: number
+  /** The offset of the last record, if its tombstone must not be the first record of another task. */
+  openDelete?: number | undefined
 }
 
 export async function openSink(world: World, given: TableContext): Promise<IcebergSink> {
@@ -100,7 +109,8 @@ export class IcebergSink implements Sink {
         const { partition, offset, topicId, originalTopic: topic = record.topic } = record
         if (position?.partition !== partition || position.topic !== topic || position.topicId !== topicId)
           position = await this.#findPosition({ topic, partition, topicId }, offset)
-        position.heldFrom ??= offset
+        position.heldFrom ??= position.openDelete ?? offset
+        position.openDelete = explainsTombstone(record, this.environment.settings) ? offset : undefined
         position.next = offset + 1
         this.#scheduleCommit()
         for (const reload of this.reloads.values()) reload.observe(position, record)
@@ -138,7 +148,8 @@ export class IcebergSink implements Sink {
   }
 
   heldFrom(partition: SinkPartition): number | undefined {
-    return this.#positions.get(topicPartitionKey(partition))?.heldFrom
+    const position = this.#positions.get(topicPartitionKey(partition))
+    return position?.heldFrom ?? position?.openDelete
   }
 
   release(partitions: readonly SinkPartition[]): void {

@@ -16,10 +16,14 @@ export interface Partition {
   readonly hasBroughtRows?: boolean
   /** Whether its new file has kept the rows of the former one, as after VACUUM FULL. Only a poll inspects that. */
   readonly hasKeptRows?: boolean
+  /** Whether the log has delivered every row of its new file, as after TRUNCATE. Only a poll inspects that. */
+  readonly hasOnlyLoggedRows?: boolean
   /** Whether it has had no pages at any poll, and no change in the log. The topic then has none of its rows. */
   readonly isEmpty?: boolean | undefined
   /** For a new partition. Never stored. */
   readonly writers?: readonly Writer[]
+  /** For a new file that has only recent rows. Never stored. */
+  readonly fileWriters?: readonly Writer[]
 }
 
 export interface Findings {

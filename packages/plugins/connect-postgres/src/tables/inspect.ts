@@ -154,10 +154,19 @@ async function inspectNewFiles(
   const files = new Map(known.partitions.map(({ id, file }) => [id, file]))
   const moved = start.partitions.filter(({ id, file }) => file !== (files.get(id) ?? file))
   let table = start
-  for (const partition of await readPartitions(session, PARTITIONS, table, moved)) {
-    const rows = `${sqlName(table)} WHERE (${partition.bounds}) AND ${IS_FROM_EARLIER_TRANSACTION}`
-    if (partition.isReadable && (await hasRows(session, rows, [horizon])))
-      table = withFinding(table, partition.id, { hasKeptRows: true })
+  const filled = await readPartitions(session, PARTITIONS, table, moved)
+  for (const { id } of table.hasUnloggedPartition ? [] : moved) {
+    const partition = filled.find((one) => one.id === id)
+    if (partition === undefined) table = withFinding(table, id, { fileWriters: [] })
+    if (!partition?.isReadable) continue
+
+    const rows = `${sqlName(table)} WHERE (${partition.bounds})`
+    const hasKeptRows = await hasRows(session, `${rows} AND ${IS_FROM_EARLIER_TRANSACTION}`, [horizon])
+    table = withFinding(
+      table,
+      id,
+      hasKeptRows ? { hasKeptRows } : { fileWriters: await readWriters(session, rows, []) }
+    )
   }
   return table
 }

@@ -55,7 +55,8 @@ export class LoggedWrites {
       return logged !== undefined && logged.commitLsn >= since && logged.rowCount >= rowCount
     }
 
-    const partitions = table.partitions.map(({ writers: suspects = [], ...partition }): Partition => {
+    const partitions = table.partitions.map(({ writers: suspects = [], fileWriters, ...found }): Partition => {
+      const partition = fileWriters?.every((writer) => isLogged(writer)) ? { ...found, hasOnlyLoggedRows: true } : found
       // A transaction that commits after the first logged change of a partition has not written to it before ATTACH,
       // because ATTACH waits for all writers.
       const first = writes?.partitions.get(partition.id)

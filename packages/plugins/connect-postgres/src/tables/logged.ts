@@ -7,7 +7,7 @@ import type { Source } from '../session.ts'
 import { findTopic } from '../topics.ts'
 import type { TableFacts } from './facts.ts'
 import { identifyColumns } from './identify.ts'
-import { isRestricted, restrictedNames, withRestrictions } from './restrictions.ts'
+import { isRestricted, restrictedNames, toInitial, withRestrictions } from './restrictions.ts'
 import { type ColumnShape, Drift, decideChange, findColumn, type TableShape } from './shape.ts'
 import { listTables, qualifiedName, TABLES_MAX, type TableState } from './state.ts'
 import {
@@ -43,7 +43,7 @@ interface LoggedTable {
   readonly aliases: readonly (readonly string[])[]
 }
 
-type LoggedColumns = Pick<LoggedTable, 'numbers'> & { readonly exclusions: readonly boolean[] }
+type LoggedColumns = Pick<LoggedTable, 'numbers'> & Pick<Source, 'settings'> & { readonly names: readonly string[][] }
 
 export function applyDescription(source: Source, start: Position, description: Description): LoggedTable {
   const { settings, world } = source
@@ -71,16 +71,18 @@ export function applyDescription(source: Source, start: Position, description: D
     const own = restrictedNames(position, relation.id, numbers[i])
     return names.some((alias) => !own.includes(alias) && isRestricted(settings, alias))
   })
-  const exclusions = columns.map((column, i) => ![`${name}.${column.name}`, ...aliases[i]].every(settings.hasColumn))
+  const names = columns.map((column, i) => [`${name}.${column.name}`, ...aliases[i]])
   if (state === undefined) {
-    let first = isOlder ? undefined : createFirstState(source, position, description, { numbers, exclusions })
+    let first = isOlder ? undefined : createFirstState(source, position, description, { numbers, names, settings })
     if (first !== undefined && (isOverRestricted || numbers.includes(undefined)))
       first = owe(first, Drift.VALUES, UNIDENTIFIED)
     return { position: withState(position, name, first), numbers, aliases }
   }
 
   const shape =
-    state === stored && !isOverRestricted ? toLoggedShape(state.shape, description, { numbers, exclusions }) : undefined
+    state === stored && !isOverRestricted
+      ? toLoggedShape(state.shape, description, { numbers, names, settings })
+      : undefined
   const decision = shape && decideChange({ from: state.shape, to: shape })
   if (isOlder && (decision?.kind === 'nothing' || !(state.describesColumns || isOverRestricted)))
     return { position, numbers, aliases }
@@ -189,7 +191,7 @@ export function withUsedPartition(position: Position, root: Relation, partitionI
 function toLoggedShape(
   known: TableShape,
   { relation, keyColumns, present }: Description,
-  { numbers, exclusions }: LoggedColumns
+  { numbers, names, settings }: LoggedColumns
 ): TableShape | undefined {
   const columns: ColumnShape[] = []
   for (const [i, { name, typeId, modifier }] of relation.columns.entries()) {
@@ -197,15 +199,15 @@ function toLoggedShape(
     if (number === undefined) return undefined
 
     const current = present?.columns.find((column) => column.number === number && column.typeId === typeId)
-    const isExcluded = exclusions[i]
+    const isExcluded = !names[i].every(settings.hasColumn)
     // A rewrite erases initial values, so it must count as a change of each column that was added before it.
     const added = {
       alteredBy: '',
       labels: current?.labels ?? [],
-      initial: isExcluded ? undefined : (current?.initial ?? undefined)
+      ...toInitial(settings, names[i], current?.initial ?? undefined)
     }
-    const { alteredBy, labels, initial } = findColumn(known, number) ?? added
-    columns.push({ number, name, typeId, modifier, alteredBy, labels, isExcluded, initial })
+    const stored = findColumn(known, number) ?? added
+    columns.push({ ...stored, number, name, typeId, modifier, isExcluded, initial: stored.initial })
   }
   const lastColumn = Math.max(known.lastColumn, columns.at(-1)?.number ?? 0)
   return { ...known, lastColumn, columns, key: keyColumns.map((i) => columns[i].number) }

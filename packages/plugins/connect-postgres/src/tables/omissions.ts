@@ -18,10 +18,12 @@ import { qualifiedName } from './state.ts'
 const GRACE_POLLS = 3
 const LISTED_MAX = 50
 const DIGEST_LENGTH = 8
+const IS_IN_NEW_FILE = 'pg_relation_filenode(id) <> id AND pg_partition_root(id) IS NULL'
 const OPERATIONS = [
   { name: 'insert', code: 'c', counter: 'inserted', effect: 'lack new rows' },
   { name: 'update', code: 'u', counter: 'updated', effect: 'keep old values' },
-  { name: 'delete', code: 'd', counter: 'deleted', effect: 'keep deleted rows' }
+  { name: 'delete', code: 'd', counter: 'deleted', effect: 'keep deleted rows' },
+  { name: 'truncate', code: 't', counter: undefined, effect: 'keep deleted rows' }
 ]
 
 /** A pattern that needs no escape in a properties file. */
@@ -85,10 +87,11 @@ async function findOperations({ database, settings }: Session, tables: readonly 
     if (!isNeeded || tables[0]?.publishing?.operations.includes(name) !== false) continue
 
     const ids = tables.flatMap((table) => [table, ...table.partitions].map(({ id }) => id))
-    const rows = await database.query(
-      `SELECT FROM unnest($1::oid[]) id WHERE pg_stat_get_tuples_${counter}(id) > 0 OR pg_is_in_recovery() LIMIT 1`,
-      [`{${ids.join()}}`]
-    )
+    // Nothing counts truncates, but each gives its table a new file. A truncated partition causes a snapshot.
+    const hasHappened = counter ? `pg_stat_get_tuples_${counter}(id) > 0 OR pg_is_in_recovery()` : IS_IN_NEW_FILE
+    const rows = await database.query(`SELECT FROM unnest($1::oid[]) id WHERE ${hasHappened} LIMIT 1`, [
+      `{${ids.join()}}`
+    ])
     const message = `the publication ${publication} does not publish ${name}s, so consumers ${effect}. Add ${name} to its publish option or, if this is intended, add ${code} to skipped.operations`
     omissions.push({ ids: [name], message, isLatent: rows.length === 0 })
   }

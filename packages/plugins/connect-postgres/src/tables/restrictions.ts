@@ -5,6 +5,7 @@
 import type { NamePattern } from '../name-patterns.ts'
 import type { Position } from '../position.ts'
 import type { SourceSettings } from '../source-settings.ts'
+import type { ColumnShape } from './shape.ts'
 import { EMPTY_REGISTRY, qualifiedName } from './state.ts'
 
 export interface NumberedTable {
@@ -27,6 +28,16 @@ const isMasked = ({ masks }: SourceSettings, name: string): boolean =>
 
 export const isRestricted = (settings: SourceSettings, name: string): boolean =>
   !settings.hasColumn(name) || isMasked(settings, name)
+
+/** What the offset may store about the default of a column with these names. */
+export function toInitial(
+  settings: SourceSettings,
+  names: readonly string[],
+  initial: string | undefined
+): Pick<ColumnShape, 'initial' | 'hasMaskedInitial'> {
+  if (initial === undefined || !names.every(settings.hasColumn)) return { initial: undefined }
+  return names.some((name) => isMasked(settings, name)) ? { initial: undefined, hasMaskedInitial: true } : { initial }
+}
 
 export const restrictedNames = ({ registry }: Position, tableId: number, number?: number): readonly string[] =>
   registry?.restricted[`${tableId}.${number}`] ?? []

@@ -24,6 +24,8 @@ export interface ColumnShape extends Column {
   readonly labels: ColumnFacts['labels']
   /** Its value in the rows that were published before it was added. */
   readonly initial?: string | undefined
+  /** Replaces `initial` in a masked column, whose values the offset must not contain. */
+  readonly hasMaskedInitial?: boolean
 }
 
 export interface TableShape
@@ -92,17 +94,21 @@ export function decideChange({ from, to }: { from: TableShape; to: TableShape })
   return added.length === 0 ? { kind: 'nothing' } : { kind: 'in-place', drift: Drift.NONE, cause: 'has a new column' }
 }
 
-/** Whether the table may have gained or lost rows without the log, as opposed to a change of its columns alone. */
+/** Whether the table may have rows that the log lacks. Changed columns and removed partitions add none. */
 export function mayHaveUnloggedRows({ from, to }: { from: TableShape; to: TableShape }): boolean {
   // ALTER TABLE rewrites all partitions together.
   const known = new Map(from.partitions.map((partition) => [partition.id, partition]))
   const isRewritten =
     to.columns.some(({ number, alteredBy }) => alteredBy !== findColumn(from, number)?.alteredBy) &&
     to.partitions.every(({ id, file }) => file !== (known.get(id)?.file ?? id))
-  const partitions = isRewritten ? to.partitions.map((one) => ({ ...one, hasKeptRows: true })) : to.partitions
+  const partitions = to.partitions.map((one) =>
+    isRewritten || one.hasOnlyLoggedRows ? { ...one, hasKeptRows: true } : one
+  )
+  const current = new Set(partitions.map(({ id }) => id))
+  const remaining = { ...from, partitions: from.partitions.filter(({ id }) => current.has(id)) }
 
   const { columns, key, file, lastColumn } = from
-  return decideChange({ from, to: { ...to, columns, key, file, lastColumn, partitions } }).kind !== 'nothing'
+  return decideChange({ from: remaining, to: { ...to, columns, key, file, lastColumn, partitions } }).kind !== 'nothing'
 }
 
 /** Without a record key, consumers can still upsert by a unique index. */
@@ -137,6 +143,7 @@ function findValueChange(columns: readonly ColumnShape[], from: TableShape, to: 
     const old = findColumn(from, column.number)
     if (to.file !== from.file && column.alteredBy !== old?.alteredBy) return 'was rewritten by ALTER TABLE'
     if (column.number > from.lastColumn) {
+      if (column.hasMaskedInitial) return `has a default in the masked column ${column.name}`
       if ((column.initial?.length ?? 0) > INITIAL_LENGTH_MAX) return `has a large default in the column ${column.name}`
       continue
     }

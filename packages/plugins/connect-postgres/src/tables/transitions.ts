@@ -6,7 +6,7 @@ import { recordKey } from '../columns/record-key.ts'
 import type { Position, SnapshotRequest } from '../position.ts'
 import type { SourceSettings } from '../source-settings.ts'
 import type { TableFacts } from './facts.ts'
-import { restrictedNames } from './restrictions.ts'
+import { restrictedNames, toInitial } from './restrictions.ts'
 import { Drift, decideChange, findColumn, findRowDrift, mayHaveUnloggedRows, type TableShape } from './shape.ts'
 import { EMPTY_REGISTRY, listTables, qualifiedName, type TableState } from './state.ts'
 
@@ -39,7 +39,7 @@ export function toShape(settings: SourceSettings, position: Position, table: Tab
       alteredBy,
       labels,
       isExcluded,
-      initial: isExcluded ? undefined : (initial ?? undefined)
+      ...toInitial(settings, names, initial ?? undefined)
     }
   })
   const relation = { ...table, columns: logged, isKeyPrimary: false }
@@ -70,6 +70,8 @@ export function completeGeneration(position: Position, table: { schema: string; 
     ...state,
     hasStagedDeletes: undefined,
     isRequested: undefined,
+    // After a rollback, an earlier release would keep it even when the table gains rows without the log.
+    publishedIn: state.owed === Drift.NONE ? undefined : state.publishedIn,
     generation: { ...state.generation, isComplete: true }
   })
 }

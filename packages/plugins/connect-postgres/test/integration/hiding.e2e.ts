@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
 import type { SourceRecord } from '@odradek/connect'
 import { postgresTest, type TestDatabase } from '../../../../../test/support/postgres/server.ts'
+import { fromOffset } from '../../src/position.ts'
 import { eventOf, Reader } from './reader.ts'
 
 const MASK = 'column.mask.with.3.chars'
@@ -66,6 +67,7 @@ class Audit {
       for (;;) {
         const [record] = await reader.take(1)
         assert.doesNotMatch(inspect(record, { depth: null, maxStringLength: null }), SECRET)
+        assert.doesNotMatch(JSON.stringify(fromOffset(record.offset).registry) ?? '', SECRET)
         if (record.value !== null && eventOf(record).after?.note === note) return record
       }
     } catch (error) {
@@ -188,5 +190,23 @@ postgresTest('the printed wildcard hides a future column, and an uncaptured one 
   await audit.readUntil('a', 'SELECT', corrected)
   await audit.readUntil('b', "ALTER TABLE users ADD token text; UPDATE users SET token = 'hush', note = 'b'", corrected)
   const rename = "ALTER TABLE later RENAME pin TO code; INSERT INTO later VALUES (1, 'hush', 'c')"
-  await audit.readUntil('c', rename, { ...corrected, 'table.exclude.list': 'public.gone' })
+  await audit.readUntil('c', rename, { ...corrected, 'table.exclude.list': '' })
 })
+
+postgresTest(
+  'an existing source stops for a misspelled table or schema, and not for a dropped one',
+  async (database) => {
+    await database.sql(`${USERS}; CREATE TABLE old (id int PRIMARY KEY); CREATE SCHEMA vault`)
+    const audit = new Audit(database, { ...database.source, 'column.exclude.list': 'public.users.password_hash' })
+    await audit.readUntil('a')
+    const touch = (note: string): string => `UPDATE users SET note = '${note}'`
+    for (const name of ['table.exclude.list', 'schema.exclude.list'])
+      await assert.rejects(audit.readUntil('b', touch('b'), { [name]: 'valut' }), /valut .* has never matched/)
+
+    const excluded = { 'table.exclude.list': 'public.old', 'schema.exclude.list': 'vault' }
+    await audit.readUntil('c', touch('c'), excluded)
+    await audit.readUntil('d', `DROP TABLE old; DROP SCHEMA vault; ${touch('d')}`, excluded)
+    const more = { 'table.exclude.list': 'public.old,public.olb' }
+    await assert.rejects(audit.readUntil('e', touch('e'), more), /olb.* has never matched/)
+  }
+)

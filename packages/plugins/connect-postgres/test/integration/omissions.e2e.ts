@@ -17,7 +17,12 @@ interface TaskStatus {
   readonly trace?: string
 }
 
-async function startCopy(database: TestDatabase, stack: AsyncDisposableStack, given: Record<string, string> = {}) {
+async function startCopy(
+  database: TestDatabase,
+  stack: AsyncDisposableStack,
+  given: Record<string, string> = {},
+  givenSink = {}
+) {
   await database.sql('CREATE SCHEMA copy')
   const worker = stack.use(await TestWorker.start())
   const request = async (method: string, path: string, body?: unknown) => {
@@ -28,7 +33,7 @@ async function startCopy(database: TestDatabase, stack: AsyncDisposableStack, gi
   const settings: Record<string, string> = { ...database.source, 'table.poll.interval.ms': '100', ...given }
   await request('PUT', '/source/config', settings)
   const sink = { ...guideSettings('name=write-shop'), 'consumer.override.metadata.max.age.ms': '200' }
-  await request('PUT', '/write-shop/config', { ...sink, ...database.sink })
+  await request('PUT', '/write-shop/config', { ...sink, ...database.sink, ...givenSink })
 
   const status = async (): Promise<TaskStatus> => (await request('GET', '/source/status')).tasks[0]
   const trace = (state: string, pattern: RegExp): Promise<string> =>
@@ -167,3 +172,29 @@ postgresTest(
   },
   [{ version: 18 }]
 )
+
+postgresTest('a publication for all tables hides no unlogged table, and no truncate', async (database) => {
+  await using stack = new AsyncDisposableStack()
+  await database.sql(`CREATE TABLE a (id int PRIMARY KEY); CREATE UNLOGGED TABLE cache (id int PRIMARY KEY);
+    INSERT INTO a VALUES (1); INSERT INTO cache VALUES (7);
+    CREATE PUBLICATION dbz_publication FOR ALL TABLES WITH (publish = 'insert, update, delete')`)
+  const copy = await startCopy(database, stack, { 'publication.autocreate.mode': 'disabled' })
+  await copy.follow(await copy.trace('FAILED', /^(?!.*truncate).*public.cache is not captured/s), { excludes: true })
+  await copy.has('a', ['1'])
+
+  await database.sql('TRUNCATE a; INSERT INTO a VALUES (2)')
+  await copy.trace('FAILED', /does not publish truncates.*Add truncate to its publish option/)
+  await database.sql("ALTER PUBLICATION dbz_publication SET (publish = 'insert, update, delete, truncate')")
+  await copy.follow('')
+  await copy.has('a', ['2'])
+})
+
+postgresTest('a truncate removes the rows of a copy, although the source sends only the new row', async (database) => {
+  await using stack = new AsyncDisposableStack()
+  await database.sql('CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1)')
+  const unwrap = { transforms: 'unwrap', 'transforms.unwrap.type': 'io.debezium.transforms.ExtractNewRecordState' }
+  const copy = await startCopy(database, stack, unwrap, { 'table.name.format': 'copy.a' })
+  await copy.has('a', ['1'])
+  await database.sql('TRUNCATE a; INSERT INTO a VALUES (2)')
+  await copy.has('a', ['2'])
+})

@@ -86,3 +86,27 @@ postgresTest('a rewrite of all partitions adds no rows, and an attached partitio
     ALTER TABLE t ATTACH PARTITION high FOR VALUES FROM (10) TO (20); ALTER TABLE t ADD m int DEFAULT 7`)
   await database.shows('SELECT DISTINCT id FROM copy.inserted WHERE id > 10', ['11'])
 })
+
+postgresTest(
+  'a dropped or truncated partition adds no rows, and one that was unlogged adds its own',
+  async (database) => {
+    await using stack = new AsyncDisposableStack()
+    const partitions = [0, 1, 2].map((n) => `CREATE TABLE p${n} PARTITION OF t FOR VALUES FROM (${n}0) TO (${n + 1}0)`)
+    await database.sql(`CREATE TABLE t (id int PRIMARY KEY) PARTITION BY RANGE (id); ${partitions.join('; ')};
+    INSERT INTO t VALUES (1), (11), (21)`)
+    const { shows } = await startPipeline(database, stack)
+    await shows('replaced', 'id', '1 11 21')
+
+    await database.sql('DROP TABLE p0')
+    await shows('replaced', 'id', '11 21')
+    await database.sql('TRUNCATE p1; INSERT INTO t VALUES (12)')
+    await shows('replaced', 'id', '12 21')
+    await database.sql('TRUNCATE p1')
+    await shows('replaced', 'id', '21')
+    await database.sql('INSERT INTO t VALUES (22)')
+    await shows('inserted', 'id', '1 11 12 21 22')
+
+    await database.sql('ALTER TABLE p1 SET UNLOGGED; INSERT INTO t VALUES (13); ALTER TABLE p1 SET LOGGED')
+    await database.shows('SELECT DISTINCT id FROM copy.inserted WHERE id = 13', ['13'])
+  }
+)

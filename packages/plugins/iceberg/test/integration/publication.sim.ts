@@ -185,3 +185,24 @@ test('a tombstone without a route is rejected only if the route field is not par
     assert.equal(rejected.length, count)
   }
 })
+
+test('a task never resumes between a delete event and the tombstone that has no route', async () => {
+  const routing = { ...UPSERTS, 'iceberg.tables.route-field': 'region', 'iceberg.table.db.t.route-regex': 'eu' }
+  const row = { id: 1, region: 'eu' }
+  const deletion = { ...PARTITION, value: { op: 'd', source: {}, before: row, after: null } }
+  const records = [event(1, row), deletion, { ...PARTITION, value: null }, event(2, { ...row, id: 2 })]
+  const log = records.map((record, i) => ({ ...record, key: { id: i < 3 ? 1 : 2 } }))
+  for (const crashOffset of [2, 3]) {
+    const lake = new VirtualLake()
+    const first = await lake.open(routing)
+    await first.write(...log.slice(0, 2))
+    await first.commit()
+    await first.write(...log.slice(2, crashOffset))
+
+    const next = await lake.open(routing)
+    next.offset = first.sink.heldFrom(PARTITION) ?? first.offset
+    await next.write(...log.slice(next.offset))
+    await next.commit()
+    assert.deepEqual([next.rejected, await lake.ids(), next.sink.heldFrom(PARTITION)], [[], [2], undefined])
+  }
+})
