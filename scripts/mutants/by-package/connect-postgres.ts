@@ -15,8 +15,8 @@ export const connectPostgresMutants: readonly Mutant[] = [
     file: 'packages/plugins/connect-postgres/src/tables/logged-writes.ts',
     edits: [['fileWriters?.every((writer) => isLogged(writer))', 'fileWriters']],
     killedBy: {
-      file: 'packages/plugins/connect-postgres/test/integration/repeats.e2e.ts',
-      title: 'one that was unlogged'
+      file: 'packages/plugins/connect-postgres/test/logged-writes.test.ts',
+      title: 'has only logged rows'
     }
   },
   {

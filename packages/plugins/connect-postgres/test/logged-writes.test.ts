@@ -41,3 +41,15 @@ test('only commits from the first logged change of a partition on explain its ro
   }
   assert.deepEqual([findBrought(8), findBrought(9)], [[2], [1, 2]])
 })
+
+test("a partition's new file has only logged rows if the log has delivered those of every writer", () => {
+  const writes = new LoggedWrites()
+  writes.onRow(1, { kind: 'begin', id: 7, commitLsn: 1n, timeUs: 0 }, true)
+  const logged = { id: 7, rowCount: 1 }
+  const files = [[], [logged], [logged, { id: 8, rowCount: 1 }], [{ id: 7, rowCount: 2 }], undefined]
+  const partitions = files.map((fileWriters, id) => ({ id, file: 9, ...(fileWriters && { fileWriters }) }))
+  assert.deepEqual(
+    writes.explain({ id: 1, partitions }).partitions.map(({ hasOnlyLoggedRows }) => hasOnlyLoggedRows === true),
+    [true, true, false, false, false]
+  )
+})

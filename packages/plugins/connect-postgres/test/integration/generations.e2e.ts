@@ -288,7 +288,7 @@ for (const setting of ['column.exclude.list', 'column.mask.with.3.chars'])
 postgresTest('the advice for a table with only a unique index gives its records a key', async (database) => {
   const schema = 'CREATE TABLE t (a int NOT NULL, b int NOT NULL, UNIQUE (a, b)); INSERT INTO t VALUES (1, 2), (1, 3)'
   await database.sql(schema)
-  await using refused = new Reader(database.source)
+  await using refused = new Reader({ ...database.source, ...SETTINGS })
   const advice = /ALTER TABLE.*(?=\. To omit)/.exec(String(await refused.take(1).catch(String)))
   await using pipeline = await Pipeline.start(database, advice?.[0] ?? assert.fail())
   await pipeline.settle()
