@@ -201,7 +201,7 @@ export const icebergMutants: readonly Mutant[] = [
     name: "iceberg: the group's offsets pass uncommitted rows",
     breaks: 'I1',
     file: 'packages/plugins/iceberg/src/sink.ts',
-    edits: [['position.heldFrom ??= offset', '']],
+    edits: [['position.heldFrom ??= position.openDelete ?? offset', '']],
     killedBy: {
       file: 'packages/plugins/iceberg/test/integration/task.sim.ts',
       title: 'offsets are held from the first record until its commit, whose interval later records do not prolong'

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Begin } from '../src/pgoutput.ts'
 import type { TableFacts } from '../src/tables/facts.ts'
+import type { Partition } from '../src/tables/findings.ts'
 import { LoggedWrites } from '../src/tables/logged-writes.ts'
 
 const begin = (id: number, commitLsn = 1n): Begin => ({ kind: 'begin', id, commitLsn, lsn: 0n, timeUs: 0 })
@@ -44,10 +45,10 @@ test('only commits from the first logged change of a partition on explain its ro
 
 test("a partition's new file has only logged rows if the log has delivered those of every writer", () => {
   const writes = new LoggedWrites()
-  writes.onRow(1, { kind: 'begin', id: 7, commitLsn: 1n, timeUs: 0 }, true)
+  writes.onRow(1, { kind: 'begin', id: 7, lsn: 1n, commitLsn: 1n, timeUs: 0 }, true)
   const logged = { id: 7, rowCount: 1 }
   const files = [[], [logged], [logged, { id: 8, rowCount: 1 }], [{ id: 7, rowCount: 2 }], undefined]
-  const partitions = files.map((fileWriters, id) => ({ id, file: 9, ...(fileWriters && { fileWriters }) }))
+  const partitions = files.map((fileWriters, id): Partition => ({ id, file: 9, ...(fileWriters && { fileWriters }) }))
   assert.deepEqual(
     writes.explain({ id: 1, partitions }).partitions.map(({ hasOnlyLoggedRows }) => hasOnlyLoggedRows === true),
     [true, true, false, false, false]
