@@ -36,8 +36,8 @@ const expiry = ({ topic, expired, records, setting, value }: Expiry): string =>
 const setForTopic = (topic: string, setting: string, value: string) => ({ configs: { [`${topic}:${setting}`]: value } })
 
 const SHORTAGES = {
-  brokers: 'Start more brokers, or lower --replication-factor',
-  machines: 'Start more nodes, or set --replication-factor',
+  brokers: 'Start more brokers, or add --fewer-replicas',
+  machines: 'Start more nodes, or add --fewer-replicas',
   'in-sync replicas': 'Start the other brokers, or lower min.insync.replicas with --config',
   'running brokers': 'Start more brokers, lower the default with odradek cluster replicas, or use --skip-group'
 }
@@ -176,12 +176,12 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
   CLUSTER_TOO_SMALL: {
     severity: 'error',
     when: 'The cluster has too few brokers or machines for the saved replication factor or minimum ISR.',
-    override: '`--replication-factor`, `--config TOPIC:min.insync.replicas=N`',
+    override: '`--fewer-replicas`, `--config TOPIC:min.insync.replicas=N`',
     message: ({ subject, unit, needed, available }) =>
       `${subject} needs ${needed} ${unit}, but this cluster has ${available}. ${SHORTAGES[unit]}.`,
     fix: ({ subject, unit, available }) => {
       if (unit === 'in-sync replicas') return setForTopic(subject, 'min.insync.replicas', String(available))
-      return unit === 'running brokers' ? undefined : { replicationFactor: available }
+      return unit === 'running brokers' ? undefined : { allowsFewerReplicas: true }
     }
   },
   PERMISSION_MISSING: {
@@ -210,10 +210,10 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
   RECORDS_ERASED: {
     severity: 'error',
     when: 'Saved records were deleted between the backups around `--as-of`, and not by retention or queue cleanup.',
-    override: '`--with-deleted`',
+    override: '`--with-deleted-from TOPIC`, or `--with-deleted` for all topics',
     message: (range) =>
-      `${offsets(range)}: these records were deleted, possibly before that time, and retention does not explain it. --with-deleted restores them.`,
-    fix: () => ({ includesDeleted: true })
+      `${offsets(range)}: these records were deleted, possibly before that time, and retention does not explain it. --with-deleted-from ${range.topic} restores them.`,
+    fix: ({ topic }) => ({ undeletedTopics: [topic] })
   },
 
   DATA_DAMAGED: {

@@ -12,7 +12,11 @@ export interface RestoreOptions {
   readonly asOfMs?: number
   /** Also restores saved records that may have been deleted by `asOfMs`. */
   readonly includesDeleted?: boolean
+  /** Like `includesDeleted`, but only for these topics. */
+  readonly undeletedTopics?: readonly string[]
   readonly replicationFactor?: number
+  /** A topic that does not fit into the cluster gets one replica on each machine, and grows back when nodes join. */
+  readonly allowsFewerReplicas?: boolean
   /** Topic settings that replace the saved ones. A name of the form `TOPIC:SETTING` applies only to that topic. */
   readonly configs?: Configs
   readonly skipsExisting?: boolean
@@ -30,25 +34,36 @@ export interface RestoreOptions {
 
 const FLAGS = {
   newName: '--as',
-  replicationFactor: '--replication-factor',
+  allowsFewerReplicas: '--fewer-replicas',
   configs: '--config',
   skipsExisting: '--skip-existing',
   skipsAcls: '--skip-acls',
   skippedTopics: '--skip-topic',
   skippedGroups: '--skip-group',
-  includesDeleted: '--with-deleted',
+  undeletedTopics: '--with-deleted-from',
   isPartial: '--partial'
 } as const
 
 /** Options that resolve a finding. */
 export type Fix = Pick<RestoreOptions, keyof typeof FLAGS>
 
-export function checkOptions({ topics, newName, asOfMs, includesDeleted, includesSettings }: RestoreOptions): void {
+export function checkOptions(options: RestoreOptions): void {
+  const { topics, newName, asOfMs, includesDeleted, undeletedTopics, includesSettings } = options
   if (newName !== undefined && topics?.length !== 1) throw new OdradekError('USAGE', '--as needs exactly one --topic.')
   if (includesDeleted && asOfMs === undefined) throw new OdradekError('USAGE', '--with-deleted needs --as-of.')
+  if (undeletedTopics?.length && asOfMs === undefined)
+    throw new OdradekError('USAGE', '--with-deleted-from needs --as-of.')
   if (includesSettings && topics !== undefined) {
     throw new OdradekError('USAGE', '--with-settings cannot be combined with --topic.')
   }
+}
+
+/** Whether the topic, by its saved name, also gets the records that may have been deleted by `asOfMs`. */
+export function restoresDeleted(
+  { includesDeleted, undeletedTopics = [], newName }: RestoreOptions,
+  savedName: string
+): boolean {
+  return includesDeleted === true || undeletedTopics.some((name) => name === savedName || name === newName)
 }
 
 /** Splits a name in `configs`. Neither topics nor settings have a colon in their names. */
@@ -80,9 +95,18 @@ export function checkScopedConfigs(options: RestoreOptions, savedNames: readonly
 
 /** Has the same effect as appending `toArguments(fix)` to the command. */
 export function applyFix(options: RestoreOptions, fix: Fix): RestoreOptions {
-  const join = (list: 'skippedTopics' | 'skippedGroups') => [...new Set([options[list] ?? [], fix[list] ?? []].flat())]
+  const join = (list: 'skippedTopics' | 'skippedGroups' | 'undeletedTopics') => [
+    ...new Set([options[list] ?? [], fix[list] ?? []].flat())
+  ]
   const configs = { ...options.configs, ...fix.configs }
-  return { ...options, ...fix, configs, skippedTopics: join('skippedTopics'), skippedGroups: join('skippedGroups') }
+  return {
+    ...options,
+    ...fix,
+    configs,
+    skippedTopics: join('skippedTopics'),
+    skippedGroups: join('skippedGroups'),
+    undeletedTopics: join('undeletedTopics')
+  }
 }
 
 export function toArguments(fix: Fix): string[] {

@@ -18,7 +18,7 @@ function withSavedName(fix: Fix, { newName, topics }: RestoreOptions): Fix {
     `${topics?.[0]}:${parseScopedSetting(name).setting}`,
     value
   ])
-  return { ...fix, configs: Object.fromEntries(configs) }
+  return { ...fix, configs: Object.fromEntries(configs), undeletedTopics: fix.undeletedTopics && topics }
 }
 
 /** An option can uncover another obstacle, so this replans with the proposed options until no obstacle remains. */

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { hasReason } from '@odradek/base'
+import type { Admin } from '@odradek/client'
 import { GROWTH_ONLY, readGrowth } from '@odradek/client/internal'
 import { growthProperties } from '@odradek/config'
 
@@ -177,6 +178,67 @@ scenario('a restored topic follows the cluster if nobody has chosen its factor',
     [...described.values()].filter(readGrowth).map(({ name }) => name),
     ['orders']
   )
+})
+
+/** The number of replicas towards which each topic grows, and the cluster's stored default, which would end all growth. */
+async function describeGrowth(admin: Admin, names: readonly string[]) {
+  const resources = names.map((name) => ({ type: 'TOPIC' as const, name }))
+  const described = await admin.describeConfigs(resources, GROWTH_ONLY)
+  const [{ entries }] = (await admin.describeConfigs([{ type: 'BROKER', name: '' }])).values()
+  const goals = Object.fromEntries(described.values().map((config) => [config.name, readGrowth(config)?.replicas]))
+  return { goals, storedDefault: entries.get('odradek.default.replication.factor')?.value }
+}
+
+const GROWN = { brokers: 3, settings: { ...GROWING.settings, 'offsets.topic.replication.factor': '1' } }
+
+for (const brokers of [1, 2, 3]) {
+  scenario(`a restore of three nodes into ${brokers} changes only the topics that do not fit`, GROWN, async (site) => {
+    const names = ['orders', 'chosen', 'scratch']
+    await site.admin.createTopics([
+      'orders',
+      { name: 'chosen', replicationFactor: 3 },
+      { name: 'scratch', replicationFactor: 1 }
+    ])
+    await site.admin.alterConsumerGroupOffsets('billing', [{ topic: 'orders', partition: 0, offset: 0 }])
+    while (site.nodes.image.partition('__consumer_offsets', 0)?.isr.length !== 3) await site.sleep(1000)
+    await site.backUp()
+    await site.replaceCluster({ ...GROWN, brokers })
+    await site.nodes.settle()
+
+    const error: unknown = await site.restore().catch((refusal) => refusal)
+    if (brokers < 3) {
+      assert.ok(hasReason(error, 'RESTORE_BLOCKED'))
+      assert.deepEqual(error.details.addedArguments, ['--fewer-replicas'])
+      await site.restore({ allowsFewerReplicas: true })
+    }
+
+    const factors = names.map((name) => site.nodes.image.partition(name, 0)?.replicas.length)
+    assert.deepEqual(factors, [brokers, brokers, 1])
+    assert.deepEqual(await describeGrowth(site.admin, names), {
+      goals: { orders: 3, chosen: brokers < 3 ? 3 : undefined, scratch: undefined },
+      storedDefault: undefined
+    })
+  })
+}
+
+scenario('the advice for erased records returns no expired records of another topic', {}, async (site) => {
+  await site.create('orders')
+  await site.create('brief', { 'retention.ms': '60000' })
+  await site.kafka.producer().send('brief', { value: 'expired' })
+  await site.write('erased')
+  await site.backUp()
+  await site.sleep(120_000)
+  const asOfMs = site.pause()
+  await site.admin.deleteRecords(['orders', 'brief'].map((topic) => ({ topic, partition: 0, beforeOffset: 1 })))
+  await site.backUp()
+  await site.replaceCluster()
+
+  const options = { asOfMs, configs: { 'brief:retention.ms': '-1' } }
+  const error: unknown = await site.restore(options).catch((refusal) => refusal)
+  assert.ok(hasReason(error, 'RESTORE_BLOCKED'))
+  assert.deepEqual(error.details.addedArguments, ['--with-deleted-from', 'orders'])
+  await site.restore({ ...options, undeletedTopics: ['orders'] })
+  assert.deepEqual([await site.contents(), await site.contents('brief')], ['0:erased', ''])
 })
 
 scenario(

@@ -49,6 +49,12 @@ export class Brokers {
     return this.#settings.map((settings) => settings[name] ?? '')
   }
 
+  /** True if topics without a chosen replication factor grow with the cluster. */
+  get followMachines(): boolean {
+    const isListed = this.values('odradek.default.growing.settings').every((list) => list.includes(TOPICS_FACTOR))
+    return isListed && this.highest(DEFAULT_FACTOR) === 0
+  }
+
   highest(name: string): number {
     return Math.max(...this.values(name).map(Number))
   }

@@ -4,7 +4,7 @@
 import { crc32 } from 'node:zlib'
 import { restoreMark } from '@odradek/protocol'
 import type { Manifest, SavedTopic } from '../../archive/manifest.ts'
-import type { RestoreOptions } from '../options.ts'
+import { type RestoreOptions, restoresDeleted } from '../options.ts'
 import type { Inputs } from './context.ts'
 
 /** The sentinels of the runs that this run may resume. The first sentinel is used for newly created topics. */
@@ -18,7 +18,7 @@ export function listSentinels(
   if (options.isPartial) identity.push('partial')
 
   // Only a run that omits expired records may resume another that did. Release 0.5 never omitted them.
-  const omitsExpired = asOfMs !== Infinity && !options.includesDeleted
+  const omitsExpired = asOfMs !== Infinity && !restoresDeleted(options, topic.name)
   const identities = omitsExpired ? [[...identity, 'unexpired'], identity] : [identity]
   return identities.map((each) => restoreMark(crc32(each.join(' '))))
 }

@@ -8,7 +8,7 @@ import {
   quotaEntityKey,
   toPresent
 } from '@odradek/client/internal'
-import { findWeakenedSettings } from '@odradek/config'
+import { findWeakenedSettings, GROWN_REPLICAS_MAX } from '@odradek/config'
 import { CommandSetting } from '@odradek/protocol'
 import { type Configs, findTopic, type Manifest, type SavedSettings } from '../../archive/manifest.ts'
 import { isClusterSpecific } from '../../backup/cluster-settings.ts'
@@ -119,7 +119,8 @@ export function planSettings(
   for (const subject of base.settings.secrets) findings.push({ code: 'SKIPPED', subject, cause: 'secret' })
   const additions = use.kind !== 'new' && use.others.length > 0 ? withoutUnsafeDefaults(context, lacking) : lacking
   const brokers = cluster.brokers.with(additions.configs.find(({ type }) => type === 'BROKER')?.configs ?? {})
-  const internalReplicationFactor = brokers.highest(DEFAULT_FACTOR) || savedFactors(base).groups
+  const factor = brokers.highest(DEFAULT_FACTOR) || savedFactors(base).groups
+  const internalReplicationFactor = options.allowsFewerReplicas ? Math.min(factor, cluster.machineCount) : factor
   return { ...additions, brokers, internalReplicationFactor, overrides: protectRestoredTopics(context, use, brokers) }
 }
 
@@ -143,16 +144,23 @@ function fitDefaults({ cluster, options, findings }: Context, base: Manifest): C
   const { brokers, registeredCount: available } = cluster
   const { topics, groups, highest } = savedFactors(base)
   const saved = savedDefaults(base)
+  // A stored default would end the growth of every topic.
+  const isGrowing = brokers.followMachines && highest <= GROWN_REPLICAS_MAX && !(DEFAULT_FACTOR in saved)
+  if (isGrowing && (highest <= available || options.allowsFewerReplicas)) return saved
+
   if (highest <= available) {
     const isLower = brokers.lowest(TOPICS_FACTOR) < topics || brokers.lowest(GROUPS_FACTOR) < groups
     return highest > 1 && isLower ? { ...saved, [DEFAULT_FACTOR]: String(highest) } : saved
   }
 
-  const factor = options.replicationFactor ?? available
+  const factor = Math.min(
+    options.replicationFactor ?? available,
+    options.allowsFewerReplicas ? cluster.machineCount : Infinity
+  )
   const minIsr = Math.min(factor, Number(options.configs?.[MIN_ISR] ?? saved[MIN_ISR] ?? 1))
   const fitted = { [DEFAULT_FACTOR]: String(factor), [MIN_ISR]: String(minIsr) }
   findings.push(
-    options.replicationFactor === undefined
+    options.replicationFactor === undefined && !options.allowsFewerReplicas
       ? {
           code: 'CLUSTER_TOO_SMALL',
           subject: 'The saved default replication',

@@ -99,7 +99,7 @@ export function planLayout(
   const targets = free.map((source) => planTarget(context, source, settings?.brokers ?? cluster.brokers))
 
   const offsetsTopic = settings && findTopic(base, GROUP_METADATA_TOPIC)
-  if (offsetsTopic !== undefined) checkMachines(context, offsetsTopic)
+  if (offsetsTopic !== undefined && !options.allowsFewerReplicas) checkMachines(context, offsetsTopic)
 
   for (const topic of names(free)) {
     // Workers would treat the jobs in the existing topic as those of a deleted queue.
@@ -114,7 +114,8 @@ export function planLayout(
 }
 
 /** Whether to plan the topic: it is absent, or an interrupted run of the same command created it. */
-function isFree({ cluster, options, findings }: Context, source: Source): boolean {
+function isFree(context: Context, source: Source): boolean {
+  const { cluster, options, findings } = context
   const topic = options.newName ?? source.topic.name
   const existing = cluster.topics.get(topic)
   if (!cluster.topicIds.has(topic)) return true
@@ -123,8 +124,7 @@ function isFree({ cluster, options, findings }: Context, source: Source): boolea
     existing?.sentinel !== undefined &&
     listSentinels(source, options).includes(existing.sentinel) &&
     existing.partitionCount === source.topic.partitions.length &&
-    existing.replicationFactor >=
-      (options.replicationFactor ?? (earlierTopic(source) ?? source.topic).replicationFactor)
+    existing.replicationFactor >= findNeededFactor(context, earlierTopic(source) ?? source.topic)
   if (isResumed) {
     // The backup may have been repaired since that run skipped a damaged range, and no offset is written twice.
     if (options.isPartial) findings.push({ code: 'TOPIC_INCOMPLETE', topic, cause: 'unfinished' })
@@ -199,7 +199,10 @@ function planTarget(context: Context, source: Source, brokers: Brokers): Target 
   const sentinels = listSentinels(source, options)
   const sentinel = sentinels.find((each) => each === cluster.topics.get(name)?.sentinel) ?? sentinels[0]
   const interim = { ...interimSettings({ configs, effective }), 'retention.ms': String(sentinel) }
-  const growth = options.replicationFactor === undefined ? saved.growth : undefined
+  const wanted = options.replicationFactor ?? saved.replicationFactor
+  const kept = options.replicationFactor === undefined ? saved.growth : undefined
+  const growsBack = kept !== undefined && (kept.declared !== undefined || brokers.followMachines)
+  const growth = replicationFactor < wanted && !growsBack ? { declared: wanted } : kept
   return { name, source, sentinel, replicationFactor, ...(growth && { growth }), configs, effective, original, interim }
 }
 
@@ -218,12 +221,23 @@ function assumeLimits({ findings }: Context, topic: string, { known, brokers }: 
   return configs
 }
 
+/** The saved or chosen replication factor. --fewer-replicas lowers it only for a topic that does not fit. */
+function findNeededFactor({ cluster, options }: Context, { replicationFactor, machines = 1 }: SavedTopic): number {
+  const wanted = options.replicationFactor ?? replicationFactor
+  const fits = wanted <= cluster.registeredCount && Math.min(wanted, machines) <= cluster.machineCount
+  return options.allowsFewerReplicas && !fits ? Math.min(wanted, cluster.machineCount) : wanted
+}
+
 /** A topic that had the cluster's default replication factor gets the current default, if that is higher. */
 function chooseFactor(context: Context, { topic, manifest }: Copy, brokers: Brokers): number {
   const { cluster, options, findings } = context
   const { name: subject } = topic
   const available = cluster.registeredCount
-  const needed = options.replicationFactor ?? topic.replicationFactor
+  const needed = findNeededFactor(context, topic)
+  if (needed < (options.replicationFactor ?? topic.replicationFactor)) {
+    findings.push({ code: 'SETTING_CHOSEN', subject, settings: counted(needed, 'replica'), cause: 'clusterSize' })
+    return needed
+  }
   if (needed > available) {
     findings.push({ code: 'CLUSTER_TOO_SMALL', subject, unit: 'brokers', needed, available })
     return available

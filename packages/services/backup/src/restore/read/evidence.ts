@@ -1,4 +1,5 @@
 // Reads the facts about saved records that a point-in-time restore is planned from.
+
 import { isDeepStrictEqual } from 'node:util'
 import { GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, setAsideTopic } from '@odradek/base'
 import {
@@ -13,6 +14,7 @@ import type { Archive } from '../../archive/archive.ts'
 import { findTopic, type Manifest, offsetCount, type SavedLog, savedLogs } from '../../archive/manifest.ts'
 import { offsetCommits } from '../../coordinator-logs.ts'
 import { TOPIC_DEFAULTS } from '../../inheritance.ts'
+import { restoresDeleted } from '../options.ts'
 import type { Inputs } from '../plan/context.ts'
 import type { History } from '../plan/history.ts'
 import {
@@ -86,7 +88,7 @@ export async function readLogs(
     atBackup: Math.min(manifest.timeMs + BACKUP_DURATION_MS, cluster.nowMs) - retentionMs,
     onRestore: cluster.nowMs - retentionLimit(effective, 'retention.ms')
   }
-  const { includesDeleted = false } = options
+  const includesDeleted = restoresDeleted(options, topic.name)
   const rules = { asOfMs, includesDeleted, expiredMs, retentionBytes: retentionLimit(original, 'retention.bytes') }
 
   const read = async (later: SavedLog): Promise<LogToRestore> => {

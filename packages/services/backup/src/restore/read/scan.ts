@@ -31,7 +31,7 @@ export function scanKey({ options }: Inputs, { targets }: Layout): string {
     source.manifest.number,
     effective['retention.ms']
   ])
-  return JSON.stringify([keys, options.includesDeleted])
+  return JSON.stringify([keys, options.includesDeleted, options.undeletedTopics ?? []])
 }
 
 export async function scanBackups(job: Job, inputs: Inputs, layout: Layout): Promise<Scan> {
