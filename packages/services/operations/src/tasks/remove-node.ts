@@ -1,6 +1,6 @@
 // Removes a running or dead node from the cluster: its replicas, its vote and its registration.
 import { counted, topicPartitionKey } from '@odradek/base'
-import { machineId, planDrain } from '@odradek/placement'
+import { countMachines, machineId, planDrain } from '@odradek/placement'
 import { sleep } from '@odradek/world'
 import { untilPropagated } from '../cluster/propagation.ts'
 import { Refusal } from '../refusal.ts'
@@ -156,6 +156,13 @@ export async function removeVote(clients: TaskClients, id: number): Promise<void
   await clients.admin.removeRaftVoter(id, vote.directoryId).catch(ignoring('VOTER_NOT_FOUND'))
 }
 
+/** Advises only on the topics concerned, because `odradek cluster replicas` would end the growth of all others. */
+function adviseOnStuck(stuck: readonly PartitionState[], machines: number): string {
+  const add = 'start any node that is down, or add one with odradek start --join HOST:PORT'
+  const topics = [...new Set(stuck.map(({ topic }) => topic))].join(' ')
+  return machines === 0 ? add : `${add}, or keep fewer replicas with odradek topic replicas ${topics} ${machines}`
+}
+
 async function planNodeDrain({ admin }: TaskClients, { id, successor }: Removal): Promise<Move[]> {
   const { partitions, brokers, usable } = await readLayout(admin)
   const isLeaving = (broker: number): boolean => machineId(broker) === id
@@ -178,7 +185,7 @@ async function planNodeDrain({ admin }: TaskClients, { id, successor }: Removal)
   const stuck = crowded.filter((one) => !isShrinking(one))
   if (stuck.length > 0)
     throw new Refusal('CONFLICT', `No other broker can take the replicas of ${namePartitions(stuck)}`, {
-      command: 'add a node with odradek start --join HOST:PORT, or keep fewer replicas with odradek cluster replicas',
+      command: adviseOnStuck(stuck, countMachines(staying)),
       page: 'add a node or change the replication factor, on the Nodes page'
     })
 

@@ -50,6 +50,15 @@ scenario('internal topics shrink when a running or a dead node is removed', GROW
   await commit(site, 2)
 })
 
+scenario('the advice of a refused removal changes only the topic with a chosen factor', GROWING, async (site) => {
+  await site.clients.admin.createTopics(['following'])
+  await site.pass(2000)
+  await assert.rejects(planRemoval(site.clients, { id: 3 }), /odradek topic replicas events 2$/)
+  await site.run(planReplicationFactor(site.clients, { factor: 2, topics: [TOPIC] }))
+  const { moves } = await planRemoval(site.clients, { id: 3 })
+  assert.deepEqual(moves.find(({ topic }) => topic === 'following')?.to.toSorted(), [1, 2])
+})
+
 scenario('internal topics keep their replicas while another node is down', GROWING, async (site) => {
   await grow(site)
   await site.kill(2)
