@@ -23,37 +23,46 @@ const TOPICS = [...FOLLOWING, CHOSEN]
 const STEPS = 5
 const BACKLOG_KILOBYTES = 600
 
+/** A new node's disk has room, is too small from the start, or fills while replicas are copied to it. */
+type Disk = 'free' | 'full' | 'filling'
+
 class Model {
+  /** The nodes whose disks have been too small since they joined. */
+  readonly full = new Set<number>()
   readonly #site: Site
+  readonly #hasVoters: boolean
   /** The ids of the cluster's nodes. */
   readonly #nodes = [1]
   readonly #acknowledged = new Map(TOPICS.map((topic) => [topic, new Map<number, string>()]))
   #isLoading = true
   #committed = 0
 
-  constructor(site: Site) {
+  constructor(site: Site, { hasVoters }: { hasVoters: boolean }) {
+    this.#hasVoters = hasVoters
     this.#site = site
   }
 
   async run(): Promise<void> {
     const site = this.#site
     const random = site.cluster.sim.prng.fork('steps')
+    if (this.#hasVoters) await site.makeDynamic()
     await site.clients.admin.createTopics([{ name: CHOSEN, replicationFactor: 1 }])
     await site.fill(BACKLOG_KILOBYTES)
     const load = this.#load()
     await site.pass(2000)
 
-    await this.#join({ isFull: random.chance(0.5) })
+    await this.#join(random.pick<Disk>(['free', 'full', 'filling']))
     for (let step = 0; step < STEPS; step++) {
       await this.#watchDoctor(random.pick([1, 4, 10]))
       const id = random.pick(this.#nodes)
       const kind = random.pick(['join', 'join', 'kill', 'remove'])
       if (kind === 'kill') await this.#restart(id)
-      else if (kind === 'join' && this.#nodes.length < 4) await this.#join({ isFull: random.chance(0.3) })
+      else if (kind === 'join' && this.#nodes.length < 4)
+        await this.#join(random.pick<Disk>(['free', 'free', 'full', 'filling']))
       else if (id !== 1 && this.#nodes.length > 2) await this.#remove(id)
     }
 
-    while (this.#nodes.length < 3) await this.#join({ isFull: false })
+    while (this.#nodes.length < 3) await this.#join('free')
     if (this.#nodes.length > 3) await this.#remove(this.#nodes[1])
     const hasGrown = (topic: string) => site.isrs(topic).every(({ length }) => length === 3)
     await this.#until('all topics have three replicas', async () =>
@@ -82,18 +91,29 @@ class Model {
     }
   }
 
-  async #join({ isFull }: { isFull: boolean }): Promise<void> {
+  async #join(disk: Disk): Promise<void> {
     const site = this.#site
     const id = site.cluster.brokers.length + 1
     // The disk has room for the metadata and the small topics, but not for the backlog.
     const { conditions } = site.cluster.sim.node(`broker${id}`).storage
-    if (isFull) conditions.capacityBytes = BACKLOG_KILOBYTES * 1000
-    await site.join({ id, isVoter: false })
+    if (disk === 'full') {
+      conditions.capacityBytes = BACKLOG_KILOBYTES * 1000
+      this.full.add(id)
+    }
+    await site.join({ id, isVoter: this.#hasVoters })
     this.#nodes.push(id)
-    if (!isFull) return
+    if (disk === 'free') return
 
+    // A fourth node gets no replica.
+    if (disk === 'filling' && this.#nodes.length < 4)
+      await this.#until(
+        'the copy starts',
+        async () => site.replicas().flat().includes(id) || site.isrs()[0].length === 3
+      )
+    conditions.capacityBytes = BACKLOG_KILOBYTES * 1000
     await this.#watchDoctor(16)
     conditions.capacityBytes = Infinity
+    this.full.delete(id)
   }
 
   async #restart(id: number): Promise<void> {
@@ -171,12 +191,13 @@ sweepSeeds(
   { seeds: 2, simulation: { onHalt: SimCluster.onHalt } },
   async (sim) => {
     sim.network.conditions.slowChance = 0
-    const cluster = await SimCluster.start(sim, { brokers: 1, replicationFactor: -1, settings })
+    const hasVoters = sim.prng.fork('setup').chance(0.7)
+    const cluster = await SimCluster.start(sim, { brokers: 1, replicationFactor: -1, settings, isCombined: hasVoters })
     await cluster.settle()
+    const model = new Model(new Site(cluster), { hasVoters })
     sim.addInvariant('growth waits while a disk lacks room', () => {
-      for (const id of cluster.registration().replicas)
-        assert.equal(cluster.brokers[id - 1].node.storage.conditions.capacityBytes, Infinity)
+      for (const id of cluster.registration().replicas) assert.ok(!model.full.has(id))
     })
-    await sim.complete(new Model(new Site(cluster)).run(), { maxVirtualMs: 900_000 })
+    await sim.complete(model.run(), { maxVirtualMs: 900_000 })
   }
 )
