@@ -1,4 +1,4 @@
-// A restart never weakens a node: every protection, with every way to run `odradek start`.
+// A restart never weakens a node: every protection, with every way to run a node.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,6 +13,7 @@ import { userFile } from '../../packages/programs/odradek/test/declared/files.ts
 import type { PROTECTIONS } from '../../packages/programs/server/src/saved-protections.ts'
 
 const bin = join(import.meta.dirname, '../../packages/programs/odradek/bin/odradek.mjs')
+const commands = join(import.meta.dirname, '../../packages/programs/cli/bin')
 const timeout = 240_000
 const OPEN_ACLS = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
@@ -39,8 +40,7 @@ async function createSite(t: TestContext) {
   })
 
   /** Resolves when the node serves or has exited. */
-  async function start(args: readonly (string | number)[], env: Settings = {}) {
-    const words = [bin, 'start', '--console', 'off', ...args.map(String)]
+  async function run(words: readonly string[], env: Settings = {}) {
     const child = spawn(process.execPath, words, { cwd, env: { ...process.env, ...env } })
     const ended = once(child, 'close')
     const stop = () => {
@@ -54,13 +54,15 @@ async function createSite(t: TestContext) {
     for (const stream of [child.stdout, child.stderr]) {
       stream.on('data', (chunk) => {
         output += chunk
-        if (output.includes('Stop it with Ctrl-C')) ready.resolve(true)
+        if (output.includes(words[0] === bin ? 'Stop it with Ctrl-C' : 'Kafka Server started')) ready.resolve(true)
       })
     }
     const isServing = await Promise.race([ready.promise, ended.then(() => false)])
     return { isServing, output, stop }
   }
-  return { cwd, start, port: await freePort('127.0.0.1', 30) }
+  const start = (args: readonly (string | number)[], env?: Settings) =>
+    run([bin, 'start', '--console', 'off', ...args.map(String)], env)
+  return { cwd, run, start, port: await freePort('127.0.0.1', 30) }
 }
 
 type Site = Awaited<ReturnType<typeof createSite>>
@@ -134,6 +136,48 @@ for (const [title, way] of Object.entries(WAYS)) {
     await serveOnce(start({}, []))
   })
 }
+
+test("kafka-server-start refuses to end the audit log, and gives Kafka's settings their defaults", {
+  timeout
+}, async (t) => {
+  const { cwd, port, run, start } = await createSite(t)
+  const lines = Object.entries(developmentProperties({ port, dataDir: 'data' })).map((pair) => `${pair.join('=')}\n`)
+  writeFileSync(join(cwd, 'server.properties'), lines.join(''))
+  const startServer = (settings: Settings) =>
+    run([join(commands, 'kafka-server-start.mjs'), 'server.properties', ...toOptions(settings)])
+  await serveOnce(start(['--port', port, ...toOptions(ROWS.retention.settings)]))
+
+  await serveOnce(startServer({ ...OPEN_ACLS, ...ROWS.auditLog.settings }))
+  const { isServing, output } = await startServer({})
+  assert.ok(!isServing)
+  assert.match(output, ROWS.auditLog.refusal)
+  await serveOnce(startServer({ 'odradek.audit.log': '' }))
+  await serveOnce(startServer({}))
+  assert.match((await start(['--port', port])).output, ROWS.retention.refusal)
+})
+
+test('a node without AlterConfigs on the cluster still creates its declared users', { timeout }, async (t) => {
+  const { cwd, port, start } = await createSite(t)
+  const args = [
+    '--port',
+    port,
+    ...toOptions({ ...OPEN_ACLS, 'super.users': '', 'allow.everyone.if.no.acl.found': 'true' })
+  ]
+  await using kafka = new Kafka({ brokers: `localhost:${port}`, logger: {} })
+  const first = await start(args)
+  const onCluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster', principal: 'User:ANONYMOUS' } as const
+  await kafka.admin().createAcls([
+    { ...onCluster, operation: 'ALL' },
+    { ...onCluster, operation: 'ALTER_CONFIGS', permission: 'DENY' }
+  ])
+  await first.stop()
+
+  writeFileSync(join(cwd, 'users.yaml'), userFile('alice', `\${env:HOME}`))
+  const { isServing, output } = await start([...args, '--apply', 'users.yaml'])
+  assert.ok(isServing, output)
+  assert.match(output, /odradek.apply.known.users cannot be saved/)
+  assert.deepEqual([...(await kafka.admin().describeUserScramCredentials()).keys()], ['alice'])
+})
 
 test("a joined node's inherited audit log ends with the cluster's", { timeout }, async (t) => {
   const site = await createSite(t)

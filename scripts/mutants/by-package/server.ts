@@ -6,7 +6,7 @@ export const serverMutants: readonly Mutant[] = [
     name: 'protections: the audit log is not saved',
     breaks: 'a restart never weakens a node',
     file: 'packages/programs/server/src/saved-protections.ts',
-    edits: [['ownsAuditLog && config.get(AUDIT_LOG)', "ownsAuditLog && ''"]],
+    edits: [['if (ownsAuditLog) lines.push(formatAuditLog(config))', '']],
     killedBy: { file: 'packages/programs/server/test/start-broker.test.ts', title: 'omits the audit log' }
   },
   {

@@ -1,11 +1,12 @@
 // kafka-server-start [-daemon] server.properties [--override property=value]*: runs a node from an unchanged Kafka
 // properties file.
 
-import { settingsFromEnvironment, splitOnce } from '@odradek/config'
+import { type BrokerConfig, settingsFromEnvironment, splitOnce } from '@odradek/config'
 import { notifyStarted, startDaemon } from '@odradek/server/daemon'
 import { KAFKA_VERSION } from '@odradek/server/kafka-version'
 import { readProperties } from '@odradek/server/properties-file'
-import { runServer } from '@odradek/server/run-server'
+import { type RunServerOptions, runServer } from '@odradek/server/run-server'
+import { AUDIT_LOG, checkAuditLog, saveAuditLog } from '@odradek/server/saved-protections'
 import { openServerLog } from '@odradek/server/server-log'
 import { isFormattedStandalone, namesZooKeeper, standaloneSettings, withoutZooKeeper } from './zookeeper/standalone.ts'
 
@@ -33,16 +34,23 @@ export async function main(argv: readonly string[]): Promise<number> {
   const properties = readProperties(options.file)
   const given = new Map([...properties, ...settingsFromEnvironment(process.env), ...overrides])
   const writeLog = openServerLog()
-  if (!namesZooKeeper(given)) return runServer({ properties, overrides, writeLog, onServing: notifyStarted })
+  const prepare: RunServerOptions['prepare'] = (_, config) => checkAuditLog(config)
+  const announce = async ({ config }: { config: BrokerConfig }): Promise<void> => {
+    // An audit log that a joined node has inherited ends with the cluster's.
+    if (given.has(AUDIT_LOG)) await saveAuditLog(config)
+    notifyStarted()
+  }
+  if (!namesZooKeeper(given)) return runServer({ properties, overrides, writeLog, prepare, onServing: announce })
   if (isFormattedStandalone(given))
     return runServer({
       properties: withoutZooKeeper(properties),
       overrides: new Map([...overrides, ...standaloneSettings(given)]),
       writeLog,
-      onServing: notifyStarted
+      prepare,
+      onServing: announce
     })
   const { runBrokerOnZooKeeper } = await import('./zookeeper/run-broker.ts')
-  return runBrokerOnZooKeeper({ properties, overrides, given, writeLog })
+  return runBrokerOnZooKeeper({ properties, overrides, given, writeLog, prepare, announce })
 }
 
 function readOptions([file, ...rest]: readonly string[]): StartOptions | undefined {

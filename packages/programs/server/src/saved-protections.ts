@@ -1,5 +1,6 @@
 // `odradek start` remembers a node's protections, and refuses a startup that omits one: ACLs, retention and cleanup
 // settings, or the audit log. An explicit value is always accepted, and a saved value is never applied.
+// `kafka-server-start` checks only the audit log, because Kafka's settings return to their defaults when omitted.
 //
 // The protections are saved in the two files that release 0.12 reads, so that its checks still apply after a rollback.
 // It ignores the line of the audit log.
@@ -61,12 +62,15 @@ export const PROTECTIONS = {
 } satisfies Record<string, (saved: Saved, startup: Startup) => string | undefined>
 
 /** Throws if the startup omits any protection of the last one, and reports all that it omits. */
-export async function checkProtections(config: BrokerConfig, { allowsNoAcls = false } = {}): Promise<void> {
+export async function checkProtections(
+  config: BrokerConfig,
+  { allowsNoAcls = false, checks = Object.values(PROTECTIONS) } = {}
+): Promise<void> {
   const directory = config.metadataLogDir
   const text = (await readIfPresent(`${directory}/${RETENTION_FILE}`)) ?? ''
   const saved = { hadAcls: await wasSecured(directory), settings: Object.fromEntries(parseProperties(text)) }
 
-  const omitted = Object.values(PROTECTIONS).flatMap((find) => find(saved, { config, allowsNoAcls }) ?? [])
+  const omitted = checks.flatMap((find) => find(saved, { config, allowsNoAcls }) ?? [])
   if (omitted.length === 0) return
   const lines = [`This startup omits a protection that the last one had in ${directory}:`, ...omitted]
   throw new OdradekError('CONFIG_INVALID', lines.join('\n  '))
@@ -78,13 +82,27 @@ export async function checkProtections(config: BrokerConfig, { allowsNoAcls = fa
  */
 export async function saveProtections(config: BrokerConfig, { ownsAuditLog = true } = {}): Promise<void> {
   const directory = config.metadataLogDir
-  const auditLog = ownsAuditLog && config.get(AUDIT_LOG)
-  const settings = { ...ownRetention(config), ...(auditLog && { [AUDIT_LOG]: auditLog.replaceAll('\\', '\\\\') }) }
-  const lines = Object.entries(settings).map(([name, text]) => `${name}=${text}\n`)
+  const lines = Object.entries(ownRetention(config)).map(([name, text]) => `${name}=${text}\n`)
+  if (ownsAuditLog) lines.push(formatAuditLog(config))
 
   if (hasAcls(config) || (await wasSecured(directory)))
     await save(`${directory}/${SECURED_FILE}`, `${hasAcls(config)}\n`)
   await save(`${directory}/${RETENTION_FILE}`, lines.join(''))
+}
+
+export const checkAuditLog = (config: BrokerConfig): Promise<void> =>
+  checkProtections(config, { checks: [PROTECTIONS.auditLog] })
+
+/** Like `saveProtections`, but leaves the other protections as `odradek start` has saved them. */
+export async function saveAuditLog(config: BrokerConfig): Promise<void> {
+  const path = `${config.metadataLogDir}/${RETENTION_FILE}`
+  const others = ((await readIfPresent(path)) ?? '').split(/^/m).filter((line) => !line.startsWith(`${AUDIT_LOG}=`))
+  await save(path, others.join('') + formatAuditLog(config))
+}
+
+function formatAuditLog(config: BrokerConfig): string {
+  const path = config.get(AUDIT_LOG)
+  return path ? `${AUDIT_LOG}=${path.replaceAll('\\', '\\\\')}\n` : ''
 }
 
 async function wasSecured(directory: string): Promise<boolean> {

@@ -2,10 +2,9 @@
 // load this file.
 
 import { hostname } from 'node:os'
-import { type ConfigTexts, logLevelsFrom, variablesOfSettings } from '@odradek/config'
-import { notifyStarted } from '@odradek/server/daemon'
+import { type BrokerConfig, type ConfigTexts, logLevelsFrom, variablesOfSettings } from '@odradek/config'
 import { loadZooKeeperBrokers } from '@odradek/server/plugin-commands'
-import { loadConfig, runServer } from '@odradek/server/run-server'
+import { loadConfig, type RunServerOptions, runServer } from '@odradek/server/run-server'
 import { createServerWorld } from '@odradek/server/server-world'
 import { createNodeLogger } from '@odradek/world/node'
 
@@ -15,9 +14,13 @@ interface Sources {
   /** The settings of both, and of the environment. */
   readonly given: ConfigTexts
   readonly writeLog: (lines: string) => void
+  readonly prepare: RunServerOptions['prepare']
+  /** Called when the node serves clients. */
+  readonly announce: (node: { config: BrokerConfig }) => Promise<void>
 }
 
-export async function runBrokerOnZooKeeper({ properties, overrides, given, writeLog }: Sources): Promise<number> {
+export async function runBrokerOnZooKeeper(sources: Sources): Promise<number> {
+  const { properties, overrides, given, writeLog, prepare, announce } = sources
   const { discoverCluster, Presence, ZooKeeperBrokerSettings } = await loadZooKeeperBrokers()
   const { root = 'INFO', levels } = logLevelsFrom(process.env)
   const world = createServerWorld({ logger: createNodeLogger({ level: root, levels, copy: writeLog }) })
@@ -36,12 +39,13 @@ export async function runBrokerOnZooKeeper({ properties, overrides, given, write
       properties: new Map(forNode(properties)),
       env,
       writeLog,
+      prepare,
       overrides: new Map([...forNode(overrides), ...meeting.added]),
-      onStarted: async ({ metadata, nodeId }) => {
+      onStarted: async ({ config, metadata, nodeId }) => {
         if (!(await presence.attach(metadata))) return
         // Scripts for Kafka 3 wait for this line.
         world.logger.log('INFO', 'kafka.server.KafkaServer', `[KafkaServer id=${nodeId}] started`)
-        notifyStarted()
+        await announce({ config })
       }
     })
   } finally {
