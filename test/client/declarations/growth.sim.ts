@@ -5,7 +5,6 @@ import { test } from 'node:test'
 import { retryTopics } from '@odradek/client'
 import { GROWTH_ONLY, readGrowth } from '@odradek/client/internal'
 import { growthProperties } from '@odradek/config'
-import { Kafka } from '@odradek/queue'
 import { SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import { Flow, MIGRATION } from '../../../packages/services/mirror/test/flow.ts'
 import { SchemasTopic } from '../../../packages/services/registry-server/test/simulated.ts'
@@ -53,13 +52,14 @@ for (const [replicationFactor, goal] of [
 
   test(`the topics that a worker creates ${outcome}, like those of its jobs`, () =>
     withCluster({ settings }, async (cluster) => {
-      await using kafka = new Kafka({ brokers: cluster.brokers, world: cluster.sim.node('worker').world })
-      const mail = kafka.queue('mail', { replicationFactor })
-      await mail.add('x')
-      await cluster.admin.deleteTopics(['mail.jobs.failed']).outcomes()
-      const working = mail.work(fail, { attempts: 1 })
-      assert.deepEqual(await readGoals(cluster, /failed/), [goal])
-      await kafka.close()
+      await cluster.admin.createTopics([{ name: 'jobs', replicationFactor }])
+      const ops = [{ name: 'share.auto.offset.reset', value: 'earliest' }]
+      await cluster.admin.incrementalAlterConfigs([{ type: 'GROUP', name: 'workers', ops }])
+      await cluster.kafka.producer().send('jobs', { value: 'x' })
+      const consumer = cluster.kafka.shareConsumer({ groupId: 'workers' })
+      const working = consumer.run('jobs', () => 'release' as const)
+      assert.deepEqual(await readGoals(cluster, /unfinished/), [goal])
+      await consumer.close()
       await working
     }))
 

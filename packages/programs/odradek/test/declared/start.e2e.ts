@@ -140,3 +140,14 @@ test('a restart does not recreate a deleted user, and still creates a new one', 
     assert.equal(await node.stop(), 0)
   }
 })
+
+test('a user whose creation has failed is created at the next startup', { timeout }, async (t) => {
+  const port = await freePort('127.0.0.1', 3)
+  const args = ['--port', port, '--data', 'failed-user', '--apply', 'failed.yaml']
+  writeFileSync(join(folder, 'failed.yaml'), userFile('alice', `\${env:ALICE}`))
+  assert.notEqual(await start(t, args, { ALICE: '' }).ended, 0)
+
+  await start(t, args, { ALICE: 'secret' }).printed(READY)
+  await using kafka = new Kafka({ brokers: `127.0.0.1:${port}`, logger: {} })
+  assert.deepEqual([...(await kafka.admin().describeUserScramCredentials()).keys()], ['alice'])
+})
