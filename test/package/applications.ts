@@ -26,7 +26,8 @@ interface Project {
 }
 
 async function run({ folder, env }: Project, program: string, ...args: string[]): Promise<string> {
-  const { stdout } = await promisify(execFile)(program, args, { cwd: folder, env, timeout: 480_000 }).catch((error) =>
+  const options = { cwd: folder, env, timeout: 480_000, maxBuffer: 16 * 2 ** 20 }
+  const { stdout } = await promisify(execFile)(program, args, options).catch((error) =>
     assert.fail(`${error.message}${error.stdout}`)
   )
   return stdout.trim()
