@@ -53,7 +53,7 @@ async function inScratchFolder(action: (scratch: string) => Promise<void>): Prom
 }
 
 /** Unlike the mock timers of node:test, this clock keeps running. */
-function setClock(startMs: number): Disposable {
+export function setClock(startMs: number): Disposable {
   const { now } = Date
   const shiftMs = startMs - now()
   Date.now = () => now() + shiftMs

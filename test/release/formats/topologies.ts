@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { eventually } from '@odradek/testkit'
 import { json, string, topic } from 'odradek'
 import { JoinWindows, KafkaStreams, StreamsBuilder, TimeWindows } from 'odradek/streams'
-import { archived } from './archive.ts'
+import { archived, setClock } from './archive.ts'
 import { readJson, writeJson } from './format.ts'
 import { startNode, type TestNode } from './test-node.ts'
 
@@ -46,6 +46,8 @@ export const topologies = archived({
   },
 
   async verify() {
+    // The records that close the windows must not be from the future.
+    using _later = setClock(Date.now() + 5 * MINUTE_MS)
     await using node = await startNode({ dataDir: 'data' })
     // Only the stored description can reveal this change, because all topics keep their names.
     await using changed = createApplication(node, { windowMs: 2 * MINUTE_MS })

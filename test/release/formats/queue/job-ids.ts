@@ -41,7 +41,8 @@ export const jobIds = archived({
     await using node = await startNode({ dataDir: 'data' })
     const queue = node.kafka.queue<string>('sync')
     assert.deepEqual(await queue.listSchedules(), readJson('schedules.json'))
-    assertFields(await queue.get('running'), { isRunning: true })
+    // The first job has lost its worker, so both jobs of this id wait.
+    assertFields(await queue.get('running'), { isRunning: false, pending: { value: 'second' } })
     await queue.add('third', { id: 'replaced' })
     await queue.cancel('leap')
 
