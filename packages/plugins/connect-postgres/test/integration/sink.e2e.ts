@@ -47,7 +47,7 @@ managedTest(
       [a, b].map((key) => ({ key, value: { n: 7 } }))
     )
     await writeAll(
-      settings,
+      { ...settings, 'absent.fields': 'keep' },
       [a, b].map((key) => ({ key, value: {} }))
     )
     assert.deepEqual(await database.sql('SELECT left(id::text, 1), n FROM topic ORDER BY id'), ['a|7', 'b|', 'c|6'])
