@@ -270,6 +270,8 @@ async function change(run: Run, manager: LogManager, logs: PartitionLog[], parti
     Object.assign(expected, { isBusy: true, acked: 0 })
     await manager.delete(log.topicPartition)
     if (log.directory.state !== 'online') return
+    // An offline disk keeps the copy of an unfinished move. As in Apache Kafka, the next startup may adopt it.
+    if (manager.liveDirectories.length < options.logDirs.length) expected.mayReturn.push(...expected.values)
     Object.assign(expected, { values: [], start: 0 })
     logs[partition] = await openPartition(run, manager, partition)
     expected.isBusy = false
