@@ -15,7 +15,7 @@ import type { FailedStage } from './failures.ts'
 const LOGGER = 'org.apache.kafka.connect.runtime.TransformationChain'
 const JAVA_CLASS = /^(?:org\.apache\.kafka|io\.debezium|io\.confluent)\./
 /**
- * Apache Kafka added these settings to most plug-ins. They are accepted on the others, where they would have no effect.
+ * Apache Kafka added these settings to most plug-ins. They are accepted on the others too.
  */
 const ACCEPTED = ['plugin.version', 'replace.null.with.default']
 const READS_KEY_FROM_VALUE = /\.(?:ValueToKey|EventRouter|PartitionRouting)$/

@@ -287,6 +287,8 @@ function transforms(all: Record<string, Settings>): Settings {
 }
 
 const groovy = { language: 'jsr223.groovy' }
+/** Debezium's transforms replace a NULL with the column's default. Ours do so only with this setting. */
+const defaulting = { 'replace.null.with.default': 'true' }
 const CLOUD_EVENTS = 'io.debezium.converters.CloudEventsConverter'
 const STRING_CONVERTER = 'org.apache.kafka.connect.storage.StringConverter'
 const JSON_CONVERTER = 'org.apache.kafka.connect.json.JsonConverter'
@@ -349,6 +351,7 @@ export const SOURCES: Readonly<Record<string, Settings>> = {
       changed: { type: 'ExtractChangedRecordState', 'header.changed.name': 'changed', 'header.unchanged.name': 'same' },
       row: {
         type: 'ExtractNewRecordState',
+        ...defaulting,
         'delete.tombstone.handling.mode': 'rewrite-with-tombstone',
         'add.fields': 'op,table:origin,source.schema,snapshot,transaction.id,absent',
         'add.headers': 'op,db',
@@ -459,6 +462,7 @@ export const SOURCES: Readonly<Record<string, Settings>> = {
       route: {
         type: 'ContentBasedRouter',
         ...groovy,
+        ...defaulting,
         'topic.expression': `value.source.table == 'common'
           ? 'scripted.' + (value.after?.c6 == -12345678901234567.8910 && value.after.c4 != 0.1 && value.after.c3 < 0) + (value.after?.c9 ? 1 : 0)
           : value.source.table.equalsIgnoreCase('customer') ? 'scripted.' + (value.after?.note ?: 'gone').toUpperCase() + key.Id : null`.replaceAll(
@@ -488,7 +492,9 @@ export const SOURCES: Readonly<Record<string, Settings>> = {
   },
   strings: {
     ...tables('Customer', 'typed_key', 'common', 'composite'),
-    ...transforms({ row: { type: 'ExtractNewRecordState', 'delete.tombstone.handling.mode': 'rewrite' } }),
+    ...transforms({
+      row: { type: 'ExtractNewRecordState', ...defaulting, 'delete.tombstone.handling.mode': 'rewrite' }
+    }),
     // The texts of bytes and of a decimal without a scale have addresses of Java's objects.
     'column.exclude.list': 'public.common.c(8|12)',
     'time.precision.mode': 'connect',
