@@ -357,12 +357,13 @@ export class RecordQueues {
     return this.#sorted.some(({ order }) => Number.isFinite(order?.oldestTime))
   }
 
-  /** Lets the records up to `time` be taken. */
+  /** Lets the records up to `time` be taken, but none that would overtake a held range that is still being read. */
   release(time: number): void {
-    this.#shared.completeTime = Math.max(this.#shared.completeTime, time)
+    for (const { order, nextOffset = -1 } of this.#sorted) order?.onRead(nextOffset)
+    const until = Math.min(time, ...this.#sorted.map(({ order }) => order?.replayedTime ?? time))
+    this.#shared.completeTime = Math.max(this.#shared.completeTime, until)
     for (const queue of this.#sorted) {
       if (queue.head !== undefined) continue
-      queue.order?.onRead(queue.nextOffset ?? -1)
       queue.advance()
       if (queue.head === undefined) continue
       this.#emptyCount--

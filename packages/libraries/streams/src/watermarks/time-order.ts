@@ -44,13 +44,17 @@ export class TimeOrder {
   constructor(range?: HeldRange) {
     if (range === undefined) return
     this.#replayed = range
-    this.#handedTime = range.time - 1
     if (range.passedTime >= 0) this.#passed.push({ timestamp: range.passedTime, offset: range.to - 1 })
   }
 
   /** The lowest timestamp that has yet to be handed out; Infinity if no record is held. */
   get oldestTime(): number {
     return this.#replayed?.time ?? this.#held.first?.timestamp ?? Number.POSITIVE_INFINITY
+  }
+
+  /** The lowest timestamp of the previous owner's range; Infinity once that range has been read again. */
+  get replayedTime(): number {
+    return this.#replayed?.time ?? Number.POSITIVE_INFINITY
   }
 
   /** Returns false if the record is to be processed now. Otherwise it is held, or the previous owner has processed it. */
@@ -62,7 +66,12 @@ export class TimeOrder {
     const isPassed = this.#passed.length > 0 && timestamp >= this.#passed[0].timestamp
 
     if (replayed !== undefined) {
-      if (isPassed || compare(record, { timestamp: replayed.time, offset: replayed.offset }) < 0) return true
+      if (isPassed) return true
+      if (compare(record, { timestamp: replayed.time, offset: replayed.offset }) < 0) {
+        // Only the records that are done show how far the previous owner got. The held ones wait for `completeTime`.
+        this.#handedTime = Math.max(this.#handedTime, Math.min(timestamp, replayed.time - 1))
+        return true
+      }
     } else if (isPassed || (isFuture && timestamp > this.newestTime)) {
       this.#pass(record)
       return false

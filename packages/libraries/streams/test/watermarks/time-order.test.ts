@@ -124,3 +124,34 @@ test('in offset order, a sorted link hands out what it holds, and then commits n
   queues.release(70)
   assert.deepEqual(takeAll(queues), [60, 70])
 })
+
+test('the next owner holds a record that is older than the held range, unless a later one is done', () => {
+  const log = [50, 10, 30, 20, 5].map((time, offset) => toRecord(time, offset))
+  const previous = createQueues(() => 100)
+  previous.sortLinks(['link'], 10)
+  for (const record of log.slice(0, 2)) previous.add(record)
+  assert.deepEqual(takeAll(previous), [10])
+
+  const next = createQueues(() => 100)
+  next.open('link', 0, -1, [...previous.progress()][0].held)
+  next.sortLinks(['link'], -1)
+  for (const record of log) next.add(record)
+  assert.deepEqual(takeAll(next), [5])
+  next.release(50)
+  assert.deepEqual(takeAll(next), [20, 30, 50])
+})
+
+test('a link does not overtake the held range of another that is still being read', () => {
+  const queues = createQueues(() => 100)
+  // A transaction marker follows the range's record.
+  queues.open('link', 0, -1, { from: 0, to: 2, time: 10, offset: 0, passedTime: -1 })
+  queues.sortLinks(['link', 'other'], -1)
+  queues.add(toRecord(10, 0))
+  queues.add(toRecord(20, 0, 'other'))
+  queues.release(50)
+  assert.deepEqual(takeAll(queues), [])
+
+  queues.followPosition({ topic: 'link', partition: 0 }, 2)
+  queues.release(50)
+  assert.deepEqual(takeAll(queues), [10, 20])
+})
