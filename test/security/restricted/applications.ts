@@ -304,7 +304,7 @@ const outboxRelay: Program = {
   async run({ kafka }) {
     const host = { kafka, admin: kafka.admin(), producer: {} }
     const publisher = new Publisher(host, 'shop', undefined)
-    const unset = { queue: null, partition: null, key: null, timeMs: null, delayMs: null, bytes: 0 }
+    const unset = { queue: null, partition: null, key: null, timeMs: null, delayMs: null, isDelayed: false, bytes: 0 }
     const row = { ...unset, positionText: '1', id: 'm', topic: 'orders', value: Buffer.from('tea'), headers: '[]' }
     await publisher.takeOver()
     const rejection = await publisher.publish({ id: 'batch', rows: [row] })

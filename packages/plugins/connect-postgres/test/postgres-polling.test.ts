@@ -48,6 +48,7 @@ test('an offset advances only with the last row of its time, across batches and 
     settings,
     partition: {},
     start: { timeUs: 0n },
+    checkpoint: undefined,
     clock: { monotonicMs: () => 0 },
     warn: assert.fail
   })

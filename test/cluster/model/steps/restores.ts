@@ -30,6 +30,8 @@ function drawWish(scenario: Scenario): Wish {
   const options: Drawn<Omit<RestoreOptions, 'topics' | 'newName' | 'skippedTopics' | 'includesSettings'>> = {
     asOfMs: asOf?.timeMs,
     includesDeleted: false, // `restoresMoment` asks for it, where records are deleted.
+    undeletedTopics: undefined,
+    allowsFewerReplicas: undefined,
     backup: numbered?.number,
     replicationFactor: random.chance(0.3) ? 1 : undefined,
     configs: random.chance(0.2) ? { 'retention.ms': '-1' } : undefined,

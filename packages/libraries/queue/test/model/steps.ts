@@ -118,7 +118,7 @@ export async function add(
 
   const entries = jobs.map(({ name }) => ({
     value: name,
-    ...draw<Omit<JobOptions, 'id' | 'ifPending' | 'priority' | 'group'>>(random, {
+    ...draw<Omit<JobOptions, 'id' | 'ifPending' | 'priority' | 'group' | 'batch' | 'isLast'>>(random, {
       key: [undefined, name],
       headers: [undefined, { trace: name }],
       delayMs: [timing === 'delayMs' ? delayMs : undefined],
