@@ -5,7 +5,7 @@
 // Node passes the whole command line to this module. If the first word is `node`, the line is read as Node would read
 // it, and otherwise that word selects the command.
 import childProcess from 'node:child_process'
-import { existsSync } from 'node:fs'
+import fs, { existsSync } from 'node:fs'
 import { createRequire, registerHooks, syncBuiltinESMExports } from 'node:module'
 import { basename, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -102,6 +102,19 @@ function adaptImports() {
   })
 }
 
+/** While a virtual folder is mounted, Node's own `fs.writev` throws for every file. */
+function adaptWrites() {
+  Object.assign(fs, {
+    writev(fd, buffers, ...rest) {
+      const callback = rest.pop()
+      const bytes = Buffer.concat(buffers)
+      fs.write(fd, bytes, 0, bytes.length, rest[0] ?? null, (error, written) => callback(error, written, buffers))
+    }
+  })
+  syncBuiltinESMExports()
+}
+
 adaptChildren()
+adaptWrites()
 adaptImports()
 await (process.argv0 === NODE ? runAsNode : runCommand)(process.argv.slice(2))
