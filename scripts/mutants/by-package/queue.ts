@@ -10,6 +10,16 @@ export const queueMutants: readonly Mutant[] = [
     killedBy: { file: 'packages/libraries/queue/test/retry-later.sim.ts', title: 'a chain loses no job' }
   },
   {
+    name: 'job ids: the pending job overtakes any number of postponed ones',
+    breaks: 'an id absorbs repeated jobs during an outage',
+    file: 'packages/node/broker/src/queue/delivery/job-table.ts',
+    edits: [['retries.length === 1 && ', '']],
+    killedBy: {
+      file: 'packages/node/broker/test/queue/delivery/job-table.test.ts',
+      title: 'a second postponed job makes the pending one wait'
+    }
+  },
+  {
     name: 'job batches: a running job does not block the last one',
     breaks: 'a last job never starts early',
     file: 'packages/node/broker/src/queue/delivery/job-table.ts',

@@ -106,7 +106,7 @@ for (const [ifPending, error, expected] of [
 }
 
 scenario('a job that polls keeps no other job of its id waiting, and overlaps with none', async ({ queue, sleep }) => {
-  const runs: Record<string, number> = { hourly: 0, polls: 0, failed: 0, delayed: 0 }
+  const runs: Record<string, number> = { polls: 0, failed: 0, delayed: 0 }
   let [running, runningMax] = [0, 0]
   void queue.work(
     async ({ value }) => {
@@ -115,7 +115,7 @@ scenario('a job that polls keeps no other job of its id waiting, and overlaps wi
       await sleep(300)
       running--
       if (value === 'failed') throw new PermanentError('no')
-      if (value !== 'delayed') throw new RetryLater({ afterMs: value === 'hourly' ? 3_600_000 : 1 })
+      if (value === 'polls') throw new RetryLater({ afterMs: 1 })
     },
     { concurrency: 5 }
   )
@@ -126,8 +126,31 @@ scenario('a job that polls keeps no other job of its id waiting, and overlaps wi
   await queue.retryFailed('all')
   await sleep(3000)
   const { polls, ...others } = runs
-  assert.deepEqual([others, polls > 10, runningMax], [{ hourly: 1, failed: 2, delayed: 1 }, true, 1])
+  assert.deepEqual([others, polls > 10, runningMax], [{ failed: 2, delayed: 1 }, true, 1])
 })
+
+for (const source of ['schedule', 'keep', 'update'] as const) {
+  scenario(`the jobs of an id do not pile up while each is postponed: ${source}`, async ({ queue, sleep }) => {
+    let isDown = true
+    let successes = 0
+    void queue.work(() => {
+      if (isDown) throw new RetryLater({ afterMs: 3000 })
+      successes++
+    })
+    if (source === 'schedule') await queue.schedule('a', 'sync', { everyMs: 1000 })
+    for (let second = 0; second < 10; second++) {
+      if (source !== 'schedule') await queue.add('sync', { id: 'a', ifPending: source })
+      await sleep(1000)
+    }
+    const { waiting, active, delayed } = await queue.counts()
+    assert.equal(waiting + active + delayed, 3, 'two are postponed, and one is pending')
+    if (source === 'schedule') return
+
+    isDown = false
+    await sleep(5000)
+    assert.equal(successes, 3)
+  })
+}
 
 for (const ifPending of ['keep', 'replace'] as const) {
   scenario(`a chain loses no job that is postponed beyond its successor: ${ifPending}`, async ({ queue, sleep }) => {

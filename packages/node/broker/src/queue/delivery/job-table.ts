@@ -3,7 +3,7 @@
 // An id has at most one pending job, one running job and one schedule. A job is pending while its record is held, and
 // running from its release until the group's acknowledgement of that record is stored. A kept retry is a job under a
 // name of its own (`nameKeptRetry`). It runs as its id, and blocks the id's other jobs while it waits, unless it was
-// postponed: postponed jobs and the pending one run in the order of their due times.
+// postponed: one postponed job and the pending one run in the order of their due times.
 import { assert, countWhile } from '@odradek/base'
 import {
   findActivePause,
@@ -145,10 +145,14 @@ export class JobTable {
     return this.#keptRetries.get(id) ?? []
   }
 
-  /** The entry that the id runs next. */
+  /**
+   * The entry that the id runs next. Behind two postponed jobs, the pending one waits and so absorbs further ones.
+   * Otherwise an outage would leave a postponed job for each `add` and for each time of a schedule.
+   */
   #findNext(id: string): JobEntry | undefined {
-    const [retry, job] = [this.#keptRetries.get(id)?.[0], this.#jobs.byId.get(id)]
-    return retry === undefined || (job !== undefined && job.dueMs < findTurnMs(retry)) ? job : retry
+    const [retries, job] = [this.#keptRetries.get(id), this.#jobs.byId.get(id)]
+    if (retries === undefined) return job
+    return retries.length === 1 && job !== undefined && job.dueMs < findTurnMs(retries[0]) ? job : retries[0]
   }
 
   #isBlocked(entry: JobEntry): boolean {
@@ -195,6 +199,7 @@ export class JobTable {
 
     if (entry.producerId >= 0) this.#undecided.add(entry)
     else entries.enqueue(entry)
+    if (this.#keptRetries.get(id)?.length === 2) this.#enqueueNext(id)
   }
 
   remove(entry: JobEntry): void {
