@@ -27,6 +27,7 @@ export {
 } from './exact-json.ts'
 export { FieldReader, FieldWriter } from './fields.ts'
 export * from './flow/fair-share.ts'
+export * from './flow/linked-list.ts'
 export * from './flow/lru.ts'
 export * from './flow/queue.ts'
 export * from './flow/semaphore.ts'

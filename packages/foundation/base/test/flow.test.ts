@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
-import { atMost, createPrng, FairShare, Lru, Semaphore, SerialQueue } from '../src/index.ts'
+import { atMost, createPrng, FairShare, type Linked, LinkedList, Lru, Semaphore, SerialQueue } from '../src/index.ts'
 
 /** Adds tasks and ends random ones, half of them with a failure. `mayRun` picks from the unfinished ones. */
 async function compareTasks(
@@ -123,4 +123,26 @@ test('a cleared LRU is empty and has all its room', () => {
   lru.clear()
   lru.set('b', 2)
   assert.deepEqual([lru.get('a'), lru.get('b')], [undefined, 2])
+})
+
+test('a linked list has the order of an array, whichever item is inserted or deleted', () => {
+  interface Item extends Linked<Item> {
+    readonly id: number
+  }
+  const random = createPrng(1)
+  const items = Array.from({ length: 5 }, (_, id): Item => ({ id, previous: undefined, next: undefined }))
+  const list = new LinkedList<Item>()
+  const model: Item[] = []
+  for (let step = 0; step < 1000; step++) {
+    const item = random.pick(items)
+    const at = model.indexOf(item)
+    assert.equal(list.delete(item), at >= 0)
+    if (at >= 0) model.splice(at, 1)
+    else {
+      const position = random.below(model.length + 1)
+      list.add(item, model[position])
+      model.splice(position, 0, item)
+    }
+    assert.deepEqual([list.toArray().map(({ id }) => id), list.last?.id], [model.map(({ id }) => id), model.at(-1)?.id])
+  }
 })

@@ -1,6 +1,7 @@
 // Writes v2 batches. A builder appends records to one growing buffer. `close` returns the bytes of the batch, which
 // then belong to the caller. Field values follow Kafka's own builder: the base timestamp is the first record's (or the
 // delete horizon), the max timestamp the greatest (or the log append time).
+import { assert } from '@odradek/base'
 import { compress } from '../compression/index.ts'
 import { foldedCrc32c } from './folded-crc.ts'
 import { BatchLayout, batchAttributes, LOG_OVERHEAD, RECORD_BATCH_OVERHEAD } from './record-batch.ts'
@@ -75,39 +76,23 @@ export class RecordBatchBuilder {
 
   /**
    * Appends a record and returns its offset delta. `offsetDelta` must increase; its default is the previous one plus 1.
+   * A caller that has measured the record passes its `tailBytes`.
    */
   append(
     timestamp: number | bigint,
     key: Bytes,
     value: Bytes,
     headers: Headers = NO_HEADERS,
-    offsetDelta = this.#lastOffsetDelta + 1
+    offsetDelta = this.#lastOffsetDelta + 1,
+    tailBytes = measureParts(key, value, headers).tailBytes
   ): number {
-    this.#baseTimestamp ??= timestamp
-    const timestampDelta = difference(timestamp, this.#baseTimestamp)
-    const keyLength = byteLength(key)
-    const valueLength = byteLength(value)
-    let length =
-      1 +
-      sizeOfVarlong(timestampDelta) +
-      sizeOfVarint(offsetDelta) +
-      sizeOfVarint(keyLength) +
-      Math.max(0, keyLength) +
-      sizeOfVarint(valueLength) +
-      Math.max(0, valueLength)
-    length += headers.length === 0 ? 1 : sizeOfHeaders(headers)
-    this.#reserve(length + 5)
+    let p = this.#beginRecord(timestamp, offsetDelta, tailBytes)
     const buffer = this.#buffer
-    let p = writeVarint(buffer, this.#position, length)
-    buffer[p++] = 0
-    p = writeVarlong(buffer, p, timestampDelta)
-    p = writeVarint(buffer, p, offsetDelta)
-    p = writeBytes(buffer, p, key, keyLength)
-    p = writeBytes(buffer, p, value, valueLength)
-    if (headers.length === 0) buffer[p++] = 0
-    else p = writeHeaders(buffer, p, headers)
-    this.#position = p
-    this.#added(timestamp, offsetDelta)
+    p = writeBytes(buffer, p, key)
+    p = writeBytes(buffer, p, value)
+    p = writeVarint(buffer, p, headers.length)
+    for (const header of headers) p = writeBytes(buffer, writeBytes(buffer, p, header.key), header.value)
+    assert(p === this.#position, 'a record has the size that was measured')
     return offsetDelta
   }
 
@@ -116,18 +101,8 @@ export class RecordBatchBuilder {
    * and compaction.
    */
   appendTail(timestamp: number, offsetDelta: number, source: Buffer, start: number, end: number): void {
-    this.#baseTimestamp ??= timestamp
-    const timestampDelta = difference(timestamp, this.#baseTimestamp)
-    const length = 1 + sizeOfVarlong(timestampDelta) + sizeOfVarint(offsetDelta) + end - start
-    this.#reserve(length + 5)
-    const buffer = this.#buffer
-    let p = writeVarint(buffer, this.#position, length)
-    buffer[p++] = 0
-    p = writeVarlong(buffer, p, timestampDelta)
-    p = writeVarint(buffer, p, offsetDelta)
-    source.copy(buffer, p, start, end)
-    this.#position = p + end - start
-    this.#added(timestamp, offsetDelta)
+    const p = this.#beginRecord(timestamp, offsetDelta, end - start)
+    source.copy(this.#buffer, p, start, end)
   }
 
   /**
@@ -189,10 +164,24 @@ export class RecordBatchBuilder {
     writeInt32(batch, BatchLayout.crc, foldedCrc32c(batch, BatchLayout.attributes, batch.length))
   }
 
-  #added(timestamp: number | bigint, offsetDelta: number): void {
+  /** Adds a record without its tail, and returns the position of the tail. It may replace the buffer. */
+  #beginRecord(timestamp: number | bigint, offsetDelta: number, tailBytes: number): number {
+    this.#baseTimestamp ??= timestamp
+    const timestampDelta = difference(timestamp, this.#baseTimestamp)
+    const length = 1 + sizeOfVarlong(timestampDelta) + sizeOfVarint(offsetDelta) + tailBytes
+    this.#reserve(length + 5)
+
+    const buffer = this.#buffer
+    let p = writeVarint(buffer, this.#position, length)
+    buffer[p++] = 0
+    p = writeVarlong(buffer, p, timestampDelta)
+    p = writeVarint(buffer, p, offsetDelta)
+
+    this.#position = p + tailBytes
     if (timestamp > this.#maxTimestamp) this.#maxTimestamp = timestamp
     this.#lastOffsetDelta = offsetDelta
     this.count++
+    return p
   }
 
   #reserve(bytes: number): void {
@@ -216,8 +205,7 @@ export interface EncodeBatchOptions extends BatchOptions {
 export function encodeBatch(options: EncodeBatchOptions): Buffer {
   let bytes = RECORD_BATCH_OVERHEAD
   for (const { key, value, headers = NO_HEADERS } of options.records) {
-    bytes += MAX_RECORD_OVERHEAD + (key?.length ?? 0) + (value?.length ?? 0)
-    if (headers.length > 0) bytes += sizeOfHeaders(headers)
+    bytes += MAX_RECORD_OVERHEAD + (key?.length ?? 0) + (value?.length ?? 0) + sizeOfHeaders(headers)
   }
   const builder = new RecordBatchBuilder(options, bytes)
   for (const record of options.records) {
@@ -234,12 +222,28 @@ export function encodeBatch(options: EncodeBatchOptions): Buffer {
 
 /** The greatest possible size of a record with these parts. */
 export function recordSizeUpperBound(key: Bytes, value: Bytes, headers: Headers = []): number {
-  return (
-    MAX_RECORD_OVERHEAD +
-    Math.max(0, byteLength(key)) +
-    Math.max(0, byteLength(value)) +
-    (headers.length === 0 ? 0 : sizeOfHeaders(headers))
-  )
+  return MAX_RECORD_OVERHEAD + byteLength(key) + byteLength(value) + sizeOfHeaders(headers)
+}
+
+export interface PartSizes {
+  /** The bytes of the key, the value, and the names and values of the headers. */
+  readonly dataBytes: number
+  /** The same with their lengths: the record's encoding from the key length on. */
+  readonly tailBytes: number
+}
+
+export function measureParts(key: Bytes, value: Bytes, headers: Headers = NO_HEADERS): PartSizes {
+  const keyLength = byteLength(key)
+  const valueLength = byteLength(value)
+  let dataBytes = keyLength + valueLength
+  let lengthBytes = sizeOfVarint(keyLength) + sizeOfVarint(valueLength) + sizeOfVarint(headers.length)
+  for (const header of headers) {
+    const nameLength = byteLength(header.key)
+    const length = byteLength(header.value)
+    dataBytes += nameLength + length
+    lengthBytes += sizeOfVarint(nameLength) + sizeOfVarint(length)
+  }
+  return { dataBytes, tailBytes: dataBytes + lengthBytes }
 }
 
 function difference(a: number | bigint, b: number | bigint): number | bigint {
@@ -250,39 +254,44 @@ function difference(a: number | bigint, b: number | bigint): number | bigint {
   return BigInt.asIntN(64, BigInt(a) - BigInt(b))
 }
 
+/** The length -1 of a missing part is encoded in as many bytes as 0. */
 function byteLength(bytes: Bytes): number {
-  if (bytes === null || bytes === undefined) return -1
-  return typeof bytes === 'string' ? Buffer.byteLength(bytes) : bytes.length
+  if (bytes === null || bytes === undefined) return 0
+  if (typeof bytes !== 'string') return bytes.length
+  return isShortAscii(bytes) ? bytes.length : Buffer.byteLength(bytes)
 }
 
+function isShortAscii(text: string): boolean {
+  if (text.length > SHORT_ASCII_MAX) return false
+  let bits = 0
+  for (let at = 0; at < text.length; at++) bits |= text.charCodeAt(at)
+  return bits < 0x80
+}
+
+/** Returns 0 for no headers. A missing key and a missing value take one byte each. */
 function sizeOfHeaders(headers: Headers): number {
-  let size = sizeOfVarint(headers.length)
-  for (const header of headers) {
-    const keyLength = Buffer.byteLength(header.key)
-    const valueLength = byteLength(header.value)
-    size += sizeOfVarint(keyLength) + keyLength + sizeOfVarint(valueLength) + Math.max(0, valueLength)
-  }
-  return size
+  return headers.length === 0 ? 0 : measureParts(null, null, headers).tailBytes - 2
 }
 
-function writeHeaders(buffer: Buffer, position: number, headers: Headers): number {
-  let p = writeVarint(buffer, position, headers.length)
-  for (const header of headers) {
-    p = writeBytes(buffer, p, header.key, Buffer.byteLength(header.key))
-    p = writeBytes(buffer, p, header.value, byteLength(header.value))
-  }
-  return p
-}
+/** Writes the length and the bytes, for which the buffer must have room. Returns the position after them. */
+function writeBytes(buffer: Buffer, position: number, bytes: Bytes): number {
+  if (bytes === null || bytes === undefined) return writeVarint(buffer, position, -1)
 
-function writeBytes(buffer: Buffer, position: number, bytes: Bytes, length: number): number {
-  const p = writeVarint(buffer, position, length)
-  if (length <= 0) return p
+  const start = writeVarint(buffer, position, bytes.length)
   if (typeof bytes !== 'string') {
-    buffer.set(bytes as Buffer, p)
-  } else if (length <= SHORT_ASCII_MAX && length === bytes.length) {
-    for (let at = 0; at < length; at++) buffer[p + at] = bytes.charCodeAt(at)
-  } else {
-    buffer.write(bytes, p, length, 'utf8')
+    buffer.set(bytes, start)
+    return start + bytes.length
   }
-  return p + length
+  if (isShortAscii(bytes)) {
+    for (let at = 0; at < bytes.length; at++) buffer[start + at] = bytes.charCodeAt(at)
+    return start + bytes.length
+  }
+
+  const length = buffer.write(bytes, start)
+  if (length === bytes.length) return start + length
+
+  // The string has more bytes than characters, so its length may need a further byte.
+  const ownStart = position + sizeOfVarint(length)
+  if (ownStart > start) buffer.copyWithin(ownStart, start, start + length)
+  return writeVarint(buffer, position, length) + length
 }

@@ -6,6 +6,7 @@
 // later batches. Memory is released when a batch completes, not when it is sent, because the socket uses the bytes
 // until then.
 // In Apache Kafka: RecordAccumulator.
+import { LinkedList } from '@odradek/base'
 import { type CompressionType, MAX_RECORD_OVERHEAD, RECORD_BATCH_OVERHEAD } from '@odradek/protocol'
 import type { CallPart } from './call-plan.ts'
 import type { PartitionQueue } from './partition-queue.ts'
@@ -43,7 +44,7 @@ export class Accumulator {
   /** Queues with waiting batches. */
   readonly active = new Set<PartitionQueue>()
   /** All unfinished batches, sent or not, in the order of their deadlines. */
-  readonly incomplete = new Set<ProducerBatch>()
+  readonly incomplete = new LinkedList<ProducerBatch>()
   #usedBytes = 0
   /** The records that the next batch of a queue must take. */
   readonly #indivisible = new Map<PartitionQueue, CallPart>()
@@ -65,7 +66,7 @@ export class Accumulator {
   }
 
   get isEmpty(): boolean {
-    return this.incomplete.size === 0
+    return this.incomplete.first === undefined
   }
 
   /** Sets the codec for the records that are appended from now on. */
@@ -188,9 +189,8 @@ export class Accumulator {
     }
 
     // The parts take the batch's position in `incomplete`, which is ordered by deadline.
-    const ordered = [...this.incomplete].flatMap((each) => (each === batch ? parts : each))
-    this.incomplete.clear()
-    for (const each of ordered) this.incomplete.add(each)
+    for (const part of parts) this.incomplete.add(part, batch)
+    this.incomplete.delete(batch)
   }
 
   #hasRoom(batch: ProducerBatch, sizeMax: number): boolean {

@@ -4,7 +4,7 @@
 // their order. A refusal is never reused for a later send, so a send succeeds as soon as the topic is corrected.
 // All records of a `sendBatch` with such a record wait and are refused together, so a refused list writes nothing.
 // The leader checks the setting too, because it can change, and the producer may lack the permission to read it.
-import { errorText } from '@odradek/base'
+import { errorText, isIterable } from '@odradek/base'
 import { DELIVER_AT_HEADER, JOB_GUARD, parseDeliverAt } from '@odradek/protocol'
 import { findDelayObstacle } from '../admin/configs.ts'
 import { KafkaError } from '../errors.ts'
@@ -48,6 +48,8 @@ export class DelayChecks {
       const headers = records[index]?.headers
       // An iterator can be read only once.
       if (headers === undefined || typeof Object(headers).next === 'function') continue
+      // Converting the headers is expensive, and an object shows its names without that.
+      if (!isIterable(headers) && !(DELIVER_AT_HEADER in Object(headers))) continue
       try {
         if (this.#classify(toHeaders(headers)) === 'future') return true
       } catch {

@@ -2,7 +2,13 @@
 
 import { closest, isIterable, listItems } from '@odradek/base'
 import type { ProducerSettings } from '@odradek/config'
-import { ErrorCode, MAX_RECORD_OVERHEAD, RECORD_BATCH_OVERHEAD, type RecordInput } from '@odradek/protocol'
+import {
+  ErrorCode,
+  MAX_RECORD_OVERHEAD,
+  measureParts,
+  RECORD_BATCH_OVERHEAD,
+  type RecordInput
+} from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { KafkaError } from '../errors.ts'
 import { isPromiseLike } from '../logging.ts'
@@ -26,6 +32,8 @@ export interface PreparedRecord {
   readonly timestamp: number
   /** An upper bound on the record's encoded size in a batch. */
   readonly sizeMax: number
+  /** The exact size of the encoded key, value and headers, so that the batch need not measure them again. */
+  readonly tailBytes: number
   /** Set if the key or value is a `Draft`, which must not be written or partitioned before this resolves. */
   readonly whenFinal: Promise<unknown> | undefined
   /** True if a record of the same `sendBatch` has a future `deliverAt` (delay-checks.ts). */
@@ -46,6 +54,8 @@ type AnyRecord = ProducerRecord<unknown, unknown>
 
 const optionalFields = ['key', 'headers', 'partition', 'timestamp']
 const FIELDS_MAX = 100
+/** The greatest size of a header's two lengths. */
+const HEADER_OVERHEAD = 10
 
 /** JavaScript callers may pass anything here, and `prepare` rejects invalid values. */
 export function topicName(target: TopicLike<unknown, unknown>): string {
@@ -101,7 +111,8 @@ export class RecordPreparer {
           )
     const headers = record.headers === undefined ? undefined : toHeaders(record.headers)
 
-    const sizeMax = estimateSize(key, value, headers)
+    const { dataBytes, tailBytes } = measureParts(key, value, headers)
+    const sizeMax = withOverhead(dataBytes, headers)
     this.#checkSize(sizeMax + RECORD_BATCH_OVERHEAD)
     return {
       topic,
@@ -112,6 +123,7 @@ export class RecordPreparer {
       headers,
       timestamp: timestamp ?? list?.nowMs ?? this.#world.clock.now(),
       sizeMax,
+      tailBytes,
       whenFinal: isDraft(key) || isDraft(value) ? awaitDrafts([key, value]) : undefined,
       isInDelayedList: list?.isDelayed === true,
       delay: list?.delay,
@@ -170,11 +182,11 @@ function missingValueError(record: AnyRecord): KafkaError {
 }
 
 export function estimateSize(key: Bytes, value: Bytes, headers: RecordInput['headers']): number {
-  let size = MAX_RECORD_OVERHEAD + byteLength(key) + byteLength(value)
-  if (headers !== undefined) {
-    for (const header of headers) size += 10 + Buffer.byteLength(header.key) + byteLength(header.value as Bytes)
-  }
-  return size
+  return withOverhead(measureParts(key, value, headers).dataBytes, headers)
+}
+
+function withOverhead(dataBytes: number, headers: RecordInput['headers']): number {
+  return MAX_RECORD_OVERHEAD + dataBytes + HEADER_OVERHEAD * (headers?.length ?? 0)
 }
 
 /** Copies the bytes of a record that must wait, because the caller may reuse its buffers as soon as `send` returns. */
@@ -205,11 +217,6 @@ function awaitDrafts(parts: readonly Bytes[]): Promise<unknown> {
   return all
 }
 
-function byteLength(bytes: Bytes): number {
-  if (bytes === null) return 0
-  return typeof bytes === 'string' ? Buffer.byteLength(bytes) : bytes.length
-}
-
 export function toBytes(bytes: Serialized): Exclude<Bytes, null> {
   if (typeof bytes === 'string' || Buffer.isBuffer(bytes)) return bytes
   refusePromise('A serializer', bytes)
@@ -227,15 +234,21 @@ export function refusePromise(callback: string, result: unknown): void {
 export function toHeaders(headers: Headers | undefined): { key: string; value: Bytes }[] | undefined {
   if (headers === undefined || headers === null) return undefined
   const result: { key: string; value: Bytes }[] = []
-  const isOtherIterable = !Array.isArray(headers) && isIterable(headers)
-  const given = isOtherIterable ? listItems<unknown>(headers) : headers
-  const entries = Array.isArray(given) ? given : Object.entries(given)
-  for (const entry of entries) {
-    if (!Array.isArray(entry)) result.push(header(entry?.key, entry?.value))
-    else if (!Array.isArray(entry[1])) result.push(header(entry[0], entry[1]))
-    else for (const each of entry[1]) result.push(header(entry[0], each))
+  if (isIterable(headers)) {
+    for (const entry of Array.isArray(headers) ? headers : listItems<unknown>(headers)) {
+      if (Array.isArray(entry)) addValues(result, entry[0], entry[1])
+      else result.push(header(entry?.key, entry?.value))
+    }
+  } else {
+    // `Object.entries` would cost more than the rest of this function.
+    for (const name of Object.keys(headers)) addValues(result, name, (headers as Record<string, unknown>)[name])
   }
   return result.length === 0 ? undefined : result
+}
+
+function addValues(result: { key: string; value: Bytes }[], key: unknown, values: unknown): void {
+  if (!Array.isArray(values)) result.push(header(key, values))
+  else for (const value of values) result.push(header(key, value))
 }
 
 function header(key: unknown, value: unknown): { key: string; value: Bytes } {

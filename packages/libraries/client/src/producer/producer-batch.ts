@@ -91,6 +91,9 @@ export class ProducerBatch {
   parts: readonly ProducerBatch[] | undefined
   /** Each record's index in the concatenated parts, if splitting has reordered the records. */
   indexesInParts: readonly number[] | undefined
+  /** The neighbours in the accumulator's `incomplete`. */
+  previous: ProducerBatch | undefined
+  next: ProducerBatch | undefined
   readonly #options: BatchOptions
   #builder: RecordBatchBuilder | undefined
   #header: Buffer | undefined
@@ -135,8 +138,8 @@ export class ProducerBatch {
     return this.#builder?.sizeInBytes ?? RECORD_BATCH_OVERHEAD + (this.#body?.length ?? 0)
   }
 
-  append(timestamp: number, key: Bytes, value: Bytes, headers: RecordInput['headers']): number {
-    ;(this.#builder as RecordBatchBuilder).append(timestamp, key, value, headers)
+  append(timestamp: number, key: Bytes, value: Bytes, headers: RecordInput['headers'], tailBytes?: number): number {
+    ;(this.#builder as RecordBatchBuilder).append(timestamp, key, value, headers, this.#count, tailBytes)
     return this.#count++
   }
 

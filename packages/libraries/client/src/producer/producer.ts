@@ -623,7 +623,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     const batch = openBatch ?? this.#accumulator.open(queue, this.#world.clock.monotonicMs(), record.sizeMax)
     if (batch === undefined) return undefined
 
-    const index = batch.append(record.timestamp, record.key, record.value, record.headers)
+    const index = batch.append(record.timestamp, record.key, record.value, record.headers, record.tailBytes)
     if (typeof delay === 'object' && batch.delay?.confirm === undefined) batch.delay = delay
     if (isAlone) batch.seal()
     if (isSticky) state.sticky.appended(record.sizeMax, this.#accumulator.isFull(batch))
@@ -823,7 +823,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       this.#sender.wake()
       await this.#waiting.settled()
       this.#sender.wake()
-      await Promise.all([...accumulator.incomplete].map((batch) => batch.settled()))
+      await Promise.all(accumulator.incomplete.toArray().map((batch) => batch.settled()))
     } finally {
       accumulator.flushes--
     }

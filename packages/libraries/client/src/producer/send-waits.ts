@@ -25,7 +25,7 @@ export function findSendWaits(cluster: Cluster, { accumulator, waiting, settings
     }
   }
 
-  for (const batch of accumulator.incomplete) {
+  for (const batch of accumulator.incomplete.toArray()) {
     if (!isMissing(cluster, batch.queue)) sinceMs = Math.min(sinceMs, accumulator.dueSinceMs(batch, now))
     else missingTopicMs = Math.max(missingTopicMs, accumulator.deadlineMs(batch) - batch.createdMs)
   }

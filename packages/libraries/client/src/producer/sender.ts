@@ -164,12 +164,12 @@ export class Sender {
 
   /** Fails all unfinished batches. */
   failAll(error: KafkaError): void {
-    for (const batch of [...this.#accumulator.incomplete]) this.#fail(batch, error, false)
+    for (const batch of this.#accumulator.incomplete.toArray()) this.#fail(batch, error, false)
   }
 
   /** Fails the batches that were never sent, after an aborted transaction. */
   failUnsent(error: KafkaError): void {
-    for (const batch of [...this.#accumulator.incomplete]) {
+    for (const batch of this.#accumulator.incomplete.toArray()) {
       if (batch.attempts === 0 && !batch.isInFlight) this.#fail(batch, error, true)
     }
   }
@@ -185,7 +185,7 @@ export class Sender {
     if (this.#ensureProducerId()) this.#sendReady(now)
     else if (this.#cluster.obstacle !== undefined) this.#spendBudget(this.#accumulator.active, now)
 
-    const [oldest] = this.#accumulator.incomplete
+    const oldest = this.#accumulator.incomplete.first
     // A timer that comes too early only causes another run, which costs less than a new timer for each request.
     if (oldest !== undefined) this.#armAt(this.#accumulator.deadlineMs(oldest))
     else this.#disarm()
@@ -409,13 +409,15 @@ export class Sender {
       return false
     }
 
-    const byPartition = new Map<string, PartitionResponse>()
+    // A string key for each partition would cost more than the rest of its result.
+    const replies = new Map<string, Map<number, PartitionResponse>>()
     const names = new Map(asked.map(({ topicId, name }) => [topicId, name]))
     const hints: LeaderHint[] = []
     for (const { name, topicId, partitionResponses } of response.responses) {
       const topic = name === '' ? (names.get(topicId) ?? '') : name
+      const byPartition = replies.getOrInsert(topic, new Map())
       for (const each of partitionResponses) {
-        byPartition.set(partitionKey(topic, each.index), each)
+        byPartition.set(each.index, each)
         if (isMetadataError(each.errorCode) && each.currentLeader.leaderId >= 0) {
           hints.push({ topic, partition: each.index, ...each.currentLeader })
         }
@@ -427,7 +429,7 @@ export class Sender {
     let checksDelays = false
     for (const batch of batches) {
       const { topic, partition } = batch.queue
-      const reply = byPartition.get(partitionKey(topic, partition))
+      const reply = replies.get(topic)?.get(partition)
       const isChecked = reply !== undefined && hasExtension(reply, ExtensionTag.DELAY_CONDITION)
       checksDelays ||= isChecked
       if (reply === undefined) {
@@ -640,7 +642,8 @@ export class Sender {
    * unexpired batch.
    */
   #expire(now: number): void {
-    for (const batch of this.#accumulator.incomplete) {
+    const { incomplete } = this.#accumulator
+    for (let batch = incomplete.first; batch !== undefined; batch = incomplete.first) {
       if (this.#accumulator.deadlineMs(batch) > now) return
       this.#timeOut(batch, this.#options.deliveryTimeoutMs, this.#lastError)
     }

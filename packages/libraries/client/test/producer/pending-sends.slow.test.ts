@@ -17,6 +17,7 @@ const record: PreparedRecord = {
   headers: undefined,
   timestamp: 0,
   sizeMax: 100,
+  tailBytes: 84,
   given: { value: null },
   whenFinal: undefined
 }
