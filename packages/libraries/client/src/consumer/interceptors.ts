@@ -37,6 +37,10 @@ export class ConsumerInterceptors {
     this.#logger = logger
   }
 
+  get seeRecords(): boolean {
+    return this.#interceptors.length > 0
+  }
+
   /** Changes `records` in place; `taken` lists the partition and number of the records. */
   consume(records: AnyRecord[], taken: RecordRange[]): RecordRange[] {
     if (this.#interceptors.length === 0 || records.length === 0) return taken

@@ -238,6 +238,15 @@ export function overrideFields<K, V>(
   return Object.defineProperties(view, Object.getOwnPropertyDescriptors({ ...record, ...fields }))
 }
 
+/**
+ * Returns an equal record in a new object, for a record that has not been read yet. A record that has waited may be in
+ * V8's old generation, where it would keep its deserialized value alive until a full collection.
+ */
+export function renewRecord<K, V>(record: ConsumerRecord<K, V>): ConsumerRecord<K, V> {
+  const own = record as unknown as RecordBytes & { source: RecordSource<K, V>; given?: readonly RecordHeader[] }
+  return new ConsumerRecord(own.source, record.offset, record.timestamp, own, own.given)
+}
+
 /** Copies the record and its bytes, so that a handler that modifies them does not affect a retry. */
 export function copyRecord<K, V>(record: ConsumerRecord<K, V>): ConsumerRecord<K, V> {
   const at: RecordBytes = Object(record)

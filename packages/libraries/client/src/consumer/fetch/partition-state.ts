@@ -8,8 +8,8 @@
 import type { Uuid } from '@odradek/base'
 import { partitionKey } from '../../types.ts'
 import type { FetchedSpan } from '../resume/decide-removals.ts'
-import { LinkedQueue } from '../run/linked-queue.ts'
 import type { Isolation } from './log-offsets.ts'
+import { UnfinishedOffsets } from './unfinished-offsets.ts'
 
 export interface Position {
   /** The offset of the next record to fetch or deliver. */
@@ -273,73 +273,4 @@ interface DeletedPosition {
   readonly offset: number
   /** The offsets in that range that the application has since looked up in the successor. */
   readonly listed: Set<number>
-}
-
-/** The offsets from `from` (inclusive) to `to` (exclusive). */
-interface OffsetRange {
-  from: number
-  to: number
-  next: OffsetRange | undefined
-}
-
-/** Offsets that are delivered in order and finished in any order. */
-export class UnfinishedOffsets {
-  #ranges = new LinkedQueue<OffsetRange>()
-  readonly #done = new Set<number>()
-  readonly #onFirst: (() => void) | undefined
-
-  /** `onFirst` is called when an offset is added while none is unfinished. */
-  constructor(onFirst?: () => void) {
-    this.#onFirst = onFirst
-  }
-
-  get first(): number | undefined {
-    return this.#ranges.first?.from
-  }
-
-  /** The highest finished offset that follows an unfinished one, or -1 if there is none. */
-  get lastDone(): number {
-    let last = -1
-    for (const offset of this.#done) {
-      if (offset > last) last = offset
-    }
-    return last
-  }
-
-  add(offset: number): void {
-    const { last } = this.#ranges
-    if (this.first === undefined) this.#onFirst?.()
-    if (last !== undefined && last.to === offset) last.to++
-    else this.#ranges.push({ from: offset, to: offset + 1, next: undefined })
-  }
-
-  finish(offset: number): void {
-    let range = this.#ranges.first
-    if (range === undefined || offset < range.from) return
-    if (offset !== range.from) {
-      this.#done.add(offset)
-      return
-    }
-    do {
-      if (++range.from >= range.to) this.#ranges.shift()
-      range = this.#ranges.first
-    } while (range !== undefined && this.#done.size > 0 && this.#done.delete(range.from))
-  }
-
-  /** Adds an unfinished record before all others. */
-  addFirst(offset: number): void {
-    if (this.first === undefined) this.#onFirst?.()
-    else if (offset >= this.first) return
-    this.#ranges.unshift({ from: offset, to: offset + 1, next: undefined })
-  }
-
-  /** Finishes all records up to and including this offset. */
-  finishUpTo(offset: number): void {
-    while (this.first !== undefined && this.first <= offset) this.finish(this.first)
-  }
-
-  clear(): void {
-    this.#ranges = new LinkedQueue()
-    this.#done.clear()
-  }
 }

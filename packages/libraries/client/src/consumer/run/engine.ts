@@ -33,6 +33,8 @@ export interface ConsumerEngine<K, V> {
   readonly commitsAutomatically: boolean
   readonly slot: ReaderSlot
   take(options: TakeOptions): Promise<{ records: ConsumerRecord<K, V>[]; taken: RecordRange[] }>
+  /** Returns the object in which the application gets a record of `take`. It is called once for each record. */
+  readonly handOver: (record: ConsumerRecord<K, V>) => ConsumerRecord<K, V>
   /** Called before partitions are revoked. */
   setDrain(drain: Drain | undefined): void
   readonly work: WorkTracker

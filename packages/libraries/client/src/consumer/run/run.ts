@@ -517,7 +517,8 @@ class Runner<K, V> {
   /** Handles records for as long as any is ready, so that a record costs no promise other than its handler's. */
   async #runWorker(worker: Worker<K, V>): Promise<void> {
     do {
-      const { state, version, record, isResumed } = worker.work
+      const { state, version, isResumed } = worker.work
+      const record = this.#engine.handOver(worker.work.record)
       const signal = isResumed
         ? AbortSignal.any([this.#signals.next(state), this.#stopResumed.signal])
         : this.#signals.next(state)
@@ -527,7 +528,7 @@ class Runner<K, V> {
         try {
           await this.#call(record, signal, 1)
         } catch (error) {
-          await this.#retry(worker, original, signal, error)
+          await this.#retry(worker, { record, original }, signal, error)
         }
         if (state.version === version) state.unfinished.finish(record.offset)
       } catch (error) {
@@ -644,11 +645,10 @@ class Runner<K, V> {
   /** The handler receives the same `record` in each attempt, but its bytes are restored from `original`. */
   async #retry(
     worker: Worker<K, V>,
-    original: ConsumerRecord<K, V>,
+    { record, original }: Record<'record' | 'original', ConsumerRecord<K, V>>,
     signal: AbortSignal,
     error: unknown
   ): Promise<void> {
-    const { record } = worker.work
     const restore = () => (Object.isFrozen(record) ? copyRecord(original) : Object.assign(record, copyRecord(original)))
     const before = this.#retries?.attemptsBefore(record) ?? 0
     let hasAwaitedSchema = false

@@ -229,7 +229,7 @@ export class RecordStream<K = Buffer, V = Buffer>
     pulled.state.deletedPosition = undefined
     this.#isCurrentAcknowledged = false
     this.#engine.closing.onLoopRecord('received')
-    return { done: false, value: pulled.record }
+    return { done: false, value: this.#engine.handOver(pulled.record) }
   }
 
   /** With a `max` of 0, it only does what is due: a commit or a rebalance. */

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { PartitionState, UnfinishedOffsets } from '../../../src/consumer/fetch/partition-state.ts'
+import { PartitionState } from '../../../src/consumer/fetch/partition-state.ts'
+import { UnfinishedOffsets } from '../../../src/consumer/fetch/unfinished-offsets.ts'
 import { HandlerBacklog } from '../../../src/consumer/run/handler-backlog.ts'
 
 for (const jump of ['seek', 'reset'])
