@@ -309,5 +309,12 @@ export const restServerMutants: readonly Mutant[] = [
       file: 'packages/services/rest-server/test/rights.sim.ts',
       title: 'a token with other groups ends a consumer instance on each of its routes'
     }
+  },
+  {
+    name: 'the HTTP service rounds the numbers of a short value',
+    breaks: 'numbers keep their digits',
+    file: 'packages/services/rest-server/src/json/short-values.ts',
+    edits: [['const EXACT_DIGITS = 15', 'const EXACT_DIGITS = 16']],
+    killedBy: { file: 'packages/services/rest-server/test/parse.test.ts', title: 'accepts what JSON.parse accepts' }
   }
 ]

@@ -15,6 +15,9 @@ const SAMPLES = [
   '{"b":1.0, "10":[],"2":{},"b":-0,"01":1E+400}',
   '{"a":0,"4294967295":1,"4294967294":2}',
   '[true,\tfalse,null,{"__proto__":[[9]]}]',
+  '[9007199254740993]',
+  '[999999999999999,0.1,1e+21,-5,-10]',
+  '{"b":"]\\"1.0","2":[],"b":1}',
   '["\\u0041\\/\\ud800\\"\\\\","é😀"]'
 ]
 
@@ -25,6 +28,8 @@ test('accepts what JSON.parse accepts and prints the same JSON, after any change
         const json = sample.slice(0, at) + character + sample.slice(at + 1)
         const expected = await (async () => JSON.stringify(parseExactly(json)))().catch(() => 400)
         assert.equal(await embed(json).catch((error) => error.status), expected, json)
+        // A number that JavaScript prints differently keeps the whole value from the shortcut for short values.
+        if (expected !== 400) assert.equal(await embed(`[1.0,${json}]`), `[1.0,${expected}]`, json)
       }
     }
   }
@@ -37,6 +42,13 @@ test('offers to pause throughout long and deep values', async () => {
     assert.equal(await embed(json, () => void pauses++), json)
     assert.ok(pauses >= 10)
   }
+})
+
+test('offers to pause between short values', async () => {
+  let pauses = 0
+  const record = `{"v":[${Array(5000).fill(1)}]}`
+  await parseJson(`[${Array(40).fill(record)}]`, ['v'], () => void pauses++)
+  assert.ok(pauses >= 10)
 })
 
 test('reports the nesting limit', () =>

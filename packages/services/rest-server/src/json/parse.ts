@@ -4,6 +4,7 @@
 // default that is what `JSON.stringify(JSON.parse(source))` would give, except that numbers keep their digits.
 import { HttpError } from '@odradek/http'
 import type { Pause } from '@odradek/world'
+import { rewriteShort, SHORT_VALUE_CHARS } from './short-values.ts'
 import { EmbeddedJson, EXACT_STYLE, type JsonMembers, type JsonStyle, JsonText } from './values.ts'
 
 const DEPTH_MAX = 10_000
@@ -57,11 +58,15 @@ async function readValue(
   const stack: Frame[] = []
   // Undefined while a value is expected.
   let value: unknown
+  let checkedAt = 0
 
   for (let steps = 1; value === undefined || stack.length > 0; steps++) {
-    if (steps % STEPS_PER_CHECK === 0) await pause()
+    if (steps % STEPS_PER_CHECK === 0 || input.position - checkedAt > SHORT_VALUE_CHARS) {
+      checkedAt = input.position
+      await pause()
+    }
     if (value === undefined) {
-      value = startValue(input, stack, embedded)
+      value = startValue(input, stack, embedded, style)
       continue
     }
 
@@ -90,14 +95,18 @@ const NO_MEMBERS: JsonMembers = new Map()
 const NO_ITEMS: readonly unknown[] = []
 
 /** Returns a complete value, or undefined after opening a frame. */
-function startValue(input: Scanner, stack: Frame[], embedded: readonly string[]): unknown {
+function startValue(input: Scanner, stack: Frame[], embedded: readonly string[], style: JsonStyle): unknown {
   const first = input.peek()
   if (first !== '[' && first !== '{') return input.readScalar()
   if (stack.length >= DEPTH_MAX) throw new HttpError(400, `The JSON is nested more than ${DEPTH_MAX} levels deep`)
 
-  input.expect(first)
   const parent = stack.at(-1)
   const isEmbedded = parent !== undefined && (parent.isEmbedded || embedded.includes(parent.name))
+  // Inner values are not tried, so that no text is searched twice.
+  const short = isEmbedded && !parent.isEmbedded && style === EXACT_STYLE ? input.readShort(stack.length) : undefined
+  if (short !== undefined) return short
+
+  input.expect(first)
   if (first === '[') {
     if (input.skip(']')) return isEmbedded ? new EmbeddedJson('[]') : NO_ITEMS
     stack.push({ items: isEmbedded ? new CommaList() : [], isEmbedded, name: '' })
@@ -175,6 +184,13 @@ class Scanner {
     if (!NUMBER_RUN.test(this.#text)) return
     list.add(this.#text.slice(this.#at, NUMBER_RUN.lastIndex - 1))
     this.#at = NUMBER_RUN.lastIndex
+  }
+
+  readShort(depth: number): EmbeddedJson | undefined {
+    const short = rewriteShort(this.#text, this.#at, depth)
+    if (short === undefined) return undefined
+    this.#at = short.end
+    return new EmbeddedJson(short.json)
   }
 
   readName(): string {
