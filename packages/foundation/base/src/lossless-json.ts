@@ -276,11 +276,36 @@ export function hasAccessors(value: object): boolean {
  */
 export function parseLossless(text: string): unknown {
   const value = parseWithBigints(text)
-  return mayHoldBytes(text) ? restoreBytes(value) : value
+  return mayHoldBytes(text, value) ? restoreBytes(value) : value
 }
 
-/** False if `restoreBytes` would find nothing. V8 finds a string of up to six characters five times faster. */
-export const mayHoldBytes = (text: string): boolean => text.includes('Buffer') && text.includes('"Buffer"')
+/** Searching this many characters costs about as much as visiting one part of the parsed value. */
+const CHARS_PER_VISIT = 128
+
+/** False if `restoreBytes` would find nothing in `json`, which is the parsed `text`. */
+export function mayHoldBytes(text: string, json: unknown): boolean {
+  // A value of few, long strings is cheaper to visit than its text is to search.
+  if (countSpareVisits(json, Math.min(DEPTH_MAX, Math.floor(text.length / CHARS_PER_VISIT))) >= 0) return false
+  // V8 finds a string of up to six characters five times faster.
+  return text.includes('Buffer') && text.includes('"Buffer"')
+}
+
+/** Negative if `json` has more parts than `visits`, or an object that may be bytes. */
+function countSpareVisits(json: unknown, visits: number): number {
+  let spare = visits - 1
+  if (typeof json !== 'object' || json === null) return spare
+
+  if (Array.isArray(json)) {
+    for (let at = 0; at < json.length && spare >= 0; at++) spare = countSpareVisits(json[at], spare)
+    return spare
+  }
+  if (spare < 0 || (json as JsonObject).type === 'Buffer') return -1
+  for (const name in json) {
+    spare = countSpareVisits((json as JsonObject)[name], spare)
+    if (spare < 0) break
+  }
+  return spare
+}
 
 /** Replaces the bytes in parsed JSON, in place. */
 export function restoreBytes(json: unknown): unknown {

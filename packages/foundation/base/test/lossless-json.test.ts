@@ -110,6 +110,15 @@ test('bytes are read as a Buffer, and an object that only resembles their form s
   assert.deepEqual(parseLossless(JSON.stringify(others)), others)
 })
 
+test('bytes are found beside long strings, after any number of other parts', () => {
+  for (const length of [0, 500, 5000, 100_000]) {
+    for (const count of [0, 1, 30, 600]) {
+      const value = { text: 'B'.repeat(length), parts: [...Array(count).fill({ a: null }), { bytes: Buffer.of(1) }] }
+      assert.deepEqual(parseLossless(JSON.stringify(value)), value)
+    }
+  }
+})
+
 test('deep values are checked to the end, and circular ones are rejected', () => {
   for (const depth of [499, 500, 501, 2000]) {
     assert.equal(stringifyLossless(nest(1, depth)), JSON.stringify(nest(1, depth)))

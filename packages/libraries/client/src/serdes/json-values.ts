@@ -39,6 +39,26 @@ export function isPlainJson(value: unknown, depth = 0): boolean {
   return true
 }
 
+/** True if the value is plain JSON with bigints beyond 2^53, so that parsing its text returns the same value. */
+export function isExactJson(value: unknown, depth = 0): boolean {
+  if (typeof value === 'bigint') return !Number.isSafeInteger(Number(value)) && !('toJSON' in BigInt.prototype)
+  if (typeof value !== 'object' || value === null) return isPlainJson(value)
+  if (depth > DEPTH_MAX) return false
+
+  if (Array.isArray(value)) {
+    for (let at = 0; at < value.length; at++) {
+      if (!isExactJson(value[at], depth + 1)) return false
+    }
+    return !('toJSON' in value)
+  }
+
+  if (!isFields(value)) return false
+  for (const name in value) {
+    if (!isExactJson(value[name], depth + 1)) return false
+  }
+  return true
+}
+
 /** Compares contents. The order of fields does not count, nor do undefined fields or user-defined classes. */
 export function isSameValue(a: unknown, b: unknown, depth = 0): boolean {
   if (a === b) return true

@@ -13,7 +13,7 @@ import {
 import { ErrorCode } from '@odradek/protocol'
 import { rejectUnknownNames } from '@odradek/world'
 import { KafkaError } from '../errors.ts'
-import { isPlainJson, isSameValue } from './json-values.ts'
+import { isExactJson, isPlainJson, isSameValue } from './json-values.ts'
 import { findChange, NamedParts, withFieldsOf } from './schema-forms.ts'
 import { readJson, validate } from './schema-reader.ts'
 import { type JsonOptions, SchemaWriter } from './schema-writer.ts'
@@ -115,7 +115,7 @@ function deserialize(bytes: Buffer, topic: string): unknown {
 function deserializeRounded(bytes: Buffer, topic: string): unknown {
   const text = decode(bytes)
   const value = parsed(text, JSON.parse, bytes, topic)
-  return mayHoldBytes(text) ? restoreBytes(value) : value
+  return mayHoldBytes(text, value) ? restoreBytes(value) : value
 }
 
 function withSchema(schema: StandardSchema, options: JsonOptions): Serde<unknown> {
@@ -127,6 +127,8 @@ function withSchema(schema: StandardSchema, options: JsonOptions): Serde<unknown
     serialize(value, topic) {
       const wanted = requireValid(validate(schema, value), 'A value for', topic)
       if (isPlainJson(value)) return printed(choose(value, wanted), topic, stringifyWithBigints)
+      // A reader gets this very value, which the schema has just accepted unchanged.
+      if (isExactJson(value) && isSameValue(value, wanted)) return printed(value, topic, stringifyConverted)
 
       const parts = new NamedParts(schema, { value, wanted }, (form, stringify) => printed(form, topic, stringify))
       const { form, text, read } = parts.write()

@@ -31,13 +31,14 @@ export function readText(schema: StandardSchema, text: string): Reading {
 
 /** `parsed` is the result of `parseWithBigints`, and may be changed. */
 export function readJson(schema: StandardSchema, text: string, parsed: unknown, hasLongs: boolean): Reading {
-  if (!hasLongs) return readParsed(schema, parsed, false, mayHoldBytes(text))
+  const hasBytes = mayHoldBytes(text, parsed)
+  if (!hasLongs) return readParsed(schema, parsed, false, hasBytes)
 
   try {
-    return readParsed(schema, parsed, true, mayHoldBytes(text))
+    return readParsed(schema, parsed, true, hasBytes)
   } catch {
     // A preprocessing step that computes with a number throws for a bigint.
-    return readParsed(schema, withoutThrowingLongs(schema, parseWithBigints(text)), true, mayHoldBytes(text))
+    return readParsed(schema, withoutThrowingLongs(schema, parseWithBigints(text)), true, hasBytes)
   }
 }
 

@@ -40,6 +40,15 @@ test('a fallback does not replace a large number that the schema transforms', ()
   }
 })
 
+test('a bigint is read back before it is sent, unless the reader gets the very same value', () => {
+  const anyId = z.object({ id: z.unknown() })
+  assertArrives(anyId, { id: [id, -id, 2n ** 53n] })
+  assert.equal(serializeValue(json(anyId, { strip: true }), { id, more: id } as never, 't'), `{"id":${id}}`)
+
+  const needsField = z.looseObject({ id: z.bigint() }).refine((value) => 'note' in value)
+  assert.throws(() => json(needsField).serialize({ id, note: undefined }, 't'), /Once it is JSON/)
+})
+
 test('a fallback does not replace an object with a large number and a bigint', () => {
   assertArrives(z.object({ ns: z.number(), id: z.bigint() }).nullable().catch(null), { ns, id })
 })

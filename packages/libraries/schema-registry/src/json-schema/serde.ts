@@ -81,7 +81,7 @@ export function jsonReader<T>(
     validate?.(rounded)
     const longs = findLongIntegers(text)
     const exact = longs.length === 0 ? rounded : parseWithBigints(text, longs)
-    const value = mayHoldBytes(text) ? restoreBytes(exact) : exact
+    const value = mayHoldBytes(text, exact) ? restoreBytes(exact) : exact
     return (longs.length === 0 ? value : withDeclaredNumbers(value, subschemas)) as T
   }
 }
