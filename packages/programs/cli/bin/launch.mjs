@@ -21,13 +21,13 @@ const AFTER_START_MS = 100
 export async function launch(entry, { isServer = false } = {}) {
   exitOnOldNode()
   endWithNpm()
-  if (isServer) prepareServer()
-  // Loading modules makes garbage: a young generation that grows at once needs few collections. A cache that
-  // NODE_COMPILE_CACHE has opened belongs to the flags of the start, though, and V8 would refuse the code that other
-  // programs left in it.
-  else if (module.getCompileCacheDir?.() === undefined)
-    process.getBuiltinModule('node:v8').setFlagsFromString('--semi-space-growth-factor=16')
   const isCheckout = String(entry).endsWith('.ts')
+  if (isServer) prepareServer()
+  // Loading sources makes garbage: a young generation that grows at once needs few collections. After a change of
+  // flags, though, V8 refuses the cached code of Node's own modules, which costs a built package more than it saves,
+  // and the code that other programs left in a cache that NODE_COMPILE_CACHE has opened.
+  else if (isCheckout && module.getCompileCacheDir?.() === undefined)
+    process.getBuiltinModule('node:v8').setFlagsFromString('--semi-space-growth-factor=16')
   const checkoutCache = fileURLToPath(new URL('../../../../node_modules/.cache/odradek', import.meta.url))
   // Deno has none of the functions for the compile cache.
   module.enableCompileCache?.(isCheckout ? checkoutCache : undefined)

@@ -9,6 +9,7 @@ import { after, before, describe, test } from 'node:test'
 import type { CommandIo } from '../src/commands/support/io.ts'
 import { type EmbeddedKafka, Kafka, startKafka } from '../src/index.ts'
 import { main } from '../src/main.ts'
+import { odradek, spawnCommand } from './support/spawn-command.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'odradek-cli-'))
 let kafka: EmbeddedKafka
@@ -229,6 +230,20 @@ describe('records', () => {
         ['last', 'x']
       ]
     )
+  })
+
+  test('are read from the current position of a large file, and keep their order in a topic for small batches', async (t) => {
+    await run(['topic', 'create', 'bulk', '-p', '2', '-c', 'max.message.bytes=20000'])
+    const rows = Array.from({ length: 3000 }, (_, at) => `${at % 7}=${at} ${'größe'.repeat(at % 200)}`)
+    writeFileSync(join(folder, 'bulk.txt'), `title\n${rows.join('\r\n')}`)
+    const script = '{ read -r title; exec "$@"; } < "$0"'
+    const command = [...odradek, 'produce', 'bulk', '-K', '=', '-b', kafka.bootstrapServers]
+    const { ended } = spawnCommand(t, ['sh', '-c', script, join(folder, 'bulk.txt'), ...command])
+    assert.deepEqual(await ended, { code: 0, errors: '' })
+
+    const { out } = await run(['consume', 'bulk', '--from-beginning', '-e', '-f', '%k=%v\\n'])
+    const byKey = (all: string[]) => Object.groupBy(all, (row) => row[0])
+    assert.deepEqual(byKey(out.split('\n').slice(0, -1)), byKey(rows))
   })
 
   test('are sent when the user ends the input', async () => {

@@ -210,7 +210,8 @@ export class Accumulator {
   /** The uncompressed size up to which a batch may grow by appending the current record. */
   #roomBytes(queue: PartitionQueue): number {
     const { keepsListsTogether, requestBytesMax } = this.#options
-    const mayGrow = (this.isInList || sendsLargeBatchesInTurn(this.sharing)) && keepsListsTogether && !queue.wasTooLarge
+    const isBulk = this.isInList || this.sharing.growsBatches || sendsLargeBatchesInTurn(this.sharing)
+    const mayGrow = isBulk && keepsListsTogether && !queue.wasTooLarge
     return Math.max(this.#batchBytesMax(queue), mayGrow ? Math.min(LIST_BATCH_BYTES, requestBytesMax) : 0)
   }
 

@@ -11,6 +11,8 @@ export interface Sharing {
   separate?(batch: ProducerBatch, error: KafkaError): ProducerBatch[] | undefined
   /** Keeps several batches of the usual size in flight despite `separate`, for a producer whose records are rarely rejected. */
   isPipelined?: boolean
+  /** Lets batches exceed batch.size as with `sendBatch`, for a caller that sends its input in bulk. */
+  growsBatches?: boolean
   /** Whether brokers may auto-create missing topics for this producer. */
   createsTopics: boolean
 }

@@ -7,10 +7,16 @@ export const OPEN_RECORDS_MAX = 20_000
 export class OpenRecords {
   #count = 0
   #resume: (() => void) | undefined
+  #last: { readonly done: SendCallback; readonly counting: SendCallback } | undefined
 
-  /** Returns the callback for one more record. */
+  /** Returns the callback for one more record. It is reused, because a batch stores a repeated callback only once. */
   add(done: SendCallback): SendCallback {
     this.#count++
+    if (this.#last?.done !== done) this.#last = { done, counting: this.#counting(done) }
+    return this.#last.counting
+  }
+
+  #counting(done: SendCallback): SendCallback {
     return (error, metadata) => {
       this.#count--
       if (this.#resume !== undefined && this.#count <= OPEN_RECORDS_MAX / 2) this.#resume()

@@ -2,11 +2,12 @@
 // of errors, which Kafka's tools print.
 
 import { subscribe } from 'node:diagnostics_channel'
-import { addAbortSignal } from 'node:stream'
+import { addAbortSignal, type Readable } from 'node:stream'
 import { errorText, isQuoted, KAFKA_VERSION, OdradekError, QUOTES_HINT, topicPartitionKey } from '@odradek/base'
 import type { Admin, AdminOptions, KafkaError, TopicPartition } from '@odradek/client'
 import { Pattern } from '@odradek/java'
 import { advertisedHint } from './advertised.ts'
+import { openStandardInput } from './standard-input.ts'
 import { StandardOutput } from './standard-output.ts'
 import { escapeControls } from './terminal-text.ts'
 import { readBytes, ToolError, type ToolIo } from './tool-io.ts'
@@ -20,6 +21,7 @@ export { escapeControls } from './terminal-text.ts'
 export { clientEnvironment, readBytes, readInput, ToolError, type ToolIo } from './tool-io.ts'
 
 let interrupted: AbortSignal | undefined
+let input: Readable | undefined
 let output: StandardOutput | undefined
 let standardError: NodeJS.WriteStream | undefined
 
@@ -37,7 +39,8 @@ export const processIo: ToolIo = {
   },
   /** Ends with an AbortError when the user interrupts. */
   get input() {
-    return addAbortSignal(this.signal, process.stdin)
+    input ??= openStandardInput()
+    return addAbortSignal(this.signal, input)
   },
   /** Created lazily: a command that never reads this property is terminated by the signal's default action. */
   get signal() {

@@ -9,6 +9,7 @@ import { withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'
 import { chosenForm, type Form } from './support/json-forms.ts'
 import { noSuchTopic } from './support/missing-topic.ts'
+import { OutputBuffer } from './support/output-buffer.ts'
 import { normalizePosition, parseTime, rejectTimestampAsOffset, warnTo, wholeNumber } from './support/positions.ts'
 import { type Format, formatHelp, parseFormat } from './support/record-format.ts'
 import { decodeOptions, type RecordDecoder, recordDecoder } from './support/schema-codecs.ts'
@@ -47,6 +48,8 @@ type Ends = Map<string, { readonly one: TopicPartition; readonly end: number }>
 
 const POLL_MS = 500
 const CHUNK_BYTES = 64 * 1024
+/** A group member keeps the default, because a slow reader of its output must not exceed max.poll.interval.ms. */
+const WITHOUT_GROUP = { 'max.poll.records': 10_000 }
 
 export async function consume(argv: readonly string[], io: CommandIo): Promise<number> {
   const args = readArguments(spec, argv, io)
@@ -70,6 +73,7 @@ export async function consume(argv: readonly string[], io: CommandIo): Promise<n
     const known = Object.fromEntries(Object.entries(settings).filter(([name]) => consumerConfigDefinitions.has(name)))
     const isFromStart = args.has('from-beginning') || offset === 'start'
     const consumer = kafka.consumer({
+      ...(group === undefined ? WITHOUT_GROUP : {}),
       ...known,
       ...(isFromStart || offset === 'end' ? { 'auto.offset.reset': isFromStart ? 'earliest' : 'latest' } : {}),
       ...(args.has('committed') ? { 'isolation.level': 'read_committed' } : {}),
@@ -98,7 +102,7 @@ function chooseFormat(args: Arguments, io: CommandIo): { format: Format; jsonFor
   if (!isJson) return { format: parseFormat(text ?? '%v\\n', { isTerminal: io.isOutputTerminal }), jsonForm }
   const mark = jsonForm === 'logical' ? jsonForm : undefined
   const shown = (json: string): string => (io.isOutputTerminal ? escapeControls(json) : json)
-  return { format: (record) => Buffer.from(`${shown(toJson(record, mark))}\n`), jsonForm }
+  return { format: (record, output) => output.add(`${shown(toJson(record, mark))}\n`), jsonForm }
 }
 
 /** A group member waits for missing topics, because they may be created later. */
@@ -177,25 +181,23 @@ async function printAll(
   ends: Ends | undefined
 ): Promise<ConsumerRecord[]> {
   const limit = args.number('num', 1) ?? Number.POSITIVE_INFINITY
+  const output = new OutputBuffer()
+  const isBeforeEnd = createEndTest(ends)
   let count = 0
   while (count < limit && !io.signal.aborted && (ends === undefined || ends.size > 0)) {
-    const pieces: Buffer[] = []
     const unwritten: ConsumerRecord[] = []
-    let bytes = 0
     for (const record of await consumer.poll({ timeoutMs: POLL_MS, signal: io.signal }).catch(whenInterrupted(io))) {
       if (count >= limit) break
-      if (!isBeforeEnd(record, ends)) continue
-      pieces.push(format(decoder === undefined ? record : await decoder.decode(record)))
+      if (!isBeforeEnd(record)) continue
+      format(decoder === undefined ? record : await decoder.decode(record), output)
       unwritten.push(record)
       count++
-      bytes += pieces[pieces.length - 1].length
-      if (bytes < CHUNK_BYTES) continue
-      io.out(Buffer.concat(pieces.splice(0)), { isStyled: true })
-      bytes = 0
+      if (output.length < CHUNK_BYTES) continue
+      io.out(output.take(), { isStyled: true })
       if (!(await io.drained())) return unwritten
       unwritten.length = 0
     }
-    if (pieces.length > 0) io.out(Buffer.concat(pieces), { isStyled: true })
+    if (output.length > 0) io.out(output.take(), { isStyled: true })
     if (!(await io.drained())) return unwritten
     // Compare positions, because transaction markers and aborted records also advance the position.
     for (const [key, { one, end }] of ends ?? []) {
@@ -205,8 +207,17 @@ async function printAll(
   return []
 }
 
-const isBeforeEnd = (record: ConsumerRecord<unknown, unknown>, ends: Ends | undefined): boolean =>
-  ends === undefined || record.offset < (ends.get(topicPartitionKey(record))?.end ?? 0)
+/** Records arrive in runs of one partition, whose end is looked up once. */
+function createEndTest(ends: Ends | undefined): (record: ConsumerRecord<unknown, unknown>) => boolean {
+  if (ends === undefined) return () => true
+
+  let run = { topic: '', partition: -1, end: 0 }
+  return ({ topic, partition, offset }) => {
+    if (partition !== run.partition || topic !== run.topic)
+      run = { topic, partition, end: ends.get(topicPartitionKey({ topic, partition }))?.end ?? 0 }
+    return offset < run.end
+  }
+}
 
 const whenInterrupted =
   (io: CommandIo) =>

@@ -103,9 +103,12 @@ export async function produce(argv: readonly string[], io: CommandIo): Promise<n
         : {}),
       ...(args.has('acks') ? { acks: args.choice<'0' | '1' | 'all'>('acks', ['0', '1', 'all']) } : {})
     }
+    const internal = await import('@odradek/client/internal')
+    const producer = kafka.producer(options)
+    producer[internal.SHARING].growsBatches = true
     let large: Producer | undefined
     const openLarge = () => (large ??= kafka.producer({ ...ANY_SIZE, ...options }))
-    return await sendAll(args, io, { producer: kafka.producer(options), openLarge }, read, encoder?.numbers)
+    return await sendAll(args, io, { producer, openLarge }, read, encoder?.numbers)
   })
 }
 
@@ -113,16 +116,17 @@ export async function produce(argv: readonly string[], io: CommandIo): Promise<n
 function lineReader(args: Arguments): Read {
   const separator = args.text('key-separator')
   if (separator === '') throw usageError('--key-separator must not be empty')
-  const separators = separator === undefined ? [] : [unescaped(separator), Buffer.from(separator)]
   const valueIn = (bytes: Buffer): Buffer | null => (bytes.length === 0 && args.has('tombstone') ? null : bytes)
   if (separator === undefined) return (line) => ({ value: valueIn(line) })
+
+  // A separator such as `\t` matches its literal characters if the line contains them, and otherwise a tab.
+  const separators = [Buffer.from(separator), unescaped(separator)]
   return (line, lineNumber) => {
-    // A separator such as `\t` matches its literal characters if the line contains them, and otherwise a tab.
-    const found = separators.findLast((bytes) => line.includes(bytes))
-    if (found === undefined)
-      throw usageError(`Line ${lineNumber} has no ${JSON.stringify(separator)} between key and value`)
-    const at = line.indexOf(found)
-    return { key: line.subarray(0, at), value: valueIn(line.subarray(at + found.length)) }
+    for (const bytes of separators) {
+      const at = line.indexOf(bytes)
+      if (at >= 0) return { key: line.subarray(0, at), value: valueIn(line.subarray(at + bytes.length)) }
+    }
+    throw usageError(`Line ${lineNumber} has no ${JSON.stringify(separator)} between key and value`)
   }
 }
 
@@ -175,7 +179,8 @@ async function sendAll(
         if (failure !== undefined) break
         if (line.length > LARGE_LINE_BYTES && !isDry) await sendLargeLine(line)
         else sendLine(line, producer)
-        await open.pause(producer, io.signal)
+        const paused = open.pause(producer, io.signal)
+        if (paused !== undefined) await paused
       }
       if (failure !== undefined) break
       if (!io.isErrorTerminal || io.isInputTerminal || Date.now() - shownAt < PROGRESS_MS) continue
@@ -204,10 +209,10 @@ async function sendAll(
 function createBlankTest(args: Arguments, isJson: boolean): (line: Buffer) => boolean {
   const separator = args.text('key-separator')
   return (line) =>
+    line.length < BLANK_MAX &&
     (isJson ||
       (args.has('encode') && !args.has('tombstone')) ||
       (separator !== undefined && !line.includes(separator))) &&
-    line.length < BLANK_MAX &&
     line.toString().trim() === ''
 }
 
@@ -218,10 +223,12 @@ function sender(
   const commonKey = args.text('key') ?? null
   const commonPartition = args.number('partition')
   const common = args.entries('header').map(([key, value]) => ({ key, value }))
+  const keepsPartition = args.has('keep-partition')
   return (producer, topic, record, settled) => {
     const { timestamp } = record
-    const headers = [...((record.headers as Header[] | undefined) ?? []), ...common]
-    const partition = commonPartition ?? (args.has('keep-partition') ? record.partition : undefined)
+    const headers =
+      common.length === 0 ? record.headers : [...((record.headers as Header[] | undefined) ?? []), ...common]
+    const partition = commonPartition ?? (keepsPartition ? record.partition : undefined)
     producer.send(
       topic,
       { key: raw(record.key ?? commonKey), value: raw(record.value), headers, timestamp, partition },

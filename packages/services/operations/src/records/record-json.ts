@@ -7,19 +7,11 @@ import { closest, OdradekError, parseExactly } from '@odradek/base'
 import type { ConsumerRecord, Header, ProducerRecord } from '@odradek/client'
 import { Refusal } from '../refusal.ts'
 
-const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
-
 /** Written as text under `name`, or as bytes under `nameBase64`; null stays null. */
 function put(target: Record<string, unknown>, name: string, bytes: Buffer | null): void {
-  if (bytes === null) {
-    target[name] = null
-    return
-  }
-  try {
-    target[name] = utf8.decode(bytes)
-  } catch {
-    target[`${name}Base64`] = bytes.toString('base64')
-  }
+  if (bytes === null) target[name] = null
+  else if (isUtf8(bytes)) target[name] = bytes.toString()
+  else target[`${name}Base64`] = bytes.toString('base64')
 }
 
 /** `jsonForm` marks a decoded record that is not in the raw form. */

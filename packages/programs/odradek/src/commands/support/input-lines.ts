@@ -44,4 +44,4 @@ function splitAtReturns(bytes: Buffer): Buffer[] {
     .map((line) => Buffer.from(line, 'latin1'))
 }
 
-const stripCarriageReturn = (line: Buffer): Buffer => (line.at(-1) === RETURN ? line.subarray(0, -1) : line)
+const stripCarriageReturn = (line: Buffer): Buffer => (line[line.length - 1] === RETURN ? line.subarray(0, -1) : line)

@@ -2,9 +2,10 @@
 import { escapeControls } from '@odradek/cli/tool'
 import type { ConsumerRecord } from '@odradek/client'
 import { usageError } from './arguments.ts'
+import type { OutputBuffer } from './output-buffer.ts'
 
 type Shown = ConsumerRecord<unknown, unknown>
-export type Format = (record: Shown) => Buffer
+export type Format = (record: Shown, output: OutputBuffer) => void
 
 const headersText = (record: Shown): string =>
   record.headers
@@ -46,13 +47,9 @@ export function parseFormat(text: string, { isTerminal = false } = {}): Format {
     } else if (hex !== undefined) parts.push(Buffer.from(hex, 'hex'))
     else parts.push(Buffer.from(escaped === undefined ? piece : (escapes[escaped] ?? escaped)))
   }
-  return (record) =>
-    Buffer.concat(
-      parts.map((part) => {
-        const bytes = typeof part === 'function' ? part(record) : part
-        return typeof bytes === 'string' ? Buffer.from(bytes) : bytes
-      })
-    )
+  return (record, output) => {
+    for (const part of parts) output.add(typeof part === 'function' ? part(record) : part)
+  }
 }
 
 /** Converts a format string's escape sequences to bytes. */
