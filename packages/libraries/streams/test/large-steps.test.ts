@@ -9,6 +9,7 @@ import { JoinWindows } from '../src/dsl/windows.ts'
 import { toLatin1 } from '../src/state/bytes.ts'
 import { keyValueStore } from '../src/state/create-store.ts'
 import { DiskBytes } from '../src/state/disk/disk-bytes.ts'
+import { KeyTable } from '../src/state/key-table.ts'
 import { MemoryBytes } from '../src/state/sorted-bytes.ts'
 import type { ChangelogRecord } from '../src/state/state-store.ts'
 import { SuppressBuffer } from '../src/state/suppress-buffer.ts'
@@ -91,24 +92,17 @@ test('the first iteration of a store in memory does not sort all its keys', (t) 
   assert.equal(longest < 20_000, true)
 })
 
-test('a queue on disk that one record empties keeps few of its deleted keys in memory', () => {
+test('a queue on disk that one record empties keeps few of its deleted keys in memory', (t) => {
   const disk = new MemoryBytes()
   const queue = onDisk(disk)
   const key = (at: number): string => String(10_000 + at)
   for (let at = 0; at < 5000; at++) queue.set(key(at), Buffer.from('old'))
   queue.commit()
-  const held = new Set<Set<unknown>>()
-  const { add } = Set.prototype
-  Set.prototype.add = function (item) {
-    if (item === key(0)) add.call(held, this)
-    return add.call(this, item)
-  }
-  try {
-    for (const [each] of queue.entries({ to: key(4998) })) queue.delete(each)
-  } finally {
-    Set.prototype.add = add
-  }
-  assert.ok(held.size > 0 && [...held].every(({ size }) => size < 1000))
+  const { mock } = t.mock.method(KeyTable.prototype, 'set')
+  for (const [each] of queue.entries({ to: key(4998) })) queue.delete(each)
+  const tables = new Set(mock.calls.map((call) => call.this as KeyTable<unknown>))
+  mock.restore()
+  assert.ok(tables.size > 0 && [...tables].every(({ size }) => size < 1000))
   queue.set(key(7), Buffer.from('new'))
   const left = [`${key(7)} new`, `${key(4998)} old`, `${key(4999)} old`]
   for (const map of [queue, disk]) {

@@ -235,6 +235,7 @@ class PartitionQueue {
 export class RecordQueues {
   /** By topic and partition. */
   readonly #queues = new Map<string, PartitionQueue[]>()
+  #all: readonly PartitionQueue[] = []
   #byTime = new Heap<PartitionQueue>(compareHeads)
   /** The queues whose head is from the future, and has no record on time behind it. */
   readonly #unplaced = new Set<PartitionQueue>()
@@ -278,6 +279,7 @@ export class RecordQueues {
     const ofTopic = this.#queues.get(topic) ?? []
     ofTopic[partition] = queue
     this.#queues.set(topic, ofTopic)
+    this.#listQueues()
     this.#emptyCount++
     this.streamTime = Math.max(this.streamTime, partitionTime)
     return queue
@@ -294,6 +296,7 @@ export class RecordQueues {
     this.#unplaced.delete(queue)
     this.#sorted = this.#sorted.filter((each) => each !== queue)
     delete this.#queues.get(topic)?.[partition]
+    this.#listQueues()
   }
 
   add(record: RawRecord): void {
@@ -319,7 +322,7 @@ export class RecordQueues {
     if (!this.#unplaced.has(queue) || !queue.placeFutureHead(head)) return
     this.#unplaced.delete(queue)
     this.#byTime = new Heap(compareHeads)
-    for (const each of this.#all().filter(({ head }) => head !== undefined)) this.#byTime.add(each)
+    for (const each of this.#all.filter(({ head }) => head !== undefined)) this.#byTime.add(each)
   }
 
   /** True if a record can be taken. */
@@ -336,7 +339,7 @@ export class RecordQueues {
     this.#shared.hasOnlyTables = hasOnlyTables
     this.#sortedTopics = links
     this.#shared.completeTime = completeTime
-    for (const queue of this.#all()) {
+    for (const queue of this.#all) {
       if (queue.order === undefined && links.includes(queue.topic)) this.#sort(queue)
     }
   }
@@ -395,11 +398,11 @@ export class RecordQueues {
   reach(time: number): void {
     if (time <= this.streamTime) return
     this.streamTime = time
-    for (const queue of this.#all()) queue.partitionTime = time
+    for (const queue of this.#all) queue.partitionTime = time
   }
 
   get size(): number {
-    return [...this.#all()].reduce((sum, { size }) => sum + size, 0)
+    return this.#all.reduce((sum, { size }) => sum + size, 0)
   }
 
   /** Advances the partition's progress to `offset`, but not past a record that is still queued. */
@@ -422,10 +425,10 @@ export class RecordQueues {
   }
 
   /** The partitions whose next record is on the broker, and may be older than the records of other partitions. */
-  *empty(): IterableIterator<TopicPartition> {
-    for (const queue of this.#all()) {
-      if (queue.head === undefined ? !this.#sortedTopics.includes(queue.topic) : this.#unplaced.has(queue)) yield queue
-    }
+  empty(): TopicPartition[] {
+    return this.#all.filter((queue) =>
+      queue.head === undefined ? !this.#sortedTopics.includes(queue.topic) : this.#unplaced.has(queue)
+    )
   }
 
   take(): QueuedRecord | undefined {
@@ -462,7 +465,7 @@ export class RecordQueues {
 
   /** The next offset to process in each partition. Partitions without a known offset are omitted. */
   *progress(): IterableIterator<QueueProgress> {
-    for (const { topic, partition, nextOffset, partitionTime, head, order } of this.#all()) {
+    for (const { topic, partition, nextOffset, partitionTime, head, order } of this.#all) {
       if (nextOffset === undefined) continue
       const held = order?.range(nextOffset)
       // Input that waits for the links must not hold back the tasks that write those.
@@ -488,12 +491,8 @@ export class RecordQueues {
     return this.#queues.get(topic)?.[partition]
   }
 
-  *#all(): Generator<PartitionQueue> {
-    for (const ofTopic of this.#queues.values()) {
-      for (const queue of ofTopic) {
-        if (queue !== undefined) yield queue
-      }
-    }
+  #listQueues(): void {
+    this.#all = [...this.#queues.values()].flat()
   }
 }
 

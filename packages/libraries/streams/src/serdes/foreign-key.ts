@@ -1,6 +1,7 @@
 // The messages between the two subtopologies of a foreign-key join, in the format of Kafka Streams.
 import { DecodeError } from '@odradek/base'
 import type { Serde } from '@odradek/client'
+import { FieldWriter } from '../state/record-context.ts'
 import { loadParts } from './load-schemas.ts'
 import { derived, resolveSerde, type SerdeSource, toBytes } from './serde-source.ts'
 
@@ -36,10 +37,15 @@ const HASH_BYTES = 16
 export function subscriptionSerde<K>(primaryKey: Serde<K>, pseudoTopic: () => string): Serde<Subscription<K>> {
   return {
     serialize({ hash, instruction, primaryKey: key, primaryPartition, version }) {
-      const head = Buffer.from([hash === null ? version | NO_HASH : version, instruction])
-      const partition = Buffer.alloc(version === 0 ? 0 : 4)
-      if (version > 0) partition.writeInt32BE(primaryPartition ?? -1)
-      return Buffer.concat([head, hash ?? Buffer.alloc(0), toBytes(primaryKey, key, pseudoTopic()), partition])
+      const keyBytes = toBytes(primaryKey, key, pseudoTopic())
+      const writer = new FieldWriter(2 + (hash?.length ?? 0) + keyBytes.length + (version === 0 ? 0 : 4))
+      writer
+        .byte(hash === null ? version | NO_HASH : version)
+        .byte(instruction)
+        .raw(hash)
+        .raw(keyBytes)
+      if (version > 0) writer.int(primaryPartition ?? -1)
+      return writer.finish()
     },
     deserialize(bytes) {
       const version = bytes[0] & ~NO_HASH
@@ -63,12 +69,13 @@ export function responseSerde<V>(value: Serde<V>): Serde<SubscriptionResponse<V>
   return {
     load: loadParts(value, (bytes) => [bytes.subarray(valueStart(bytes))]),
     serialize({ hash, foreignValue }, topic) {
-      const head = Buffer.from([hash === null ? NO_HASH : 0])
-      return Buffer.concat([
-        head,
-        hash ?? Buffer.alloc(0),
-        foreignValue === null ? Buffer.alloc(0) : toBytes(value, foreignValue, topic)
-      ])
+      const bytes = foreignValue === null ? null : toBytes(value, foreignValue, topic)
+      const writer = new FieldWriter(1 + (hash?.length ?? 0) + (bytes?.length ?? 0))
+      return writer
+        .byte(hash === null ? NO_HASH : 0)
+        .raw(hash)
+        .raw(bytes)
+        .finish()
     },
     deserialize(bytes, topic) {
       const start = valueStart(bytes)
@@ -91,13 +98,11 @@ export function responseSerdeSource<V>(value: SerdeSource<V>): SerdeSource<Subsc
 
 /** All subscriptions of a foreign key begin with these bytes. */
 export function foreignKeyPrefix(foreignKey: Buffer): Buffer {
-  const length = Buffer.allocUnsafe(4)
-  length.writeInt32BE(foreignKey.length)
-  return Buffer.concat([length, foreignKey])
+  return new FieldWriter(4 + foreignKey.length).sized(foreignKey).finish()
 }
 
 export function combinedKey(foreignKey: Buffer, primaryKey: Buffer): Buffer {
-  return Buffer.concat([foreignKeyPrefix(foreignKey), primaryKey])
+  return new FieldWriter(4 + foreignKey.length + primaryKey.length).sized(foreignKey).raw(primaryKey).finish()
 }
 
 export function primaryKeyIn(combined: Buffer): Buffer {

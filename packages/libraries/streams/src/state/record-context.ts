@@ -1,7 +1,8 @@
 // The context of a buffered record, in the changelog format of Kafka Streams' buffers.
+import { assert } from '@odradek/base'
 import type { RecordHeader } from '@odradek/protocol'
 import type { RecordContext } from '../processor/record.ts'
-import { longBytes, readLong } from './bytes.ts'
+import { readLong, writeLong } from './bytes.ts'
 
 const NULL_SIZE = -1
 
@@ -16,16 +17,69 @@ export function sized(bytes: Buffer | null): Buffer[] {
   return bytes === null ? [intBytes(NULL_SIZE)] : [intBytes(bytes.length), bytes]
 }
 
-export function encodeContext({ timestamp, offset, topic, partition, headers }: RecordContext): Buffer {
-  const parts = headers.flatMap(({ key, value }) => [...sized(Buffer.from(key)), ...sized(value)])
-  return Buffer.concat([
-    longBytes(timestamp),
-    longBytes(offset),
-    ...sized(Buffer.from(topic ?? '')),
-    intBytes(partition),
-    intBytes(headers.length),
-    ...parts
-  ])
+/** Writes one field after the other into a buffer of the given size. */
+export class FieldWriter {
+  readonly #bytes: Buffer
+  #position = 0
+
+  constructor(size: number) {
+    this.#bytes = Buffer.allocUnsafe(size)
+  }
+
+  long(value: number): this {
+    writeLong(this.#bytes, value, this.#position)
+    this.#position += 8
+    return this
+  }
+
+  int(value: number): this {
+    this.#position = this.#bytes.writeInt32BE(value, this.#position)
+    return this
+  }
+
+  byte(value: number): this {
+    this.#bytes[this.#position++] = value
+    return this
+  }
+
+  /** Writes nothing for null. */
+  raw(bytes: Buffer | null): this {
+    if (bytes !== null) this.#bytes.set(bytes, this.#position)
+    this.#position += bytes?.length ?? 0
+    return this
+  }
+
+  sized(bytes: Buffer | null): this {
+    return this.int(bytes?.length ?? NULL_SIZE).raw(bytes)
+  }
+
+  #text(text: string): this {
+    const length = this.#bytes.write(text, this.#position + 4)
+    this.int(length).#position += length
+    return this
+  }
+
+  context({ timestamp, offset, topic, partition, headers }: RecordContext): this {
+    this.long(timestamp)
+      .long(offset)
+      .#text(topic ?? '')
+      .int(partition)
+      .int(headers.length)
+    for (const { key, value } of headers) this.#text(key).sized(value)
+    return this
+  }
+
+  finish(): Buffer {
+    assert(this.#position === this.#bytes.length, 'the fields fill their buffer')
+    return this.#bytes
+  }
+}
+
+/** The number of bytes that `FieldWriter.context` writes. */
+export function measureContext({ topic, headers }: RecordContext): number {
+  let size = 28 + Buffer.byteLength(topic ?? '')
+  for (const { key, value } of headers) size += 8 + Buffer.byteLength(key) + (value?.length ?? 0)
+  return size
 }
 
 /** Reads one field after the other. */

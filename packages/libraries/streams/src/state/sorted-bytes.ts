@@ -102,18 +102,10 @@ export class MemoryBytes implements SortedBytes {
     this.#starts.splice(Math.max(0, at - 1), 1)
   }
 
-  *entries({ from = '', to, reverse = false }: Range = {}): IterableIterator<[string, Buffer]> {
-    let bound: string | undefined = reverse ? to : from
-    for (;;) {
-      const keys = reverse ? this.#before(bound) : this.#after(bound as string)
-      if (keys.length === 0) return
-      for (const key of keys) {
-        if (reverse ? key < from : to !== undefined && key >= to) return
-        const value = this.get(key)
-        if (value !== undefined) yield [key, value]
-      }
-      const last = keys[keys.length - 1]
-      bound = reverse ? last : `${last}\0`
+  *entries(range?: Range): IterableIterator<[string, Buffer]> {
+    for (const key of this.sortedKeys(range)) {
+      const value = this.get(key)
+      if (value !== undefined) yield [key, value]
     }
   }
 
@@ -122,8 +114,19 @@ export class MemoryBytes implements SortedBytes {
     for (const page of this.#pages) yield* page.keys()
   }
 
-  *sortedKeys(): IterableIterator<string> {
-    for (let keys = this.#after(''); keys.length > 0; keys = this.#after(`${keys[keys.length - 1]}\0`)) yield* keys
+  /** May return a key that was deleted during the iteration. */
+  *sortedKeys({ from = '', to, reverse = false }: Range = {}): IterableIterator<string> {
+    let bound: string | undefined = reverse ? to : from
+    for (;;) {
+      const keys = reverse ? this.#before(bound) : this.#after(bound as string)
+      if (keys.length === 0) return
+      for (const key of keys) {
+        if (reverse ? key < from : to !== undefined && key >= to) return
+        yield key
+      }
+      const last = keys[keys.length - 1]
+      bound = reverse ? last : `${last}\0`
+    }
   }
 
   /** Moves all entries to an empty map without copying them, and returns that map. */

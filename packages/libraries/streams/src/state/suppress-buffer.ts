@@ -10,9 +10,9 @@ import type { Serde } from '@odradek/client'
 import { hashTableSize, inHashOrder } from '@odradek/java'
 import type { Change, RecordBytes, RecordContext } from '../processor/record.ts'
 import { fromNullableBytes, resolveSerde, type SerdeSource, toBytes, toNullableBytes } from '../serdes/serde-source.ts'
-import { fromLatin1, intText, longBytes, longText, readLong, toLatin1 } from './bytes.ts'
+import { fromLatin1, intText, longText, readLong, toLatin1 } from './bytes.ts'
 import type { ValueAndTimestamp } from './key-value-store.ts'
-import { encodeContext, FieldReader, intBytes, sized, sizeOfContext } from './record-context.ts'
+import { FieldReader, FieldWriter, measureContext, sizeOfContext } from './record-context.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StateStore, StoreContext } from './state-store.ts'
 
@@ -298,8 +298,12 @@ function estimateBytes(text: string, { prior, old, fresh, context }: BufferedCha
 }
 
 function encode({ time, prior, old, fresh, context }: BufferedChange): Buffer {
-  const oldPart = old !== null && isSame(prior, old) ? [intBytes(SAME_AS_PRIOR)] : sized(old)
-  return Buffer.concat([encodeContext(context), ...sized(prior), ...oldPart, ...sized(fresh), longBytes(time)])
+  const isOldPrior = old !== null && isSame(prior, old)
+  const valueBytes = (prior?.length ?? 0) + (isOldPrior ? 0 : (old?.length ?? 0)) + (fresh?.length ?? 0)
+  const writer = new FieldWriter(measureContext(context) + 3 * 4 + valueBytes + 8).context(context).sized(prior)
+  if (isOldPrior) writer.int(SAME_AS_PRIOR)
+  else writer.sized(old)
+  return writer.sized(fresh).long(time).finish()
 }
 
 function decode(bytes: Buffer): BufferedChange {

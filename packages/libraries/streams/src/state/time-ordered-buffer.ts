@@ -3,7 +3,7 @@ import type { Serde } from '@odradek/client'
 import type { RecordBytes, RecordContext, StreamRecord } from '../processor/record.ts'
 import { resolveSerde, type SerdeSource, toBytes } from '../serdes/serde-source.ts'
 import { fromLatin1, intText, longBytes, longIn, longText, toLatin1 } from './bytes.ts'
-import { encodeContext, FieldReader, intBytes, sized } from './record-context.ts'
+import { FieldReader, FieldWriter, intBytes, measureContext, sized } from './record-context.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StateStore, StoreContext } from './state-store.ts'
 
@@ -40,7 +40,7 @@ export class TimeOrderedBuffer<K, V> implements StateStore {
     const text = prefix + intText(this.#sequence)
     const none = intBytes(-1)
     const stored = Buffer.concat([
-      encodeContext(context),
+      new FieldWriter(measureContext(context)).context(context).finish(),
       none,
       none,
       ...sized(toBytes(this.#value, value as V, topic)),

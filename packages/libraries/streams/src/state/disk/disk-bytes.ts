@@ -6,15 +6,8 @@ import { fromLatin1, toLatin1 } from '../bytes.ts'
 import { ChangeList } from '../change-list.ts'
 import type { CheckpointDetails } from '../checkpoint.ts'
 import type { JoinLog } from '../join/join-log.ts'
-import {
-  type Entry,
-  inOrder,
-  MemoryBytes,
-  type Range,
-  type SortedBytes,
-  type Stored,
-  toBuffer
-} from '../sorted-bytes.ts'
+import { KeyTable } from '../key-table.ts'
+import { type Entry, MemoryBytes, type Range, type SortedBytes, type Stored, toBuffer } from '../sorted-bytes.ts'
 
 /** The interface of the embedded store. */
 export interface DiskMap {
@@ -82,7 +75,7 @@ const STEP_CHANGES = 64
 export class DiskBytes implements SortedBytes {
   readonly #disk: DiskMap
   readonly #written = new MemoryBytes()
-  readonly #deleted = new Set<string>()
+  #deleted = new KeyTable<true>()
   /**
    * All `count` keys on disk below `to` are deleted. One record may empty a queue whose keys do not fit into memory.
    */
@@ -168,12 +161,12 @@ export class DiskBytes implements SortedBytes {
     this.#written.delete(key)
     if (this.#isDeleted(key)) return
     this.#ownBytes += ENTRY_BYTES + key.length
-    this.#deleted.add(key)
+    this.#deleted.set(key, true)
     if (++this.#deletionCount % DELETIONS_MAX === 0) this.#extendFront()
   }
 
   #isDeleted(key: string): boolean {
-    return this.#deleted.has(key) || key < this.#front.to
+    return this.#deletionCount > 0 && (this.#deleted.get(key) || key < this.#front.to)
   }
 
   #extendFront(): void {
@@ -206,17 +199,10 @@ export class DiskBytes implements SortedBytes {
   *entries({ from, to, reverse = false }: Range = {}): IterableIterator<Entry> {
     for (let limit = 4; ; limit = Math.min(limit * 4, PAGE_ENTRIES_MAX)) {
       this.prepareRead()
-      const range = { from, to, reverse }
-      const found = new Map(this.#readUndeleted(range, limit))
-      let left = limit
-      for (const [key, value] of this.#written.entries(range)) {
-        found.set(key, value)
-        if (--left === 0) break
-      }
-      const page = inOrder([...found], reverse).slice(0, limit)
-      for (const [key, value] of page) {
+      const page = this.#readPage({ from, to, reverse }, limit)
+      for (const [key, onDisk] of page) {
         this.prepareRead()
-        const current = this.#written.get(key) ?? (this.#isDeleted(key) ? undefined : value)
+        const current = this.#written.get(key) ?? (this.#isDeleted(key) ? undefined : (onDisk ?? this.#disk.get(key)))
         if (current !== undefined) yield [key, current]
       }
       if (page.length < limit) return
@@ -224,6 +210,19 @@ export class DiskBytes implements SortedBytes {
       if (reverse) to = last
       else from = `${last}\0`
     }
+  }
+
+  /** Merges the first keys on disk with those in memory. A key in memory comes without a value. */
+  #readPage(range: Range, limit: number): [key: string, onDisk?: Buffer][] {
+    const onDisk = this.#readUndeleted(range, limit)
+    const page: [key: string, onDisk?: Buffer][] = []
+    let at = 0
+    for (const key of this.#written.sortedKeys(range)) {
+      while (at < onDisk.length && (range.reverse ? onDisk[at][0] > key : onDisk[at][0] < key)) page.push(onDisk[at++])
+      if (onDisk[at]?.[0] === key) at++
+      if (page.push([key]) >= limit) break
+    }
+    return page.concat(onDisk.slice(at)).slice(0, limit)
   }
 
   /** May skip a key that was set again after its deletion, because the caller finds that key in `#written`. */
@@ -246,7 +245,7 @@ export class DiskBytes implements SortedBytes {
       hasMore = page.length === size
       for (const entry of page) {
         const [key] = entry
-        const isDeleted = this.#deleted.has(key)
+        const isDeleted = this.#deleted.get(key)
         if (isDeleted) run.push(key)
         else if (run.length > 0) endRun()
         last = (isDeleted && skips.get(key)) || key
@@ -276,7 +275,7 @@ export class DiskBytes implements SortedBytes {
   /** All changes that are not in the restoration list (`#unread`). */
   *#readableChanges(order: ChangeOrder): Generator<Change> {
     for (const key of this.#frontKeys()) yield [key, null]
-    for (const key of this.#deleted) yield [key, null]
+    for (const key of this.#deleted.keys) yield [key, null]
     const written = this.#written
     for (const key of order === 'key' ? written.sortedKeys() : written.keys())
       yield [key, written.stored(key) as Stored]
@@ -401,7 +400,7 @@ export class DiskBytes implements SortedBytes {
 
   #discardReadable(): void {
     this.#isRead = false
-    this.#deleted.clear()
+    this.#deleted = new KeyTable()
     this.#front = { to: '', count: 0 }
     this.#deletionCount = 0
     this.#skips.forward.clear()

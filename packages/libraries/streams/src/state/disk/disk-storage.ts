@@ -17,13 +17,13 @@ import { type Checkpoints, MemoryStorage, type TaskStorage } from '../task-stora
 import type { UnloggedStore } from '../unlogged-data.ts'
 import { DiskBytes } from './disk-bytes.ts'
 import { isTruncated } from './lmdb-file.ts'
-import { type Database, LmdbMap } from './lmdb-map.ts'
+import { type Database, LmdbMap, MAP_ENCODING } from './lmdb-map.ts'
 import { Staging } from './staging.ts'
 
 export type Lock = Awaited<ReturnType<World['disk']['lock']>>
 
 interface RootDatabase extends Database {
-  openDB(settings: object): Database
+  openDB<Key = Buffer>(settings: object): Database<Key>
   transactionSync(action: () => void): unknown
   batch(action: () => void): Promise<unknown>
   close(): Promise<void>
@@ -513,7 +513,7 @@ export class DiskStorage implements TaskStorage {
   }
 
   #openMap(name: string): LmdbMap {
-    return new LmdbMap(name, { db: this.#database(name), emptyKeys: this.#emptyKeys })
+    return new LmdbMap(name, { db: this.#root.openDB({ name, ...MAP_ENCODING }), emptyKeys: this.#emptyKeys })
   }
 
   async close(): Promise<void> {
