@@ -4,7 +4,6 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { measureBesideLoad } from './large-cluster/beside-load.ts'
 import { BUILD_ROWS } from './large-cluster/build-rows.ts'
 import { Cluster, scaleReference } from './large-cluster/cluster.ts'
 import { EVENT_ROWS } from './large-cluster/event-rows.ts'
@@ -15,7 +14,7 @@ import { type Outcome, toProgress, toTable, toWaitTable } from './large-cluster/
 import { TOOL_ROWS } from './large-cluster/tool-rows.ts'
 import { show } from './report.ts'
 
-const USAGE = `Usage: npm run bench -- --part large-cluster [options]
+const USAGE = `Usage: npm run bench -- large-cluster [options]
 
 Measures the sources, or the package in ODRADEK_PACKAGE. It needs Linux, 8 GB of memory and a ulimit -n of 20,000.
 
@@ -23,9 +22,7 @@ Measures the sources, or the package in ODRADEK_PACKAGE. It needs Linux, 8 GB of
   --size SIZE       only the small or the large cluster, without ratios
   --apache          measures Apache Kafka instead, in the rows with another client's wait; needs Java 25 and Maven
   --profile FOLDER  writes a CPU profile of the node for each row
-  --list            prints the names of the rows
-  --beside-load     measures instead how long hundreds of callers wait for large requests on a saturated node
-  --against FOLDER  with --beside-load, also measures the checkout in this folder, after its npm ci`
+  --list            prints the names of the rows`
 
 const { values: options } = parseArgs({
   options: {
@@ -34,8 +31,6 @@ const { values: options } = parseArgs({
     size: { type: 'string' },
     apache: { type: 'boolean', default: false },
     profile: { type: 'string' },
-    'beside-load': { type: 'boolean', default: false },
-    against: { type: 'string' },
     list: { type: 'boolean', default: false }
   }
 })
@@ -44,16 +39,10 @@ const selected = [...JOIN_ROWS, ...REQUEST_ROWS, ...TOOL_ROWS, ...LEAVE_ROWS, ..
   ({ name, isCompared }) => only.test(name) && (isCompared || !options.apache)
 )
 const rows = [...BUILD_ROWS, ...selected]
-const isValid =
-  [undefined, 'small', 'large'].includes(options.size) && (options.against === undefined || options['beside-load'])
+const isValid = [undefined, 'small', 'large'].includes(options.size)
 if (options.help || options.list || !isValid) {
   console.log(options.list ? rows.map(({ name }) => name).join('\n') : USAGE)
   process.exit(options.help || options.list ? 0 : 2)
-}
-
-if (options['beside-load']) {
-  await measureBesideLoad(only, options.against)
-  process.exit()
 }
 
 const kind = options.apache ? 'apache' : 'odradek'

@@ -14,8 +14,7 @@ import type { ProcessSample } from './soak/sampler.ts'
 import { LASTING_TOPIC, visit } from './soak/visit.ts'
 import { createReadyTopic, median } from './support.ts'
 
-const USAGE =
-  'Usage: npm run bench -- --part soak [--minutes 60] [--interval-ms 500]. It needs Linux, and 15 minutes or more.'
+const USAGE = 'Usage: npm run bench -- soak [--minutes 60] [--interval-ms 500]. It needs Linux, and 15 minutes or more.'
 const SAMPLES = 30
 /** The last third of the run may exceed the second by this share. */
 const GROWTH_MAX = 0.1

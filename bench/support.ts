@@ -1,12 +1,8 @@
 // Helpers of the benchmarks: clients, CPU and memory of a process tree, medians.
 import { readdirSync, readFileSync } from 'node:fs'
 import { connect } from 'node:net'
-import { Kafka } from '@odradek/queue'
+import { Kafka } from '@odradek/client'
 import type { BrokerProcess } from '../test/support/brokers.ts'
-import { runProcess } from '../test/support/java-tools.ts'
-import { builtGo } from '../test/support/toolchains.ts'
-
-export type Figures = Record<string, number>
 
 /** A broker, or a cluster. */
 type Servers = Pick<BrokerProcess, 'bootstrapServers'>
@@ -67,45 +63,10 @@ export async function createReadyTopic(
 ): Promise<void> {
   await using kafka = new Kafka({ brokers: broker.bootstrapServers })
   await kafka.admin().createTopics([{ name: topic, numPartitions: partitions, configs }])
-  await kafka.consumer().endOffsets(Array.from({ length: partitions }, (_, partition) => ({ topic, partition })))
+  await countRecords(kafka, topic, partitions)
 }
 
-export interface LoadResult {
-  seconds: number
-  recordsPerSecond: number
-  megabytesPerSecond: number
-  /** The share of the time in which the busiest thread of the client ran. Near 1, the client is the limit. */
-  clientBusy: number
-}
-
-export async function librdkafka(
-  mode: 'produce' | 'consume',
-  broker: Servers,
-  options: {
-    topic: string
-    records: number
-    size: number
-    last: string
-    codec?: string
-    caFile?: string
-    isSpread?: boolean
-  }
-): Promise<LoadResult> {
-  const result = await runProcess(
-    builtGo('rdbench'),
-    [mode, broker.bootstrapServers, options.topic, String(options.records), String(options.size), options.last],
-    {
-      timeoutMs: 400_000,
-      env: {
-        RDBENCH_CA: options.caFile,
-        RDBENCH_CODEC: options.codec ?? 'none',
-        RDBENCH_SPREAD: options.isSpread ? '1' : undefined
-      }
-    }
-  )
-  if (result.exitCode !== 0) throw new Error(`rdbench ${mode}: ${result.stdout}${result.stderr}`)
-  return JSON.parse(result.stdout) as LoadResult
-}
+export const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
 
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b)
@@ -130,4 +91,11 @@ export async function answersApiVersions(port: number): Promise<boolean> {
     socket.once('error', () => finish(false))
     socket.once('close', () => finish(false))
   })
+}
+
+/** The sum of the topic's end offsets. */
+export async function countRecords(kafka: Kafka, topic: string, partitions: number): Promise<number> {
+  await using consumer = kafka.consumer()
+  const ends = await consumer.endOffsets(Array.from({ length: partitions }, (_, partition) => ({ topic, partition })))
+  return sum([...ends.values()])
 }

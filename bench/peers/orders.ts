@@ -1,4 +1,4 @@
-// The records of bench/peers.ts: orders of about 480 bytes as JSON, with two headers.
+// The records of the rows: orders of about 480 bytes as JSON, with two headers.
 import { hash } from 'node:crypto'
 
 const WORDS = 'tea cake lamp chair paper cable shirt glass brush clock green small large wooden steel soft'.split(' ')
@@ -31,5 +31,11 @@ export type Order = ReturnType<typeof createOrder>
 const ORDERS = Array.from({ length: 4096 }, (_, index) => createOrder(index))
 
 export const pickOrder = (index: number): Order => ORDERS[index % ORDERS.length]
+
+/** About 500 KB as JSON. */
+export const createLargeOrder = (index: number) => ({
+  ...pickOrder(index),
+  items: ORDERS.slice(index % 3000).slice(0, 1020)
+})
 
 export const createHeaders = (index: number) => ({ source: 'checkout', trace: pickOrder(index * 7).id })

@@ -5,8 +5,15 @@ import type { Kafka } from '@odradek/queue'
 import type { Order } from './orders.ts'
 import type { Redis } from './redis.ts'
 
+export interface AddOptions {
+  readonly id?: string
+  readonly delayMs?: number
+  /** BullMQ's groups are a paid feature, so its priorities stand in for them. */
+  readonly tenant?: number
+}
+
 export interface Queue {
-  add(order: Order, delayMs?: number): Promise<unknown>
+  add(order: Order, options: AddOptions): Promise<unknown>
   /** A priority is from 1 to 9, and the highest runs first. */
   addMany(orders: Order[], pickPriority?: (index: number) => number): Promise<unknown>
   work(handle: (order: Order) => Promise<void>): unknown
@@ -36,7 +43,8 @@ export function openOdradek(name: string, kafka: Kafka): Queue {
   const queue = kafka.queue<Order>(name)
   const recommended = { backoff: { initialMs: 5000, maxMs: 3_600_000 }, timeoutMs: 20_000 }
   return {
-    add: (order, delayMs) => queue.add(order, { delayMs }),
+    add: (order, { id, delayMs, tenant }) =>
+      queue.add(order, { id, delayMs, group: tenant ? `tenant-${tenant}` : undefined }),
     addMany: (orders, pickPriority) =>
       queue.addMany(orders.map((value, at) => (pickPriority ? { value, priority: pickPriority(at) } : { value }))),
     work: (handle) => queue.work((job) => handle(job.value), { concurrency, attempts, ...recommended }),
@@ -50,7 +58,7 @@ export function openBullMq(name: string, { port, clientFolder }: Redis): Queue {
   const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete: true, attempts } })
   const opened: Closable[] = [queue]
   return {
-    add: (order, delay) => queue.add('job', order, { delay }),
+    add: (order, { id, delayMs, tenant }) => queue.add('job', order, { jobId: id, delay: delayMs, priority: tenant }),
     addMany: (orders, pickPriority) =>
       queue.addBulk(
         orders.map((data, at) => ({ name: 'job', data, opts: pickPriority && { priority: 10 - pickPriority(at) } }))

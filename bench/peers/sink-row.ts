@@ -8,7 +8,9 @@ import { setTimeout } from 'node:timers/promises'
 import { freePort, temporaryDir } from '../../test/support/brokers.ts'
 import { PASSWORD, Server, TestDatabase } from '../../test/support/postgres/instance.ts'
 import { connectClassPath, debeziumPlugins, postgresPrograms } from '../../test/support/toolchains.ts'
-import { JAVA_FLAGS, type Party, type Prepare, readCpuSeconds, type Setup, startProcess } from './row.ts'
+import { alternate, type Party, type Round, type Row, startMeter } from '../rounds.ts'
+import { apacheVersions, jarVersion, postgresVersion } from '../versions.ts'
+import { createRunId, JAVA_FLAGS, type Setup, setUp, startProcess } from './setup.ts'
 
 const TOPIC = 'shop.public.orders'
 const CONVERTER = 'org.apache.kafka.connect.json.JsonConverter'
@@ -75,7 +77,7 @@ interface Capture {
   readonly rows: number
 }
 
-/** Resolves to the source's CPU seconds per million events. */
+/** Resolves to the source's CPU µs per event. */
 async function captureChanges(setup: Setup, database: TestDatabase, { party, prefix, rows }: Capture): Promise<number> {
   const topic = `${prefix}.public.orders`
   await setup.kafka.admin().createTopics([{ name: topic, numPartitions: 1 }])
@@ -94,17 +96,27 @@ async function captureChanges(setup: Setup, database: TestDatabase, { party, pre
   await using consumer = setup.kafka.consumer()
   const readEnd = async () => [...(await consumer.endOffsets([{ topic, partition: 0 }])).values()][0]
   const warmEvents = await waitForProgress(worker.child, readEnd, rows / 3)
-  const startSeconds = readCpuSeconds(worker.child)
+  const readSeconds = startMeter([worker])
   await waitForProgress(worker.child, readEnd, rows)
   await database.sql("UPDATE orders SET status = 'PAID', total = total + 1")
   const events = await waitForProgress(worker.child, readEnd, 2 * rows)
-  return ((readCpuSeconds(worker.child) - startSeconds) * 1e6) / (events - warmEvents)
+  return (readSeconds() * 1e6) / (events - warmEvents)
 }
 
-export const prepareSource: Prepare = async (setup) => {
-  const rows = Math.ceil(45_000 * setup.scale)
-  const database = await startDatabase(setup, rows)
-  return (party, prefix) => captureChanges(setup, database, { party, prefix, rows })
+export const sourceRow: Row = {
+  seconds: 30,
+  install: () => [postgresVersion()],
+  async measure(plan, stack) {
+    const setup = await setUp(plan, stack)
+    const rows = Math.ceil(45_000 * plan.scale)
+    const database = await startDatabase(setup, rows)
+    const parties = new Map<string, Round>()
+    for (const party of plan.builds) {
+      const capture = () => captureChanges(setup, database, { party, prefix: createRunId(), rows })
+      parties.set(party.name, async () => [['connect', 'capture changes from PostgreSQL', await capture()]])
+    }
+    return await alternate(plan, parties)
+  }
 }
 
 function createSink(database: TestDatabase, party: Party, name: string): object {
@@ -125,29 +137,46 @@ function createSink(database: TestDatabase, party: Party, name: string): object 
   }
 }
 
-export const prepareSink: Prepare = async (setup) => {
-  const step = Math.ceil(450 * setup.scale)
-  const rows = step * SAMPLES
-  const database = await startDatabase(setup, rows)
-  const own = { name: 'Odradek', package: setup.builtPackage }
-  await captureChanges(setup, database, { party: own, prefix: 'shop', rows })
-
-  return async (party, table) => {
-    // Rows are inserted and then updated in the order of their ids.
-    const countEvents = async (): Promise<number> => {
-      if ((await database.sql(`SELECT FROM pg_tables WHERE tablename = '${table}'`)).length === 0) return 0
-      const [count] = await database.sql(`SELECT count(*) + count(*) FILTER (WHERE status = 'PAID') FROM ${table}
+/** Resolves to the sink's CPU µs per event. */
+async function upsertChanges(setup: Setup, database: TestDatabase, party: Party, rows: number): Promise<number> {
+  const table = createRunId()
+  const step = rows / SAMPLES
+  // Rows are inserted and then updated in the order of their ids.
+  const countEvents = async (): Promise<number> => {
+    if ((await database.sql(`SELECT FROM pg_tables WHERE tablename = '${table}'`)).length === 0) return 0
+    const [count] = await database.sql(`SELECT count(*) + count(*) FILTER (WHERE status = 'PAID') FROM ${table}
         WHERE id = ANY (ARRAY(SELECT generate_series(${step}, ${rows}, ${step})))`)
-      return Number(count) * step
+    return Number(count) * step
+  }
+
+  await using worker = await startWorker(setup, party, createSink(database, party, table))
+  const warmEvents = await waitForProgress(worker.child, countEvents, (2 * rows) / 3)
+  const readSeconds = startMeter([worker])
+  const events = await waitForProgress(worker.child, countEvents, 2 * rows)
+  const seconds = readSeconds()
+
+  assert.deepEqual(await database.sql(`SELECT count(*) FROM ${table} WHERE status = 'PAID'`), [`${rows}`])
+  return (seconds * 1e6) / (events - warmEvents)
+}
+
+export const sinkRow: Row = {
+  seconds: 75,
+  install: () => [
+    postgresVersion(),
+    apacheVersions()[0],
+    jarVersion('Kafka Connect', join(connectClassPath(), '..'), 'connect-runtime'),
+    jarVersion("Debezium's JDBC sink", join(debeziumPlugins(), 'jdbc'), 'debezium-connector-jdbc')
+  ],
+  async measure(plan, stack) {
+    const setup = await setUp(plan, stack)
+    const rows = Math.ceil(450 * plan.scale) * SAMPLES
+    const database = await startDatabase(setup, rows)
+    await captureChanges(setup, database, { party: plan.builds[0], prefix: 'shop', rows })
+    const parties = new Map<string, Round>()
+    for (const party of [...plan.builds, { name: 'Debezium' }]) {
+      const upsert = () => upsertChanges(setup, database, party, rows)
+      parties.set(party.name, async () => [['connect', 'upsert them into PostgreSQL', await upsert()]])
     }
-
-    await using worker = await startWorker(setup, party, createSink(database, party, table))
-    const warmEvents = await waitForProgress(worker.child, countEvents, (2 * rows) / 3)
-    const startSeconds = readCpuSeconds(worker.child)
-    const events = await waitForProgress(worker.child, countEvents, 2 * rows)
-    const seconds = readCpuSeconds(worker.child) - startSeconds
-
-    assert.deepEqual(await database.sql(`SELECT count(*) FROM ${table} WHERE status = 'PAID'`), [`${rows}`])
-    return (seconds * 1e6) / (events - warmEvents)
+    return await alternate(plan, parties)
   }
 }

@@ -1,84 +1,107 @@
-// The Streams rows: a backlog with random keys in four partitions, processed exactly once, with stores on disk.
-// All records fall into one window of an hour, so the state grows with the backlog.
+// The Streams rows: a backlog with random keys in the topics `left` and `right`, processed with stores on disk.
 import assert from 'node:assert/strict'
-import { readFileSync, rmSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { createInterface } from 'node:readline'
-import type { Kafka } from 'odradek'
+import type { Kafka } from '@odradek/client'
 import { temporaryDir } from '../../test/support/brokers.ts'
 import { cached, hashOf, kafka44ClassPath, run } from '../../test/support/toolchains.ts'
-import type { Load } from './meter.ts'
-import { createId } from './orders.ts'
-import { fillTopic, JAVA_FLAGS, type Prepare, readCpuSeconds, startProcess } from './row.ts'
+import { alternate, type Figure, type Round, type Row } from '../rounds.ts'
+import { countRecords } from '../support.ts'
+import { apacheVersions } from '../versions.ts'
+import { createId, pickOrder } from './orders.ts'
+import { createRunId, fillTopic, JAVA_FLAGS, listParties, setUp, startNodeWorker, startWorker } from './setup.ts'
 
-type Workload = 'window' | 'join'
+const WORKLOADS = {
+  window: { label: 'aggregate in a window', records: 120_000, guarantee: 'exactly_once_v2' },
+  join: { label: 'join two streams', records: 120_000, guarantee: 'exactly_once_v2' },
+  lookup: { label: 'join a stream with a table', records: 100_000, guarantee: 'at_least_once' },
+  tables: { label: 'join two tables', records: 50_000, guarantee: 'at_least_once' },
+  foreign: { label: 'join by a foreign key', records: 40_000, guarantee: 'at_least_once' },
+  suppress: { label: 'aggregate in windows, with `suppress`', records: 60_000, guarantee: 'at_least_once' }
+} as const
+
+type Workload = keyof typeof WORKLOADS
 
 const HOUR_MS = 3_600_000
+/** The backlog's timestamps span this time, within one hour. */
+const SPAN_MS = 3_000_000
+const SUPPRESS_WINDOW_MS = 300_000
 const numPartitions = 4
 
-/** Returns the number of distinct keys, which is the least number of results. */
+/** Returns the least number of results. */
 async function fillInput(kafka: Kafka, workload: Workload, records: number): Promise<number> {
   const startMs = (Math.floor(Date.now() / HOUR_MS) - 1) * HOUR_MS
-  const toTimestamp = (index: number) => startMs + Math.floor((index * 3_000_000) / records)
-  const options = { numPartitions, compressionType: 'lz4' } as const
+  const fill = (name: string, count: number, toKey: (index: number) => string, lagMs = 0) => {
+    const createFields = (index: number) => ({
+      key: toKey(index),
+      value: { ...pickOrder(index), customer: pickCustomer(index) },
+      timestamp: startMs + lagMs + Math.floor((index * SPAN_MS) / count)
+    })
+    return fillTopic(kafka, { name, numPartitions, compressionType: 'lz4', records: count, createFields })
+  }
+  const customers = workload === 'window' ? records : Math.ceil(records / 12)
+  const pickCustomer = (index: number) => `customer-${Number.parseInt(createId(index), 16) % customers}`
 
-  if (workload === 'window') {
-    const keys = Array.from({ length: records }, (_, index) => Number.parseInt(createId(index), 16) % records)
-    const createFields = (index: number) => ({ key: createId(keys[index]), timestamp: toTimestamp(index) })
-    await fillTopic(kafka, { ...options, name: 'left', records, createFields })
-    return new Set(keys).size
+  if (workload === 'join' || workload === 'tables') {
+    const pairs = workload === 'join' ? records / 2 : records
+    await fill('left', pairs, createId)
+    await fill('right', pairs, createId, workload === 'join' ? 30_000 : 1000)
+    return pairs
   }
-  for (const [name, lagMs] of Object.entries({ left: 0, right: 30_000 })) {
-    const createFields = (index: number) => ({ key: createId(index), timestamp: toTimestamp(2 * index) + lagMs })
-    await fillTopic(kafka, { ...options, name, records: records / 2, createFields })
+  await fill('left', records, workload === 'foreign' ? createId : pickCustomer)
+  if (workload === 'lookup' || workload === 'foreign') {
+    // Every customer is older than the orders.
+    await fill('right', customers, (index) => `customer-${index}`, -HOUR_MS)
+    return records
   }
-  return records / 2
+  if (workload === 'window') return new Set(Array.from({ length: records }, (_, index) => pickCustomer(index))).size
+
+  // The last window stays open.
+  const toWindow = (index: number) => Math.floor((index * SPAN_MS) / records / SUPPRESS_WINDOW_MS)
+  const closed = Array.from({ length: Math.floor(records * (1 - SUPPRESS_WINDOW_MS / SPAN_MS)) }, (_, index) => index)
+  return new Set(closed.map((index) => `${pickCustomer(index)}@${toWindow(index)}`)).size
 }
 
-function startApplication(load: Load) {
-  if (load.party.package !== undefined) {
-    return startProcess(process.execPath, [join(import.meta.dirname, 'streams.ts'), JSON.stringify(load)])
-  }
+function compileJava(): string {
   const source = join(import.meta.dirname, 'StreamsLoad.java')
   const jars = kafka44ClassPath()
   const classes = cached(`java-StreamsLoad-${hashOf(jars + readFileSync(source))}`, (target) => {
     run('javac', ['-proc:none', '-cp', jars, '-d', target, source])
   })
-  const args = [load.row, load.id, load.brokers, `${load.records}`, `${load.stateDir}`]
-  return startProcess('java', [...JAVA_FLAGS, '-cp', jars + delimiter + classes, 'StreamsLoad', ...args])
+  return jars + delimiter + classes
 }
 
-async function measureApplication(load: Load): Promise<number> {
-  await using application = startApplication(load)
-  const { child } = application
-  let startSeconds = Number.NaN
-  for await (const line of createInterface(child.stdout)) {
-    if (line === 'warm') startSeconds = readCpuSeconds(child)
-    if (line !== 'done') continue
-
-    const peakKb = Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'))?.[1])
-    console.error(`${load.party.name} used at most ${Math.round(peakKb / 1024)} MB`)
-    return ((readCpuSeconds(child) - startSeconds) * 1e6) / Math.ceil((load.records * 2) / 3)
-  }
-  throw new Error(`${load.party.name} exited before the end of the backlog`)
-}
-
-export function prepareStreams(workload: Workload, fullRecords: number): Prepare {
-  return async ({ scale, brokers, kafka }) => {
-    const records = 2 * Math.round((fullRecords * scale) / 2)
+export const streamsRow = (workload: Workload): Row => ({
+  seconds: 45,
+  install() {
+    compileJava()
+    return apacheVersions()
+  },
+  async measure(plan, stack) {
+    const { brokers, kafka } = await setUp(plan, stack)
+    const { label, guarantee } = WORKLOADS[workload]
+    const records = 2 * Math.round((WORKLOADS[workload].records * plan.scale) / 2)
     const resultsMin = await fillInput(kafka, workload, records)
 
-    return async (party, id) => {
-      using stack = new DisposableStack()
-      const stateDir = stack.adopt(temporaryDir('state'), (path) => rmSync(path, { recursive: true, force: true }))
-      const topic = `${id}.out`
-      await kafka.admin().createTopics([{ name: topic, numPartitions }])
-      const cost = await measureApplication({ row: workload, party, id, brokers, records, stateDir })
-
-      const partitions = Array.from({ length: numPartitions }, (_, partition) => ({ topic, partition }))
-      const results = [...(await kafka.consumer().endOffsets(partitions)).values()].reduce((sum, end) => sum + end)
-      assert.ok(results >= resultsMin, `${party.name} wrote ${results} of at least ${resultsMin} results`)
-      return cost
+    const parties = new Map<string, Round>()
+    for (const party of listParties(plan, ['Kafka Streams'])) {
+      const stateDir = temporaryDir('state')
+      const javaArgs = ['-cp', compileJava(), 'StreamsLoad', workload, guarantee, brokers, `${records}`, stateDir]
+      const worker = stack.use(
+        party.package === undefined
+          ? startWorker('java', [...JAVA_FLAGS, '--enable-native-access=ALL-UNNAMED', ...javaArgs])
+          : startNodeWorker('streams.ts', { party, brokers, records, guarantee, stateDir })
+      )
+      parties.set(party.name, async () => {
+        const id = createRunId()
+        await kafka.admin().createTopics([{ name: `${id}.out`, numPartitions }])
+        const { microseconds, turnMs } = await worker.measure(workload, { id })
+        const results = await countRecords(kafka, `${id}.out`, numPartitions)
+        assert.ok(results >= resultsMin, `${party.name} wrote ${results} of at least ${resultsMin} results`)
+        const stalls: Figure[] = turnMs === undefined ? [] : [['streams-stalls', label, turnMs]]
+        return [['streams', label, microseconds], ...stalls]
+      })
     }
+    return await alternate(plan, parties, { warmUps: 1, rounds: 5 })
   }
-}
+})

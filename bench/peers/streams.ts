@@ -1,7 +1,9 @@
-// The Streams rows of bench/peers.ts, and the twin of StreamsLoad.java. It prints "warm" after a third of the records,
-// and "done" after the last commit. Then it waits to be killed, so that its CPU time can be read.
-import { load, loadModule } from './meter.ts'
+// The worker of the Streams rows, and the twin of StreamsLoad.java. Each round is a new application, which is measured
+// from the end of its startup until it has committed the whole backlog and closed.
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Order } from './orders.ts'
+import { load, loadModule, serve, timeTurns } from './worker.ts'
 
 const { json, string, topic } = loadModule<typeof import('odradek')>('odradek')
 const { JoinWindows, KafkaStreams, StreamsBuilder, TimeWindows } =
@@ -15,48 +17,68 @@ interface Total {
 }
 
 const HOUR_MS = 3_600_000
-const { id: applicationId, brokers, records, stateDir } = load
+const { brokers, records, guarantee: processingGuarantee, stateDir = '' } = load
 const createSerdes = <T>() => ({ key: string(), value: json<T>() })
-const warmRecords = Math.floor(records / 3)
-const finished = Promise.withResolvers<void>()
-let seen = 0
+const merge = (left: Order, right: Order) => ({ id: left.id, cents: left.cents + right.cents, address: right.address })
 
-function count(): void {
-  if (++seen === warmRecords) console.log('warm')
-  if (seen === records) finished.resolve()
+/** `count` is called for each input record, or for each result of a join of tables. */
+function buildTopology(workload: string, applicationId: string, count: () => void) {
+  const builder = new StreamsBuilder()
+  const read = (name: string) => builder.stream(topic(name, createSerdes<Order>())).peek(count)
+  const readTable = (name: string) => builder.table(topic(name, createSerdes<Order>()), { store: name })
+  const aggregate = (sizeMs: number) =>
+    read('left')
+      .groupByKey()
+      .windowedBy(new TimeWindows(sizeMs, { graceMs: 60_000 }))
+      .aggregate(
+        (): Total => ({ count: 0, cents: 0 }),
+        (_, { id, cents, address }, total) => ({
+          count: total.count + 1,
+          cents: total.cents + cents,
+          last: id,
+          address
+        }),
+        { store: 'totals', ...createSerdes<Total>() }
+      )
+  const flatten = (totals: ReturnType<typeof aggregate>) =>
+    totals.toStream().selectKey(({ key, window }) => `${key}@${window.start}`)
+
+  const output = topic(`${applicationId}.out`, createSerdes<object>())
+  const workloads: Record<string, () => void> = {
+    window: () => flatten(aggregate(HOUR_MS)).to(output),
+    suppress: () => flatten(aggregate(300_000).suppress({ untilWindowCloses: true })).to(output),
+    join: () =>
+      read('left')
+        .join(read('right'), merge, new JoinWindows(HOUR_MS, { graceMs: 0 }))
+        .to(output),
+    lookup: () => read('left').join(readTable('right'), merge).to(output),
+    tables: () => readTable('left').join(readTable('right'), merge).toStream().peek(count).to(output),
+    foreign: () =>
+      readTable('left')
+        .join(readTable('right'), (_, order) => order.customer, merge)
+        .toStream()
+        .peek(count)
+        .to(output)
+  }
+  workloads[workload]()
+  return builder.build()
 }
 
-const builder = new StreamsBuilder()
-const read = (name: string) => builder.stream(topic(name, createSerdes<Order>())).peek(count)
-const output = topic(`${applicationId}.out`, createSerdes<object>())
-
-if (load.row === 'window') {
-  read('left')
-    .groupByKey()
-    .windowedBy(new TimeWindows(HOUR_MS, { graceMs: 60_000 }))
-    .aggregate(
-      (): Total => ({ count: 0, cents: 0 }),
-      (_, { id, cents, address }, total) => ({ count: total.count + 1, cents: total.cents + cents, last: id, address }),
-      { store: 'totals', ...createSerdes<Total>() }
-    )
-    .toStream()
-    .selectKey(({ key, window }) => `${key}@${window.start}`)
-    .to(output)
-} else {
-  const merge = (left: Order, right: Order) => ({
-    id: left.id,
-    cents: left.cents + right.cents,
-    address: right.address
+await serve(async function* (workload, applicationId) {
+  const finished = Promise.withResolvers<void>()
+  let seen = 0
+  const topology = buildTopology(workload, applicationId, () => {
+    if (++seen === records) finished.resolve()
   })
-  read('left')
-    .join(read('right'), merge, new JoinWindows(HOUR_MS, { graceMs: 0 }))
-    .to(output)
-}
+  // A cache would hold the results of a join of tables until the next commit.
+  const cache = ['tables', 'foreign'].includes(workload) ? { 'statestore.cache.max.bytes': 0 } : {}
+  const streams = new KafkaStreams(topology, { applicationId, brokers, processingGuarantee, stateDir, ...cache })
+  await streams.start()
+  const readTurnMs = timeTurns(2)
+  yield
 
-const processingGuarantee = 'exactly_once_v2'
-const streams = new KafkaStreams(builder.build(), { applicationId, brokers, processingGuarantee, stateDir })
-await streams.start()
-await finished.promise
-await streams.close()
-console.log('done')
-setTimeout(() => {}, 60_000)
+  await finished.promise
+  await streams.close()
+  yield { count: records, turnMs: readTurnMs() }
+  rmSync(join(stateDir, applicationId), { recursive: true, force: true })
+})
