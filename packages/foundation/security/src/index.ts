@@ -20,7 +20,14 @@ export {
   roleAclKey,
   toFlag
 } from './grants.ts'
-export { GROUP_CLAIM_FEATURE, GROUP_PREFIX, type Groups, isGroupPrincipal, readGroups } from './groups.ts'
+export {
+  checkUnreadDenials,
+  GROUP_CLAIM_FEATURE,
+  GROUP_PREFIX,
+  type Groups,
+  isGroupPrincipal,
+  readGroups
+} from './groups.ts'
 export { findHeldGrants, findOverlaps, formatGrant, type Overlap } from './held-grants.ts'
 export {
   ANONYMOUS,
@@ -41,6 +48,7 @@ export {
   canVerifyTokens,
   checkUnsecuredToken,
   readKeySet,
+  readTokenClaims,
   SUPPORTED_TOKEN_KEYS,
   type TokenRules,
   type VerificationKey
