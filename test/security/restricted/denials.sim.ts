@@ -8,7 +8,7 @@ import { type AnyProgram, declareAcls, runTrial } from './trial.ts'
 const allow = (operation: RoleAcl['operation'], resourceType: RoleAcl['resourceType'], resourceName: string) =>
   ({ operation, resourceType, resourceName, patternType: 'LITERAL' }) as const
 
-const lacks = (operation: string, resourceType: string, resourceName: string) => ({
+const lacks = (operation: string, resourceType: string, resourceName?: string) => ({
   reason: 'PERMISSION_MISSING',
   details: { operation, resourceType, resourceName }
 })
@@ -55,5 +55,28 @@ test('a denied partition and a denied producer id are reported as a permission o
     const deletion = kafka.admin().deleteRecords([{ topic: 'visible-1', partition: 0, beforeOffset: 0 }])
     await assert.rejects(async () => await deletion, lacks('Delete', 'topic', 'visible-1'))
     await assert.rejects(send(kafka, 'orders', 'tea'), lacks('Write', 'topic', 'orders'))
+  })
+})
+
+test('an admin call that is denied on the cluster reports the missing permission', async () => {
+  await runWith(READER, async ({ kafka }) => {
+    const admin = kafka.admin()
+    const partition = { topic: 'orders', partition: 0 }
+    const calls: [operation: string, call: () => PromiseLike<unknown>][] = [
+      ['Describe', () => admin.describeAcls()],
+      ['Describe', () => admin.listPartitionReassignments()],
+      ['Describe', () => admin.describeMetadataQuorum()],
+      ['Describe', () => admin.describeUserScramCredentials()],
+      ['Describe', () => admin.describeLogDirs([1])],
+      ['DescribeConfigs', () => admin.describeClientQuotas()],
+      ['DescribeConfigs', () => admin.listConfigResources(['TOPIC'])],
+      ['Alter', () => admin.alterPartitionReassignments([{ ...partition, targetReplicas: [1] }])],
+      ['Alter', () => admin.electLeaders('PREFERRED')],
+      ['Alter', () => admin.alterUserScramCredentials([{ user: 'bob', mechanism: 'SCRAM-SHA-512' }])]
+    ]
+    for (const [operation, call] of calls) {
+      const message = new RegExp(`needs the permission ${operation} on the cluster\\.$`)
+      await assert.rejects(async () => await call(), { ...lacks(operation, 'cluster'), message }, String(call))
+    }
   })
 })

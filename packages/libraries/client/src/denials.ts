@@ -51,7 +51,24 @@ const ADMIN_NEEDS: Readonly<Record<string, (key: string) => Needs>> = {
   describeTransactions: (key) => ({ 'transactional id': ['Describe', key] }),
   fenceProducers: (key) => ({ 'transactional id': ['Write', key] }),
   createAcls: ofCluster('Alter'),
-  deleteAcls: ofCluster('Alter')
+  deleteAcls: ofCluster('Alter'),
+  describeLogDirs: ofCluster('Describe'),
+  alterReplicaLogDirs: ofCluster('Alter'),
+  alterPartitionReassignments: ofCluster('Alter'),
+  alterClientQuotas: ofCluster('AlterConfigs'),
+  alterUserScramCredentials: ofCluster('Alter'),
+  updateFeatures: ofCluster('Alter')
+}
+
+/** By request, for the admin calls that are denied as a whole: the operation on the cluster. */
+const CLUSTER_NEEDS: Readonly<Record<string, string>> = {
+  DescribeAcls: 'Describe',
+  DescribeClientQuotas: 'DescribeConfigs',
+  DescribeQuorum: 'Describe',
+  DescribeUserScramCredentials: 'Describe',
+  ElectLeaders: 'Alter',
+  ListConfigResources: 'DescribeConfigs',
+  ListPartitionReassignments: 'Describe'
 }
 
 /** Returns a denial with the reason PERMISSION_MISSING, and any other error unchanged. */
@@ -74,6 +91,10 @@ export function nameAdminPermission(error: KafkaError, { call, key }: { call: st
   // The lookup of a coordinator has assumed that a member asks.
   const original = error.reason === 'PERMISSION_MISSING' && error.cause instanceof KafkaError ? error.cause : error
   return withReason(original, ADMIN_NEEDS[call]?.(key) ?? {})
+}
+
+export function nameClusterPermission(error: KafkaError, api: string): KafkaError {
+  return Object.hasOwn(CLUSTER_NEEDS, api) ? namePermission(error, { cluster: [CLUSTER_NEEDS[api]] }) : error
 }
 
 /** The message of a denied fetch has its topic already. */

@@ -8,7 +8,7 @@ import { formatAddress, type Uuid } from '@odradek/base'
 import { ErrorCode, type Input, type MessageCodec } from '@odradek/protocol'
 import { type ClientConnection, type ClientSecurity, HandshakeHistory, type SendOptions } from '@odradek/transport'
 import type { SocketBuffers, TimerHandle, World } from '@odradek/world'
-import { nameCoordinatorPermission } from '../denials.ts'
+import { nameClusterPermission, nameCoordinatorPermission } from '../denials.ts'
 import { publish, trace } from '../diagnostics.ts'
 import { closedError, KafkaError } from '../errors.ts'
 import { HealthMonitor } from '../health/health-monitor.ts'
@@ -498,12 +498,13 @@ export class Cluster {
     body: Input<Q> | ((version: number) => Input<Q>),
     options: RequestOptions<R> = {}
   ): Promise<R> {
-    return this.#retry(request.name.replace(/Request$/, ''), options, async (signal) => {
+    const api = request.name.replace(/Request$/, '')
+    return this.#retry(api, options, async (signal) => {
       const reply = await this.attempt(target, request, response, body, { ...options, signal })
       const error = options.findError?.(reply)
       if (error === undefined) return reply
       this.noticeError(target, error)
-      throw error
+      throw nameClusterPermission(error, api)
     })
   }
 

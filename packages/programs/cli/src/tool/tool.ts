@@ -3,7 +3,15 @@
 
 import { subscribe } from 'node:diagnostics_channel'
 import { addAbortSignal, type Readable } from 'node:stream'
-import { errorText, isQuoted, KAFKA_VERSION, OdradekError, QUOTES_HINT, topicPartitionKey } from '@odradek/base'
+import {
+  errorText,
+  hasReason,
+  isQuoted,
+  KAFKA_VERSION,
+  OdradekError,
+  QUOTES_HINT,
+  topicPartitionKey
+} from '@odradek/base'
 import type { Admin, AdminOptions, KafkaError, TopicPartition } from '@odradek/client'
 import { Pattern } from '@odradek/java'
 import { advertisedHint } from './advertised.ts'
@@ -174,7 +182,9 @@ export function firstOf(error: unknown): unknown {
 
 export function messageOf(error: unknown): string {
   const first = firstOf(error)
-  return errorText(first)
+  // Kafka's tools print the broker's message, without the permission that the client has added.
+  const isClusterDenial = hasReason(first, 'PERMISSION_MISSING') && first.details.resourceType === 'cluster'
+  return errorText((isClusterDenial && first.cause) || first)
 }
 
 /** Kafka's exceptions whose name does not follow from the error code. */
