@@ -31,7 +31,7 @@ const FRAGMENTS: Readonly<Record<string, string>> = {
   broker:
     'packages/node/broker/ packages/foundation/transport/ packages/foundation/protocol/ packages/foundation/config/ ^definitions/ ^test/broker/ ^test/support/ test/conformance/ test/goldens/',
   commands:
-    '^test/commands/ packages/programs/cli/ packages/programs/odradek/ packages/programs/server/ packages/programs/embedded/ test/package/any-language/ ^python/ pyproject ^bin/ ^config/',
+    '^test/commands/ ^test/operations/ ^test/apply/ packages/programs/cli/ packages/programs/odradek/ packages/programs/server/ packages/programs/embedded/ test/package/any-language/ ^python/ pyproject ^bin/ ^config/',
   foundation:
     'packages/foundation/base/ packages/foundation/java/ packages/foundation/world/ packages/foundation/testkit/',
   release: '/release/ scripts/build/ ^test/package/',

@@ -290,5 +290,15 @@ export const icebergMutants: readonly Mutant[] = [
       file: 'packages/plugins/iceberg/test/integration/task.sim.ts',
       title: 'a missing table of dynamic routing rejects its rows until it exists, and a row or delete needs a route'
     }
+  },
+  {
+    name: "iceberg: another writer's position deletes apply to every data file",
+    breaks: 'a rewrite keeps every row that a reader sees',
+    file: 'packages/plugins/iceberg/src/table/table-rows.ts',
+    edits: [['if (path === data.file_path) positions', 'positions']],
+    killedBy: {
+      file: 'packages/plugins/iceberg/test/integration/live-rows.test.ts',
+      title: "another writer's position deletes remove only the rows of the files that they name"
+    }
   }
 ]

@@ -42,6 +42,7 @@ for (const [source, area, distantTest] of [
   ['packages/libraries/client/src/share/worker/worker.ts', 'queue', 'packages/libraries/queue/test/work.sim.ts'],
   ['./packages/services/backup/src/index.ts', 'backup', 'test/backup/schemas.sim.ts'],
   [`${root}/packages/node/broker/src/replica/partition.ts`, 'cluster', 'test/cluster/replication.sim.ts'],
+  ['packages/programs/cli/src/commands/kafka-acls.ts', 'commands', 'test/operations/shop/several-items.sim.ts'],
   ['packages/libraries/outbox/src/index.ts', 'outbox', 'test/outbox/outbox.e2e.ts'],
   ['deploy/helm/odradek/values.yaml', 'deploy', 'test/deploy/chart.e2e.ts']
 ]) {

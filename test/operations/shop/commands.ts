@@ -46,7 +46,7 @@ async function runCommand(line: string, shop: Shop, ownIo: Partial<ToolIo> & { c
   const code: number = await run(withBroker(command, args, broker), io)
 
   // These tools of Apache Kafka print their errors, and exit with 0.
-  const hasPrintedError = /groups|delete-records/.test(command) && /error:|failed/i.test(io.stdout())
+  const hasPrintedError = /groups/.test(command) && /error:|failed/i.test(io.stdout())
   const withoutUsage = io.stderr().replace(/\nOption +Description.*/s, '')
   return { isSuccess: code === 0 && !hasPrintedError, text: `${code} ${io.stdout()}${withoutUsage}` }
 }

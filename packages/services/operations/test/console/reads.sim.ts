@@ -16,6 +16,7 @@ import {
   listTopics,
   listTransactions,
   liveRecords,
+  readCluster,
   readRecord,
   readRecords,
   readSeries,
@@ -419,7 +420,7 @@ function withLargeCatalog(clients: Clients) {
     const [partition] = (await clients.metadata.listTopics()).get('orders') ?? []
     return new Map([['orders', Array.from({ length: 5000 }, () => partition)]])
   }
-  const catalog = new Catalog(partial({ world: clients.world, metadata: { listTopics } }))
+  const catalog = new Catalog(partial({ world: clients.world, admin: clients.admin, metadata: { listTopics } }))
   const isKept = async (query = {}) => (await catalog.read({ isFresh: false, ...query })).listedAtMs !== undefined
   return { catalog, isKept, countListings: () => listings }
 }
@@ -459,6 +460,19 @@ scenario('a listing from before a change is not kept, and an old one is marked',
   await cluster.sleep(6 * MINUTE_MS)
   assert.equal((await catalog.read({ isFresh: false, mayBeOutdated: true })).isOutdated, true)
   assert.equal(await isKept(), false)
+})
+
+scenario('the overview lists again only if its kept listing hides a problem', [], async (shop, clients) => {
+  const { catalog, isKept, countListings } = withLargeCatalog(clients)
+  const findProblems = async () =>
+    (await readCluster({ ...clients, catalog }, { isFresh: false })).problems.map(({ check }) => check)
+  assert.deepEqual([await isKept(), await findProblems(), countListings()], [false, [], 1])
+
+  await OFFLINE(shop)
+  for (const view of ['first', 'second']) {
+    assert.ok((await findProblems()).includes('partitions-without-leader'), view)
+    assert.equal(countListings(), 2, view)
+  }
 })
 
 scenario('samples count neither a silent partition nor a recreated topic as progress', [], async (shop, clients) => {
