@@ -4,6 +4,7 @@ import { chownSync, existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSyn
 import { dirname, join } from 'node:path'
 import { eventually } from '@odradek/testkit'
 import { HostProcess, type TestHost } from '@odradek/testkit/hosts'
+import { installCommit } from '../release/previous/checkout.ts'
 import { sharedBuild } from '../support/shared-build.ts'
 
 const repository = join(import.meta.dirname, '../..')
@@ -29,8 +30,19 @@ export function unpackImage(folder: string): void {
   execFileSync('cp', ['-a', 'image', folder], { cwd })
 }
 
-export function buildImage(folder: string): void {
-  unpackImage(folder)
+/** Builds the image of a commit with that commit's own scripts. */
+function unpackImageOf(commit: string, folder: string): void {
+  const cwd = `${folder}-sources`
+  execFileSync('cp', ['-a', `${installCommit(commit)}/.`, cwd])
+  execFileSync('git', ['archive', `--output=${cwd}.tar`, commit], { cwd: repository })
+  execFileSync('tar', ['--extract', '--skip-old-files', `--file=${cwd}.tar`], { cwd })
+  execFileSync(process.execPath, ['scripts/build/image.mjs', '--folder', folder], { cwd, stdio: 'pipe' })
+}
+
+/** Without a commit, the image has these sources. */
+export function buildImage(folder: string, commit?: string): void {
+  if (commit === undefined) unpackImage(folder)
+  else unpackImageOf(commit, folder)
   for (const name of ['hosts', 'resolv.conf']) writeFileSync(join(folder, 'etc', name), '')
 }
 

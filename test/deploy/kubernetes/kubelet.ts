@@ -19,6 +19,8 @@ const POLL_MS = 500
 export class Kubelet {
   /** The addresses of the ready pods, by name. */
   readonly ready: Map<string, string> = new Map()
+  /** The folders of further images, by name. Any other name means the image of these sources. */
+  readonly images: Map<string, string> = new Map()
   brokerStartCount = 0
   readonly #api: ControlPlane
   readonly #network: TestNetwork
@@ -94,7 +96,7 @@ export class Kubelet {
   async #start(pod: Pod, host: TestHost, spec: PodContainer): Promise<Container> {
     const { command, variables, volumes } = await resolveContainer(this.#api, pod, spec)
     // All containers share a compile cache, which saves CPU time at each startup.
-    const container = new Container(this.#image, host, {
+    const container = new Container(this.images.get(spec.image) ?? this.#image, host, {
       command,
       variables: { ...variables, NODE_COMPILE_CACHE: '/home/appuser' },
       volumes: { ...volumes, '/home/appuser': join(this.#network.folder, 'compile-cache') }

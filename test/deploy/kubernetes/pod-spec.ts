@@ -11,6 +11,7 @@ export interface Probe {
 }
 
 export interface PodContainer {
+  readonly image: string
   readonly command: string[]
   readonly args: string[]
   readonly env?: {

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { eventually } from '@odradek/testkit'
 import { TestNetwork } from '@odradek/testkit/hosts'
-import { ROOT } from '../../release/releases.ts'
+import { LATEST_RELEASE, ROOT } from '../../release/releases.ts'
 import { buildImage } from '../container.ts'
 import { ControlPlane, NAMESPACE } from './control-plane.ts'
 import { Kubelet, SERVICE } from './kubelet.ts'
@@ -13,7 +13,7 @@ export const CHART: string = join(import.meta.dirname, '../../../deploy/helm/odr
 export const STATEFUL_SET = '/apis/apps/v1/namespaces/data/statefulsets/shop-odradek'
 export const WAIT: readonly string[] = ['--wait', '--timeout=3m']
 
-const RELEASED = { '0.11': '35c2bcc13' }
+const RELEASED = { '0.11': '35c2bcc13', latest: LATEST_RELEASE }
 
 export class Release {
   readonly api: ControlPlane

@@ -1,8 +1,10 @@
-// A secured cluster from the chart of release 0.11 is upgraded, rotates its credentials, and scales, under load.
+// A secured cluster from a released chart is upgraded and rolled back, rotates its credentials, and scales, under load.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { LATEST_RELEASE } from '../../release/releases.ts'
+import { buildImage } from '../container.ts'
 import { LibrdkafkaLoad } from '../hosts/programs.ts'
 import { SERVICE } from './kubelet.ts'
 import { type Release, WAIT } from './release.ts'
@@ -42,8 +44,9 @@ function createTlsSecret(cwd: string, name: string): Record<string, string> {
   )
 }
 
-export async function securedUpgrade(release: Release): Promise<void> {
-  const { api, kubelet } = release
+/** Installs three nodes, and starts the load. Its client also trusts the authority of `newTls`. */
+async function installSecured(release: Release, chart: string, ...args: string[]) {
+  const { api } = release
   const { folder } = api.host
   const [oldTls, newTls] = ['old', 'new'].map((name) => createTlsSecret(folder, name))
   const bundle = oldTls['ca.crt'] + newTls['ca.crt']
@@ -51,10 +54,9 @@ export async function securedUpgrade(release: Release): Promise<void> {
   await release.setSecret('admin', { password: 'first' })
   await release.setSecret('users', { alice: 'hers' })
 
-  const chart = release.packChart('0.11')
   const values =
     'tls.secretName=tls,sasl.secretName=admin,apply.secretName=users,config.offsets\\.topic\\.num\\.partitions=3'
-  await api.helm('install', 'shop', chart, ...WAIT, `--set=${values}`, declare('orders', 'payments'))
+  await api.helm('install', 'shop', chart, ...WAIT, `--set=${values}`, declare('orders', 'payments'), ...args)
 
   writeFileSync(join(folder, 'bundle.pem'), bundle)
   const load = new LibrdkafkaLoad(api.host, 'orders', {
@@ -65,13 +67,44 @@ export async function securedUpgrade(release: Release): Promise<void> {
     'sasl.username': 'alice',
     'sasl.password': 'hers'
   })
+  await load.progress()
+  return { load, oldTls, newTls, bundle }
+}
+
+export async function upgradeAndRollback(release: Release): Promise<void> {
+  const { api, kubelet } = release
+  const image = join(api.host.folder, 'released-image')
+  buildImage(image, LATEST_RELEASE)
+  kubelet.images.set('odradek:released', image)
+  const { load } = await installSecured(release, release.packChart('latest'), '--set=image.tag=released')
+
+  // The sources keep the version of the latest release until the next one, so the images are told apart by their code.
+  const readCode = () => release.exec("find /opt/odradek -name '*.js' | sort | xargs cat | wc -c")
+  const roll = async (change: () => Promise<string>): Promise<string> => {
+    const before = kubelet.brokerStartCount
+    await change()
+    assert.deepEqual([kubelet.brokerStartCount - before, kubelet.ready.size], [3, 3])
+    await load.progress()
+    await release.odradek('doctor')
+    return await readCode()
+  }
+  const releasedCode = await readCode()
+  assert.notEqual(await roll(() => release.upgrade('--set=image.tag=')), releasedCode)
+  assert.equal(await roll(() => api.helm('rollback', 'shop', '1', ...WAIT)), releasedCode)
+
+  await load.finish()
+  await assertMinimumIsrHeld(release)
+}
+
+export async function securedUpgrade(release: Release): Promise<void> {
+  const { kubelet } = release
+  const { load, oldTls, newTls, bundle } = await installSecured(release, release.packChart('0.11'))
   const roll = async (...args: string[]): Promise<void> => {
     const before = kubelet.brokerStartCount
     await release.upgrade(...args)
     assert.deepEqual([kubelet.brokerStartCount - before, kubelet.ready.size], [3, 3])
     await load.progress()
   }
-  await load.progress()
   // The chart of 0.11 can have the same pod template.
   await roll('--set=podAnnotations.rotation=0')
 
