@@ -1,6 +1,7 @@
 // A denied call of a client reports the operation and the resource that its user lacks.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { messageOf } from '@odradek/cli/tool'
 import type { RoleAcl } from '@odradek/security'
 import { ONE, send } from './applications.ts'
 import { type AnyProgram, declareAcls, runTrial } from './trial.ts'
@@ -77,6 +78,8 @@ test('an admin call that is denied on the cluster reports the missing permission
     for (const [operation, call] of calls) {
       const message = new RegExp(`needs the permission ${operation} on the cluster\\.$`)
       await assert.rejects(async () => await call(), { ...lacks(operation, 'cluster'), message }, String(call))
+      // The kafka-* commands print only the broker's message.
+      assert.doesNotMatch(String(await call().then(undefined, messageOf)), /needs the permission/)
     }
   })
 })
