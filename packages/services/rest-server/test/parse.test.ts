@@ -16,6 +16,7 @@ const SAMPLES = [
   '{"a":0,"4294967295":1,"4294967294":2}',
   '[true,\tfalse,null,{"__proto__":[[9]]}]',
   '[9007199254740993]',
+  '["\\"",1.0,"\\\\",2.0,"\\""]',
   '[999999999999999,0.1,1e+21,-5,-10]',
   '{"b":"]\\"1.0","2":[],"b":1}',
   '["\\u0041\\/\\ud800\\"\\\\","é😀"]'
@@ -46,7 +47,7 @@ test('offers to pause throughout long and deep values', async () => {
 
 test('offers to pause between short values', async () => {
   let pauses = 0
-  const record = `{"v":[${Array(5000).fill(1)}]}`
+  const record = `{"v":[${Array(2000).fill('true')}]}`
   await parseJson(`[${Array(40).fill(record)}]`, ['v'], () => void pauses++)
   assert.ok(pauses >= 10)
 })
