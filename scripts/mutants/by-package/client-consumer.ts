@@ -261,16 +261,6 @@ export const clientConsumerMutants: readonly Mutant[] = [
     simulation: 'packages/libraries/client/test/consumer/consumer-faults.sim.ts'
   },
   {
-    name: 'a record refers to the buffer of a response that is freed',
-    breaks: 'a record keeps its bytes',
-    file: 'packages/libraries/client/src/consumer/fetch/fetched-records.ts',
-    edits: [['!batch.isCompressed && this.loan === undefined', '!batch.isCompressed']],
-    killedBy: {
-      file: 'packages/libraries/client/test/consumer/fetch/kept-records.sim.ts',
-      title: 'the records of poll stay complete'
-    }
-  },
-  {
     name: 'offsets: a reset skips records silently',
     breaks: 'G2',
     file: 'packages/libraries/client/src/consumer/fetch/reset-warnings.ts',

@@ -110,8 +110,8 @@ export interface SendOptions {
   /** False for Produce with acks=0: resolves to undefined when the socket has accepted the bytes. */
   readonly expectsResponse?: boolean
   /**
-   * Receives a function that returns the buffer of the response to the pool, or frees it if there is no pool. Call it
-   * at most once, when no view of the response is in use.
+   * Receives a function that returns the buffer of the response to the pool. Call it at most once, when no view of the
+   * response is in use.
    */
   readonly onBorrowed?: (release: () => void) => void
   /** Replaces the connection's buffer pool. */
@@ -349,7 +349,7 @@ export class ClientConnection {
     return () => {
       assert(isLent, 'a buffer is given back once, because it may already contain another response')
       isLent = false
-      this.#reader.dispose(frame)
+      this.#reader.recycle(frame)
     }
   }
 

@@ -97,12 +97,6 @@ export class FrameReader {
     if (frame.length >= POOLED_BYTES_MIN) this.pool?.release(frame)
   }
 
-  /** Like `recycle`, but without a pool it frees a large buffer at once, and all views of it become empty. */
-  dispose(frame: Buffer): void {
-    if (this.pool !== undefined) this.recycle(frame)
-    else if (frame.length >= POOLED_BYTES_MIN) (frame.buffer as ArrayBuffer).transfer(0)
-  }
-
   clear(): void {
     this.#ready.length = 0
     this.#readyHead = 0

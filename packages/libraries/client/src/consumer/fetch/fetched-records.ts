@@ -22,7 +22,6 @@ import type { Deserializer } from '../../serdes/serde.ts'
 import { ConsumerRecord, legacyRecord, type RecordSource } from '../record.ts'
 import type { FetchedSpan } from '../resume/decide-removals.ts'
 import type { PartitionState } from './partition-state.ts'
-import type { ResponseLoan } from './response-loan.ts'
 
 export type FetchedPartition = FetchResponse['responses'][number]['partitions'][number]
 
@@ -67,8 +66,6 @@ export class FetchedRecords {
   readonly endOffset: number
   /** Set if the consumer watches removals. Each `take` then adds a span to the partition's state. */
   watched: Pick<FetchedSpan, 'removals'> | undefined
-  /** Set if the data is in a buffer that is freed later, to which no record may refer. */
-  loan: ResponseLoan | undefined
   #span: FetchedSpan | undefined
   readonly #topicId: string | undefined
   readonly #bytes: Buffer
@@ -268,13 +265,13 @@ export class FetchedRecords {
 
     if (batch.count < 0)
       throw new RecordDecodeError(ErrorCode.INVALID_RECORD, `a batch declares ${batch.count} records`)
-    if (!batch.isCompressed && this.loan === undefined) {
+    if (!batch.isCompressed) {
       this.#reader = new RecordReader(batch.buffer, batch.position + RECORDS_AT, batch.end)
       return
     }
 
-    const stored = batch.buffer.subarray(batch.position + RECORDS_AT, batch.end)
-    const bytes = batch.isCompressed ? decompressRecords(batch, stored, outputBytesMax) : copyBytes(stored)
+    const compressed = batch.buffer.subarray(batch.position + RECORDS_AT, batch.end)
+    const bytes = batch.count === 0 ? Buffer.alloc(0) : decompressRecords(batch, compressed, outputBytesMax)
     this.#reader = new RecordReader(bytes, 0, bytes.length)
   }
 
@@ -304,19 +301,11 @@ export class FetchedRecords {
 }
 
 /** Copies the output from a shared buffer, because buffers of a guessed size cause more garbage collections. */
-function decompressRecords({ compression, count }: RecordBatch, compressed: Buffer, outputBytesMax: number): Buffer {
-  if (count === 0) return Buffer.alloc(0)
-
+function decompressRecords({ compression }: RecordBatch, compressed: Buffer, outputBytesMax: number): Buffer {
   scratch ??= Buffer.allocUnsafeSlow(SCRATCH_BYTES)
   const options = { outputBytesMax, largeWindowBytesMax: outputBytesMax, room: scratch }
   const bytes = decompress(compression, compressed, options)
   return bytes.buffer === scratch.buffer ? Buffer.from(bytes) : bytes
-}
-
-function copyBytes(bytes: Buffer): Buffer {
-  const copy = Buffer.allocUnsafe(bytes.length)
-  copy.set(bytes)
-  return copy
 }
 
 /** Markers and aborted records are not gaps. A batch of an old format does not tell what it lacks. */

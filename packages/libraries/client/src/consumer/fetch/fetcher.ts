@@ -28,11 +28,10 @@ import type { ConsumerMetrics } from '../consumer-metrics.ts'
 import type { ConsumerRecord } from '../record.ts'
 import type { TakeOptions } from '../run/engine.ts'
 import { BackoffTimers } from './backoff-timers.ts'
-import { type FetchEntry, type FetchPlan, FetchPlanner, type NodeFetch, type PlannerOptions } from './fetch-planner.ts'
+import { type FetchPlan, FetchPlanner, type NodeFetch, type PlannerOptions } from './fetch-planner.ts'
 import { type Deserializers, type FetchedPartition, FetchedRecords } from './fetched-records.ts'
 import type { PartitionState } from './partition-state.ts'
 import { DECODED_BYTES_MAX, recordBytes } from './record-bytes.ts'
-import { ResponseLoan } from './response-loan.ts'
 
 export interface FetcherOptions extends PlannerOptions {
   readonly groupId?: string | undefined
@@ -284,12 +283,8 @@ export class Fetcher {
   sweep(): void {
     const left: FetchedRecords[] = []
     for (const fetched of this.#arrived) {
-      if (!fetched.isStale && !fetched.isDrained) {
-        left.push(fetched)
-        continue
-      }
-      if (!fetched.isStale) fetched.state.bufferedBytes -= fetched.sizeInBytes
-      fetched.loan?.release()
+      if (!fetched.isStale && !fetched.isDrained) left.push(fetched)
+      else if (!fetched.isStale) fetched.state.bufferedBytes -= fetched.sizeInBytes
     }
     this.#arrived = left
   }
@@ -358,16 +353,9 @@ export class Fetcher {
       }))
     }
 
-    let loan: ResponseLoan | undefined
-    const onBorrowed = (giveBack: () => void): void => {
-      loan = new ResponseLoan(giveBack)
-    }
-    const options = { version, waitMs: maxWaitMs, signal: this.#closing.signal, onBorrowed }
+    const options = { version, waitMs: maxWaitMs, signal: this.#closing.signal }
     connection.send(FetchRequest, FetchResponse, body, options).then(
-      (response) => {
-        this.#onResponse(plan, now, response, loan)
-        loan?.release()
-      },
+      (response) => this.#onResponse(plan, now, response),
       (error) => {
         node.session.onFailure()
         this.#onRequestFailure(plan, error)
@@ -381,12 +369,7 @@ export class Fetcher {
     return { replicaId: -1, maxWaitMs, minBytes, maxBytes, isolationLevel, rackId }
   }
 
-  #onResponse(
-    { node, nodeId, maxWaitMs }: FetchPlan,
-    atMs: number,
-    response: FetchResponse,
-    loan: ResponseLoan | undefined
-  ): void {
+  #onResponse({ node, nodeId, maxWaitMs }: FetchPlan, atMs: number, response: FetchResponse): void {
     if (this.#isClosed) return
 
     const now = this.#options.cluster.world.clock.monotonicMs()
@@ -418,7 +401,7 @@ export class Fetcher {
         if (data.errorCode === ErrorCode.NONE) asked.state.topicId = asked.topicId
         else node.remove(asked.state)
         this.#planner.onChange(asked.state)
-        this.#onPartition(asked, data, nodeId, now, loan)
+        this.#onPartition(asked.state, asked.fetchOffset, data, nodeId, now)
 
         const { leaderId, leaderEpoch } = data.currentLeader
         if (leaderId >= 0 && leaderEpoch >= 0) {
@@ -465,8 +448,7 @@ export class Fetcher {
     node.retryAtMs = this.#backOff(node.idleResponses - IDLE_RESPONSES)
   }
 
-  #onPartition(asked: FetchEntry, data: FetchedPartition, nodeId: number, now: number, loan?: ResponseLoan): void {
-    const { state, fetchOffset: offset } = asked
+  #onPartition(state: PartitionState, offset: number, data: FetchedPartition, nodeId: number, now: number): void {
     const { errorCode } = data
     if (errorCode !== ErrorCode.NONE) {
       this.#onPartitionError(state, errorCode, now)
@@ -483,7 +465,6 @@ export class Fetcher {
 
     if (data.records === null || data.records.length === 0) return
     const fetched = new FetchedRecords(state, offset, data, this.#options)
-    fetched.loan = loan?.retain()
     if (this.watchesRemovals) fetched.watched = { removals: readRemovals(data) }
     state.bufferedBytes += fetched.sizeInBytes
     state.arrivedAtMs = now
