@@ -1,6 +1,7 @@
 // Determines whether a node is busy enough to run file operations on its event loop (see write-placement.ts). A busy
 // node has a watchdog thread that logs when such an operation hangs.
 import type { Worker } from 'node:worker_threads'
+import { UNUSED_MEMORY_MS } from '@odradek/base'
 import type { Logger } from '../ports.ts'
 
 /** A node becomes busy at this many file operations per second. */
@@ -47,6 +48,8 @@ export class LoopWatch {
   #secondBeganMs = -Infinity
   #thread: Worker | undefined
   #hasThreadFailed = false
+  /** Runs while the thread is kept for the next load. */
+  #keepTimer: NodeJS.Timeout | undefined
 
   constructor(options: LoopWatchOptions) {
     this.#options = options
@@ -84,8 +87,10 @@ export class LoopWatch {
     this.#isBusy = true
     this.#operations = 0
     const review = (): void => {
-      if (this.#operations >= QUIET.operations) this.#stayBusy()
-      else this.#becomeQuiet()
+      if (this.#operations >= QUIET.operations) {
+        this.#keepThread()
+        this.#stayBusy()
+      } else this.#becomeQuiet()
     }
     setTimeout(review, QUIET.periodMs).unref()
   }
@@ -93,6 +98,23 @@ export class LoopWatch {
   #becomeQuiet(): void {
     this.#isBusy = false
     this.#operations = 0
+    this.#endUnusedThread()
+  }
+
+  /**
+   * Starting the thread costs as much as thousands of requests, so it outlives a load as the buffer pools do. It does
+   * not outlive a short spell of work, such as the creation of a topic.
+   */
+  #keepThread(): void {
+    clearTimeout(this.#keepTimer)
+    this.#keepTimer = setTimeout(() => {
+      this.#keepTimer = undefined
+      this.#endUnusedThread()
+    }, UNUSED_MEMORY_MS).unref()
+  }
+
+  #endUnusedThread(): void {
+    if (this.#isBusy || this.#keepTimer !== undefined) return
     void this.#thread?.terminate()
     this.#thread = undefined
   }

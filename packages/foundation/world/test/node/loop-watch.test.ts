@@ -3,6 +3,7 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { type TestContext, test } from 'node:test'
 import threads from 'node:worker_threads'
+import { UNUSED_MEMORY_MS } from '@odradek/base'
 import { createNodeDisk } from '../../src/node/disk.ts'
 import { createNodeLogger } from '../../src/node/logger.ts'
 import { BUSY_OPERATIONS, LoopWatch, QUIET } from '../../src/node/loop-watch.ts'
@@ -103,7 +104,7 @@ test('an operation that holds up the event loop is logged while it lasts', (t) =
   assert.match(output(), /^(\[\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}\] ERROR A write to the disk has not returned.*\n)+$/)
 })
 
-test('the thread of a watch ends with the load, and one that cannot start is tried once and fails no write', (t) => {
+test('the thread of a watch ends after a short spell of work, and one that cannot start is tried once and fails no write', (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] })
   t.mock.method(performance, 'now', () => 0)
   const events: string[] = []
@@ -122,4 +123,31 @@ test('the thread of a watch ends with the load, and one that cannot start is tri
     t.mock.timers.tick(QUIET.periodMs)
   }
   assert.deepEqual(events, ['start', 'end', 'start', 'WARN'])
+})
+
+test('loads with pauses between them share one thread, which ends after a long pause', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  t.mock.method(performance, 'now', () => 0)
+  const events: string[] = []
+  class Worker {
+    on = () => ({ unref() {} })
+    terminate = () => events.push('end')
+    constructor() {
+      events.push('start')
+    }
+  }
+  replaceBuiltin(t, threads, { Worker })
+  const watch = new LoopWatch({ logger: { isEnabled: () => true, log: (level) => events.push(level) } })
+  const workAndPause = (operations: number, pauseMs: number): void => {
+    for (let count = 0; count < operations; count++) watch.run(() => {})
+    for (let ms = 0; ms < pauseMs; ms += QUIET.periodMs) t.mock.timers.tick(QUIET.periodMs)
+    assert.equal(watch.isBusy, false)
+  }
+
+  workAndPause(2 * QUIET.operations, 300_000)
+  workAndPause(2 * QUIET.operations, 60_000)
+  workAndPause(2 * BUSY_OPERATIONS, 60_000)
+  assert.deepEqual(events, ['start'])
+  workAndPause(0, UNUSED_MEMORY_MS)
+  assert.deepEqual(events, ['start', 'end'])
 })
