@@ -110,10 +110,13 @@ function errorsFile(): string {
     return `  ${literal({ code, name, retriable, refreshesMetadata, exception: exception ?? null, message })},`
   })
   return `${header}
-/** The outcomes that a response can carry. */
-export const ErrorCode = {
+const codes = Object.freeze({
 ${codes.join('\n')}
-} as const
+} as const)
+// V8 stores such a large literal as a dictionary, and searches it at each use. A copy has fixed fields.
+// Without the call of freeze, the bundler would fold the copy back into one literal.
+/** The outcomes that a response can carry. */
+export const ErrorCode = { ...codes } as const
 export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode]
 export type ErrorName = keyof typeof ErrorCode
 
