@@ -202,7 +202,7 @@ export const clientMutants: readonly Mutant[] = [
     name: 'applications: headers in an iterable are dropped',
     breaks: 'no input is dropped silently',
     file: 'packages/libraries/client/src/producer/prepared-record.ts',
-    edits: [['!Array.isArray(headers) && isIterable(headers)', 'false']],
+    edits: [['if (isIterable(headers)) {', 'if (Array.isArray(headers)) {']],
     killedBy: {
       file: 'packages/libraries/client/test/producer/header-forms.test.ts',
       title: 'every iterable of pairs is stored as headers, also an iterator that several records share'
