@@ -222,25 +222,6 @@ test('a broker without the claim applies the DENY of every group to tokens, unle
   }
 })
 
-test('a wrong name of the claim does not disable a DENY, and tokens without groups still log in', () =>
-  run([{ [CLAIM]: 'grups' }], async (cluster) => {
-    const write = (claims: object) => mayWrite(cluster.connect(cluster.oauth(() => claims)))
-    await cluster.change('createAcls', acl('ALLOW', 'User:*', 'WRITE'), acl('ALLOW', 'Group:a', 'WRITE'))
-    assert.equal(await write({ groups: GROUPS }), true)
-    await cluster.change('createAcls', acl('DENY', 'Group:b', 'WRITE'))
-
-    for (const [claims, name] of [
-      [{ groups: GROUPS }, 'groups'],
-      [{ 'https://example.com/teams': ['b'] }, 'https://example.com/teams'],
-      [{ resource_access: { kafka: { roles: ['b'] } } }, 'resource_access.kafka.roles']
-    ] as const) {
-      const message = new RegExp(`lacks the claim grups, but its claim ${name} lists b,`)
-      await assert.rejects(write(claims), { code: 'SASL_AUTHENTICATION_FAILED', message })
-    }
-    for (const claims of [{}, { roles: ['a'] }, { sub: 'b', aud: ['b'], scp: ['b'] }, { grups: [], roles: ['b'] }])
-      assert.equal(await write(claims), true, JSON.stringify(claims))
-  }))
-
 test("a node's registry learns that another node has begun to read groups", () =>
   run([{}, {}], async (cluster) => {
     const reported: unknown[] = []

@@ -445,12 +445,5 @@ export const securityMutants: readonly Mutant[] = [
       file: 'packages/foundation/security/test/groups.test.ts',
       title: 'a claim is a list or one name, may be nested, and may be omitted'
     }
-  },
-  {
-    name: 'groups: a wrong name of the claim goes unnoticed',
-    breaks: "a group's DENY holds on every path",
-    file: 'packages/node/broker/src/authentication/authentication.ts',
-    edits: [['if (groupsClaim) checkUnreadDenials(', 'if (false) checkUnreadDenials(']],
-    killedBy: { file: 'test/security/groups.sim.ts', title: 'a wrong name of the claim does not disable a DENY' }
   }
 ]

@@ -13,8 +13,6 @@ export const GROUP_PREFIX = 'Group:'
 export const GROUP_CLAIM_FEATURE = 'odradek.group.claim'
 const GROUPS_MAX = 1000
 const GROUP_NAME_LENGTH_MAX = 1024
-/** Standard claims whose lists describe the token, and not its user. */
-const TOKEN_LISTS: readonly string[] = ['amr', 'aud', 'scope', 'scp']
 
 export function isGroupPrincipal(principal: string): boolean {
   return principal.startsWith(GROUP_PREFIX)
@@ -39,29 +37,6 @@ export function readGroups(claims: Claims, claimName: string): Groups {
   }
   if (names.size > GROUPS_MAX) throw refused(`has ${names.size} groups, and the limit is ${GROUPS_MAX}`)
   return [...names].sort()
-}
-
-/**
- * Throws SASL_AUTHENTICATION_FAILED if the token lacks the claim, but another claim lists one of `deniedGroups`. A wrong
- * name of the claim would otherwise disable every DENY. The lack alone proves nothing, because providers omit the claim
- * for service accounts and for users without groups.
- */
-export function checkUnreadDenials(claims: Claims, claimName: string, deniedGroups: ReadonlySet<string>): void {
-  if (findClaim(claims, claimName) !== undefined || isOmitted(claims, claimName)) return
-
-  // The loop appends the nested claims, and visits them too.
-  const others = Object.entries(claims).filter(([name]) => !TOKEN_LISTS.includes(name))
-  for (const [path, value] of others) {
-    if (isJsonObject(value)) {
-      for (const [name, inner] of Object.entries(value)) others.push([`${path}.${name}`, inner])
-    }
-    const group = Array.isArray(value) ? value.find((name) => deniedGroups.has(name)) : undefined
-    if (group === undefined) continue
-    throw authenticationFailed(
-      `The token is refused: it lacks the claim ${claimName}, but its claim ${shorten(path)} lists ${shorten(group)}, ` +
-        `a group with a DENY ACL. Correct odradek.oauthbearer.groups.claim.name, or let the provider add ${claimName} to the token`
-    )
-  }
 }
 
 /**

@@ -20,14 +20,7 @@ export {
   roleAclKey,
   toFlag
 } from './grants.ts'
-export {
-  checkUnreadDenials,
-  GROUP_CLAIM_FEATURE,
-  GROUP_PREFIX,
-  type Groups,
-  isGroupPrincipal,
-  readGroups
-} from './groups.ts'
+export { GROUP_CLAIM_FEATURE, GROUP_PREFIX, type Groups, isGroupPrincipal, readGroups } from './groups.ts'
 export { findHeldGrants, findOverlaps, formatGrant, type Overlap } from './held-grants.ts'
 export {
   ANONYMOUS,
@@ -48,7 +41,6 @@ export {
   canVerifyTokens,
   checkUnsecuredToken,
   readKeySet,
-  readTokenClaims,
   SUPPORTED_TOKEN_KEYS,
   type TokenRules,
   type VerificationKey

@@ -46,13 +46,7 @@ export {
   isActive
 } from './image/cluster.ts'
 export { countAclCandidates, findAcls } from './image/find-acls.ts'
-export {
-  decodeGroups,
-  findDeniedGroups,
-  findGroupAclProblem,
-  groupFeatures,
-  hasGroupsClaim
-} from './image/group-acls.ts'
+export { decodeGroups, findGroupAclProblem, groupFeatures, hasGroupsClaim } from './image/group-acls.ts'
 export type { Publication } from './image/image-chain.ts'
 export { deltaFromEmpty } from './image/image-difference.ts'
 export { imageHash, imageToRecords } from './image/image-writer.ts'

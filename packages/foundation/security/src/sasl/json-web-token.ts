@@ -49,11 +49,6 @@ export function readHeader(token: string): Readonly<Record<string, unknown>> {
   return decodeJsonPart(parts[0])
 }
 
-/** The claims of a token that has passed its check. */
-export function readTokenClaims(token: string): Claims {
-  return decodeJsonPart(token.split('.')[1])
-}
-
 /**
  * Checks a token without a signature, for tests. `options` are those of the login module. Throws
  * SASL_AUTHENTICATION_FAILED; the token is not in the message.

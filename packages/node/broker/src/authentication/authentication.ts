@@ -1,20 +1,18 @@
 // Identifies clients according to the security protocol of their listener. Clients of plain listeners are anonymous;
 // those of SASL listeners must authenticate first.
 import type { BrokerConfig, Endpoint } from '@odradek/config'
-import { findDeniedGroups, type MetadataDelta, type MetadataImage, scramCredentialKey } from '@odradek/metadata'
+import { type MetadataDelta, type MetadataImage, scramCredentialKey } from '@odradek/metadata'
 import { ScramMechanism } from '@odradek/protocol'
 import {
   anonymous,
   type CheckedToken,
   CLUSTER_NAME,
-  checkUnreadDenials,
   checkUnsecuredToken,
   distinguishedName,
   Identity,
   oauthBearerServer,
   plainServer,
   principalMapper,
-  readTokenClaims,
   type SaslProof,
   type ScramMechanismName,
   ScramServer,
@@ -265,16 +263,9 @@ export class Authentication {
   }
 
   async #checkToken(listenerName: string, token: string): Promise<CheckedToken> {
-    const { config, image } = this.#options
-    const groupsClaim = config.groupsClaim(listenerName)
-    const checked = await this.#verifyToken(listenerName, token, groupsClaim)
-    if (groupsClaim) checkUnreadDenials(readTokenClaims(token), groupsClaim, findDeniedGroups(image()))
-    return checked
-  }
-
-  async #verifyToken(listenerName: string, token: string, groupsClaim: string | undefined): Promise<CheckedToken> {
     const { config, world } = this.#options
     const unsecured = unsecuredOptions(config, listenerName)
+    const groupsClaim = config.groupsClaim(listenerName)
     if (unsecured !== undefined) return checkUnsecuredToken(token, unsecured, world.clock.now(), groupsClaim)
     const keys = this.listeners.tokenKeys(listenerName)
     const rules: TokenRules = {

@@ -2,7 +2,7 @@
 // nodes enforce a group's ACL, and the field that carries a client's groups. docs/internals/security.md has the model.
 import { tryParseJson } from '@odradek/base'
 import { ExtensionTag, extensionField, readExtension, type UnknownTaggedField } from '@odradek/protocol'
-import { GROUP_CLAIM_FEATURE, GROUP_PREFIX, type Groups, isGroupDenial, isGroupPrincipal } from '@odradek/security'
+import { GROUP_CLAIM_FEATURE, type Groups, isGroupDenial, isGroupPrincipal } from '@odradek/security'
 import type { SupportedRange } from '../features.ts'
 import type { MetadataImage } from './metadata-image.ts'
 
@@ -18,16 +18,6 @@ export function groupFeatures(config: { readonly hasGroupsClaim: boolean }): [st
 export function hasGroupsClaim({ brokers, controllers }: MetadataImage): boolean {
   return [brokers, controllers].some((nodes) =>
     nodes.values().some(({ supportedFeatures }) => supportedFeatures.has(GROUP_CLAIM_FEATURE))
-  )
-}
-
-const deniedGroups = new WeakMap<MetadataImage['acls'], ReadonlySet<string>>()
-
-/** The names of the groups that have a DENY. Logins ask for them, so they are collected once for each set of ACLs. */
-export function findDeniedGroups({ acls }: MetadataImage): ReadonlySet<string> {
-  return deniedGroups.getOrInsertComputed(
-    acls,
-    () => new Set(acls.valuesWhere(isGroupDenial).map(({ principal }) => principal.slice(GROUP_PREFIX.length)))
   )
 }
 
