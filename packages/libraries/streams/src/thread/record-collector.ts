@@ -259,6 +259,7 @@ export class RecordCollector {
     this.#optional = undefined
     this.#opened.bytes += this.#heldBytes - this.#excludedBytes
     this.#isDraining = true
+    const { turnBudget } = this.#host.world
     try {
       for (const record of this.#waiting) {
         const { partition } = record
@@ -269,6 +270,8 @@ export class RecordCollector {
           this.#produce(record, chosen as number | undefined)
         }
         if (this.#producer.isFull) await this.#producer.ready()
+        // A transaction may have 100,000 small records without filling the producer's buffer.
+        if (turnBudget?.isSpentSampled()) await turnBudget.nextSlice()
       }
     } finally {
       this.#isDraining = false

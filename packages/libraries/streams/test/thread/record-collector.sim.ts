@@ -1,6 +1,7 @@
 // What a thread writes and commits after its records were refused, or its transaction was given up.
 import assert from 'node:assert/strict'
 import type { SimulatedCluster } from '@odradek/testkit/cluster'
+import type { TurnBudget } from '@odradek/world'
 import type { StreamsOptions } from '../../src/index.ts'
 import { RecordCollector } from '../../src/thread/record-collector.ts'
 import { createHost, IN_0, scenario, signal } from './support.ts'
@@ -10,10 +11,10 @@ const OFFSETS = [{ ...IN_0, offset: 1, metadata: '' }]
 const EXACTLY_ONCE = { processingGuarantee: 'exactly_once_v2' } as const
 
 /** Its consumer joins the group only with `join`. */
-async function start(cluster: SimulatedCluster, given: StreamsOptions = {}) {
+async function start(cluster: SimulatedCluster, given: StreamsOptions = {}, turnBudget?: TurnBudget) {
   const { kafka, world, options } = createHost(cluster, given)
   const collector = new RecordCollector(
-    { kafka, world, options, outputs: new Map(), cachedBytes: () => 0 },
+    { kafka, world: { ...world, turnBudget }, options, outputs: new Map(), cachedBytes: () => 0 },
     given.processingGuarantee && 't'
   )
   await collector.start()
@@ -62,6 +63,23 @@ scenario(
     }
   }
 )
+
+scenario('a commit yields between its records when the time slice is over', TOPICS, async (cluster) => {
+  let yieldCount = 0
+  const nextSlice = (): Promise<void> => {
+    yieldCount++
+    return cluster.sleep(1)
+  }
+  const turnBudget = { isSpent: () => true, isSpentSampled: () => true, nextSlice }
+  const { send, commit, join } = await start(cluster, EXACTLY_ONCE, turnBudget)
+  await join()
+  const values = [...'abcde']
+  for (const value of values) send(value)
+  await commit()
+
+  assert.equal(yieldCount, values.length)
+  assert.deepEqual(await cluster.values('out'), values)
+})
 
 scenario('a transaction needs a generation and an offset, and a reset forgets its records', TOPICS, async (cluster) => {
   const { collector, send, commit, join } = await start(cluster, EXACTLY_ONCE)
