@@ -20,6 +20,13 @@ export const queueMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'job batches: a large cancellation keeps a job whose priority was raised',
+    breaks: 'a cancelled job does not run again',
+    file: 'packages/node/broker/src/queue/delivery/held-records.ts',
+    edits: [['({ offset }) => this.open.get(offset))', '(group) => (this.isOpen(group) ? group : undefined))']],
+    killedBy: { file: 'packages/node/broker/test/queue/delivery/job-races.test.ts', title: 'a large cancellation' }
+  },
+  {
     name: 'job batches: a running job does not block the last one',
     breaks: 'a last job never starts early',
     file: 'packages/node/broker/src/queue/delivery/job-table.ts',

@@ -55,12 +55,12 @@ export function parseJobName(name: string): JobName {
   if (groupEnd < 0) return { id: name }
 
   const end = findBatchEnd(name, groupEnd)
-  return {
-    ...(groupEnd > 1 && { group: name.slice(1, groupEnd) }),
-    ...(end > groupEnd && { batch: name.slice(groupEnd + 2, end) }),
-    ...(end > groupEnd && name[groupEnd + 1] === LAST && { isLast: true }),
-    ...(name[end] === UNIT_SEPARATOR && { id: name.slice(end + 1) })
-  }
+  const parts: { -readonly [Part in keyof JobName]: JobName[Part] } = {}
+  if (groupEnd > 1) parts.group = name.slice(1, groupEnd)
+  if (end > groupEnd) parts.batch = name.slice(groupEnd + 2, end)
+  if (end > groupEnd && name[groupEnd + 1] === LAST) parts.isLast = true
+  if (name[end] === UNIT_SEPARATOR) parts.id = name.slice(end + 1)
+  return parts
 }
 
 /** Like `parseJobName`, for an entry in the leader's table, which may be a kept retry. */
@@ -106,11 +106,25 @@ export function formatBatchToken(callId: string, token: string): string {
   return `${callId}.${token}`
 }
 
-/** Undefined unless the entry is in a batch, and has a generated id. */
-export function findCallId(entryName: string): string | undefined {
-  const { batch, id } = parseEntryName(entryName)
-  if (batch === undefined || id !== undefined) return undefined
-  return /^([\w-]{1,32})\./.exec(entryName.slice(entryName.lastIndexOf(RECORD_SEPARATOR) + 1))?.[1]
+/** The calls that have added those entries that are in a batch, and have a generated id. */
+export function findCallIds(entryNames: readonly string[]): Set<string> {
+  const callIds = new Set<string>()
+  // The jobs of a call are usually neighbours, and their names are equal up to the end of its id.
+  let prefix: string | undefined
+  for (const name of entryNames) {
+    if (name.slice(0, prefix?.length) === prefix) continue
+
+    const { batch, id } = parseEntryName(name)
+    if (batch === undefined || id !== undefined) continue
+
+    const tokenAt = name.lastIndexOf(RECORD_SEPARATOR) + 1
+    const match = /^([\w-]{1,32})\./.exec(name.slice(tokenAt))
+    if (match === null) continue
+
+    callIds.add(match[1])
+    prefix = name.slice(0, tokenAt + match[0].length)
+  }
+  return callIds
 }
 
 function withoutRetryLabel(entryName: string): string {

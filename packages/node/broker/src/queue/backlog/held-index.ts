@@ -191,6 +191,10 @@ export class HeldIndex {
     return [...early, ...(isEmptyFilter(filter) ? this.#unnamed.dropWhile(isPassed).take(countMax) : [])]
   }
 
+  listGroup(group: string): HeldGroup[] {
+    return this.#byGroup.get(group).slice(0, Infinity)
+  }
+
   #select(filter: JobFilter): List {
     const { group, batch, id } = filter
     const inGroup = () => (group === undefined ? this.#jobs : this.#byGroup.get(group))

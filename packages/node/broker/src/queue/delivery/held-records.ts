@@ -1,5 +1,6 @@
 // The pending records of a partition that this broker leads, and the appends that deliver, move or discard them. The
-// log is the source of truth. Each method changes this cache in the same turn as it appends, so the two always agree.
+// log is the source of truth. Each method changes this cache in the same turn as it appends, so the two always agree
+// in the state `loaded`. After a large cancellation, the cache catches up in steps, and is unavailable as during a load.
 import { Heap } from '@odradek/base'
 import { BatchLayout, decodeRecords, ErrorCode, iterateBatches, type KafkaRecord } from '@odradek/protocol'
 import { decompressedBytesMax } from '@odradek/storage'
@@ -27,6 +28,7 @@ export const APPEND_BYTES = 512 * 1024
 /** Groups that are delivered, or moved, with one append. */
 export const APPEND_GROUPS = 1_000
 const INDEXED_AT_ONCE = 4096
+export const DISCARDED_AT_ONCE = 4096
 
 interface ReadGroup<Group extends HeldGroup = HeldGroup> {
   readonly group: Group
@@ -46,7 +48,7 @@ const createQueue = () => new Heap<HeldGroup>((a, b) => a.dueMs - b.dueMs || a.o
 export class HeldRecords {
   readonly world: World
   readonly partition: Partition
-  state: 'loading' | 'loaded' | 'closed' = 'loading'
+  state: 'loading' | 'loaded' | 'discarding' | 'closed' = 'loading'
   /** All pending groups, in ascending order of their offsets. */
   open: OpenGroups = new Map()
   /** The groups without an id, by due time. It may have groups that are no longer open. */
@@ -56,6 +58,8 @@ export class HeldRecords {
   index = new HeldIndex()
   /** Until a move, a delivery or a discard is committed, the next leader may need the original records. */
   readonly #uncommittedMarks: { firstOffset: number; endOffset: number }[] = []
+  /** The groups that `finishDiscarding` has to forget. */
+  #discarded: readonly HeldGroup[] = []
   /** The base offset of the last segment for which the list of open groups was written. */
   #listedSegment = -1
   /** The offset of the last list, if it has the version with ids; otherwise -1. */
@@ -97,6 +101,7 @@ export class HeldRecords {
     this.queue = createQueue()
     this.jobs = new JobTable()
     this.index = new HeldIndex()
+    this.#discarded = []
   }
 
   async load(): Promise<void> {
@@ -160,6 +165,11 @@ export class HeldRecords {
 
   /** Registers a group that was just appended. */
   add(group: HeldGroup): void {
+    // The commands that have discarded an id's entry may also have added its successor.
+    if (this.state === 'discarding' && isJobEntry(group)) {
+      const former = this.jobs.find(group.id)[group.rule === undefined ? 'job' : 'schedule']
+      if (former !== undefined) this.remove([former])
+    }
     this.#setOpen(group)
     if (isJobEntry(group)) this.jobs.add(group)
     else this.queue.add(group)
@@ -198,6 +208,30 @@ export class HeldRecords {
     }
     this.#dropCommittedMarks()
     this.#uncommittedMarks.push({ firstOffset, endOffset: this.partition.log.logEndOffset })
+  }
+
+  /** Like `remove`, for the groups that commands have discarded. It leaves a long list to `finishDiscarding`. */
+  discard(groups: readonly HeldGroup[]): void {
+    if (groups.length <= DISCARDED_AT_ONCE) {
+      this.remove(groups)
+      return
+    }
+    this.state = 'discarding'
+    this.#discarded = groups
+  }
+
+  async finishDiscarding(): Promise<void> {
+    const groups = this.#discarded
+    this.#discarded = []
+    for (let at = 0; at < groups.length; at += DISCARDED_AT_ONCE) {
+      await this.world.scheduler.turn('delivery')
+      if (this.state !== 'discarding') return
+
+      // `add` may have removed an entry, and `raise` or `retime` may have put a copy at its offset.
+      const open = groups.slice(at, at + DISCARDED_AT_ONCE).map(({ offset }) => this.open.get(offset))
+      this.remove(open.filter((group) => group !== undefined))
+    }
+    this.state = 'loaded'
   }
 
   /** Forgets the groups that DeleteRecords has cancelled, so that they neither swallow new jobs nor fill the table. */

@@ -21,9 +21,9 @@ import type { CommandEffect } from './command-effects.ts'
 import { headerBytes, jobIdBytes, readDeliverAt, readHeaders } from './deliver-at.ts'
 import { encodeFiller, encodeHeld, type GroupToHold } from './delivery-records.ts'
 import type { HeldGroup, JobEntry } from './held-group.ts'
+import type { HeldView } from './held-records.ts'
 import { HELD_GROUPS_MAX } from './job-capacity.ts'
 import { CommandPlan } from './job-commands.ts'
-import type { JobTable } from './job-table.ts'
 
 export interface HoldOptions {
   readonly now: number
@@ -34,7 +34,7 @@ export interface HoldOptions {
   /** The number of groups that an empty partition may store. */
   readonly capacity?: number
   /** Only for the partition that has a queue's ids. Returns undefined while the leader is loading them. */
-  readonly findJobs?: (() => JobTable | undefined) | undefined
+  readonly findJobs?: (() => HeldView | undefined) | undefined
   /** Whether the queue's workers have finished a record. Returns undefined while that is unknown. */
   readonly isFinished?: (offset: number) => boolean | undefined
 }
@@ -74,7 +74,7 @@ export function holdEarly(checked: ValidatedRecords, options: HoldOptions): Held
   const hasIds = findJobs !== undefined && bytes.includes(jobIdBytes)
   const { baseOffset } = batch
   const commands = hasIds
-    ? new CommandPlan({ table: findJobs(), now, baseOffset, capacity, producerId, isFinished })
+    ? new CommandPlan({ view: findJobs(), now, baseOffset, capacity, producerId, isFinished })
     : undefined
   const due: RecordPart[] = []
   const early = new Map<number, RecordPart[]>()
@@ -116,7 +116,7 @@ function rewrite(checked: ValidatedRecords, source: Buffer, sorted: Sorted, opti
   const { baseOffset } = batch
   const producerId = batch.isTransactional ? batch.producerId : -1
   const times = [...early.keys()].sort((a, b) => a - b)
-  const { held = [], discarded = new Set<HeldGroup>() } = commands ?? {}
+  const { held = [], discarded = new Set<HeldGroup>(), cancelled: cancelledJobs = [] } = commands ?? {}
   const originOffset = baseOffset + times.length + held.length + Math.min(1, discarded.size)
 
   const groups: HeldGroup[] = times.map((dueMs, at) => ({ offset: baseOffset + at, dueMs, originOffset, producerId }))
@@ -125,7 +125,7 @@ function rewrite(checked: ValidatedRecords, source: Buffer, sorted: Sorted, opti
     producerId,
     records: batchFrom(source, early.get(dueMs) ?? [], batch)
   }))
-  const earlier = [...discarded].filter(({ offset }) => offset >= 0)
+  const earlier = [...discarded].filter(({ offset }) => offset >= 0).concat(cancelledJobs)
   const discardedOffsets = earlier.map(({ offset }) => offset)
   for (const { entry, part, raises, cancelled } of held) {
     const { dueMs, id, rule, earlierRun } = entry

@@ -3,7 +3,8 @@
 
 import {
   ErrorCode,
-  findCallId,
+  findBatchKey,
+  findCallIds,
   findJobGroup,
   findRunningId,
   formatJobRefusal,
@@ -22,11 +23,13 @@ import {
 import { CANCELLED_CALLS_MAX, type Cancelled } from './cancellations.ts'
 import type { CommandEffect } from './command-effects.ts'
 import { findDeliverAt } from './deliver-at.ts'
+import type { HeldView } from './held-records.ts'
 import { findShortage, GroupCounts } from './job-capacity.ts'
 import {
   classifyRetry,
   decideCommand,
   type IdEntries,
+  isJobEntry,
   type JobEntry,
   type JobTable,
   selectRemovedRetries
@@ -40,7 +43,7 @@ interface CommandRefusal {
 
 interface PlanOptions {
   /** Undefined while the leader is loading its ids. */
-  readonly table: JobTable | undefined
+  readonly view: HeldView | undefined
   readonly now: number
   /** The first offset of the append. */
   readonly baseOffset: number
@@ -67,6 +70,8 @@ export class CommandPlan {
   }[] = []
   /** Entries of the table, and of `held`. */
   readonly discarded = new Set<JobEntry>()
+  /** The further entries of the table that were discarded with their group or batch. A set of them would be slow. */
+  cancelled: readonly JobEntry[] = []
   /** The new priorities of entries of the table, and of `held`. */
   readonly raised = new Map<JobEntry, number>()
   /** For each call that adds to a batch, the name of one of its jobs. */
@@ -78,7 +83,8 @@ export class CommandPlan {
   readonly #retries = new Map<string, JobEntry[]>()
   readonly #cancelledOffsets = new Set<number>()
   readonly #cancelledCalls = new Set<string>()
-  #byGroup: Map<string, JobEntry[]> | undefined
+  /** The groups and the batch keys of `cancelled`. */
+  readonly #cancelledScopes = new Set<string>()
 
   constructor(options: PlanOptions) {
     this.#options = options
@@ -86,7 +92,7 @@ export class CommandPlan {
 
   /** The number of entries that the commands add to the table. */
   get growth(): number {
-    return this.held.length - this.discarded.size
+    return this.held.length - this.discarded.size - this.cancelled.length
   }
 
   add(
@@ -94,16 +100,17 @@ export class CommandPlan {
     record: { readonly part: RecordPart; readonly headers: readonly RecordHeader[] },
     { free }: { readonly free: number }
   ): CommandRefusal | undefined {
-    const { table, producerId } = this.#options
+    const { view, producerId } = this.#options
     if (command === 'invalid') return invalid('The id or the command of the job is malformed')
     const priority = readJobPriority(record.headers)
     if (priority === undefined) return invalid('The priority of the job must be one digit')
     const yields = command.action === 'keep' || command.action === 'retry'
     if (producerId >= 0 && !yields) return invalid('A transaction cannot change a job with an id')
-    if (table === undefined) return { errorCode: RETRY, message: 'The leader is still loading the ids of the queue' }
+    if (view === undefined) return { errorCode: RETRY, message: 'The leader is still loading the ids of the queue' }
 
-    if (command.action === 'cancel' && command.isAll) return this.#cancelAll(command.id, record.part, table)
+    if (command.action === 'cancel' && command.isAll) return this.#cancelAll(command.id, record.part, view)
 
+    const table = view.jobs
     const id = this.#nameEntry(command)
     const retries = selectRemovedRetries(command, () => [
       ...table.listKeptRetries(id),
@@ -141,7 +148,9 @@ export class CommandPlan {
     const kept = command.action === 'keep' && fate === 'drop' ? before.job : undefined
     const effect = command.action === 'cancel' ? { hasRemoved: discarded.length > 0 } : kept && { kept }
     this.held.push({ entry, part: record.part, effect, raises })
-    for (const each of fate === 'drop' ? [...discarded, entry] : discarded) this.discarded.add(each)
+    for (const each of fate === 'drop' ? [...discarded, entry] : discarded) {
+      if (!this.#isDiscarded(each)) this.discarded.add(each)
+    }
 
     if ('callId' in command && command.callId !== undefined) this.calls.set(command.callId, id)
     if (command.action === 'retry') {
@@ -158,29 +167,39 @@ export class CommandPlan {
   /** The entries of an id after the earlier commands. */
   #find(id: string, table: JobTable): IdEntries {
     const entries = this.#changed.get(id) ?? table.find(id)
-    return entries.job !== undefined && this.discarded.has(entries.job) ? { ...entries, job: undefined } : entries
+    return entries.job !== undefined && this.#isDiscarded(entries.job) ? { ...entries, job: undefined } : entries
+  }
+
+  #isDiscarded(entry: JobEntry): boolean {
+    if (this.discarded.size > 0 && this.discarded.has(entry)) return true
+
+    const scopes = this.#cancelledScopes
+    if (scopes.size === 0 || entry.offset < 0) return false
+    return scopes.has(findBatchKey(entry.id)) || (entry.rule === undefined && scopes.has(findJobGroup(entry.id)))
   }
 
   /** Also discards the jobs of open transactions, whose later jobs are then dropped by the ids of their calls. */
-  #cancelAll(id: string, part: RecordPart, table: JobTable): CommandRefusal | undefined {
+  #cancelAll(id: string, part: RecordPart, view: HeldView): CommandRefusal | undefined {
+    const table = view.jobs
     const scope = parseEntryName(id)
     const { group, batch } = scope
     if (group === undefined && batch === undefined) return invalid('The cancellation names no group and no batch')
 
     const isCancelled = (name: string) => isInScope(parseEntryName(name), scope)
-    if (batch === undefined) this.#byGroup ??= table.listByGroup()
-    const stored =
-      batch === undefined ? this.#byGroup?.get(group ?? '') : table.batches.listHeld(toBatchKey({ group, batch }))
-    const added = this.held.map(({ entry }) => entry).filter((entry) => isCancelled(entry.id))
-    const entries = [...(stored ?? []), ...added].filter((entry) => !this.discarded.has(entry))
-    for (const entry of entries) this.discarded.add(entry)
+    const key = batch === undefined ? (group ?? '') : toBatchKey({ group, batch })
+    const inScope = batch === undefined ? listGroup(view, key) : [...table.batches.listHeld(key)]
+    const stored = inScope.filter((entry) => !this.#isDiscarded(entry))
+    const added = this.held.map(({ entry }) => entry).filter((each) => isCancelled(each.id) && !this.#isDiscarded(each))
+    for (const entry of added) this.discarded.add(entry)
+    this.cancelled = this.cancelled.concat(stored)
+    this.#cancelledScopes.add(key)
 
     const isUnfinished = (offset: number) => !this.#isCancelledRun(offset, table) && !this.#options.isFinished?.(offset)
     const running = [...table.running].filter(([name, offset]) => isCancelled(name) && isUnfinished(offset))
-    const names = [...running.map(([name]) => name), ...entries.map((entry) => entry.id)]
+    const names = running.map(([name]) => name).concat(stored.concat(added).map((entry) => entry.id))
     const recent = [...table.cancellations.recentCalls, ...this.calls].filter(([, name]) => isCancelled(name))
     // A new leader knows the earlier calls only from the names of their jobs.
-    const calls = new Set(names.flatMap((name) => findCallId(name) ?? []))
+    const calls = findCallIds(names)
     for (const [callId] of recent) {
       calls.delete(callId)
       if (!table.cancellations.hasCall(callId)) calls.add(callId)
@@ -271,6 +290,12 @@ export class CommandPlan {
     const time = header === undefined ? { ms: nowMs } : parseDeliverAt(header.value)
     return 'ms' in time ? Math.max(time.ms, nowMs) : invalid(time.refusal)
   }
+}
+
+/** The index lists the job of a transaction only once a report has read it. */
+function listGroup({ index, jobs }: HeldView, group: string): JobEntry[] {
+  const decided = index.listGroup(group).filter((entry) => entry.producerId < 0)
+  return decided.filter(isJobEntry).concat([...jobs.undecided].filter(({ id }) => findJobGroup(id) === group))
 }
 
 function invalid(message: string): CommandRefusal {

@@ -170,11 +170,6 @@ export class JobTable {
     return !this.#isBlocked(entry) && this.#countPlaces(findJobGroup(entry.id)) > 0
   }
 
-  /** The held jobs of each group. This reads the whole table. */
-  listByGroup(): Map<string, JobEntry[]> {
-    return Map.groupBy(this.#jobs.byId.values(), ({ id }) => findJobGroup(id))
-  }
-
   #leaveBatch(name: string, entry?: JobEntry): void {
     for (const { id } of this.batches.remove(name, entry)) this.#enqueueNext(findRunningId(id))
   }

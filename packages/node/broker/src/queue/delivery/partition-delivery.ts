@@ -102,7 +102,7 @@ export class PartitionDelivery {
           decompressedBytesMax: decompressedBytesMax(log.config),
           groupsMax: this.#groupsMax - this.#countOpen(),
           capacity: this.#groupsMax,
-          findJobs: this.releases && (() => this.#loadedJobs),
+          findJobs: this.releases && (() => (held.state === 'loaded' ? held : undefined)),
           isFinished: (offset) => (this.workers?.isLoaded ? this.workers.isFinished(offset) : undefined)
         })
         if (outcome.discarded === undefined || !held.needsIdList) return outcome.records
@@ -120,9 +120,10 @@ export class PartitionDelivery {
     for (const [offset, effect] of outcome.effects ?? []) this.effects.add(offset, effect)
     for (const each of outcome.cancelled ?? []) held.jobs.cancellations.add(each, log.logEndOffset - 1)
     for (const [callId, name] of outcome.calls ?? []) held.jobs.cancellations.onAdded(callId, name)
-    held.remove(discarded)
+    held.discard(discarded)
     for (const [entry, priority] of raised) held.raise(entry, priority)
     for (const group of groups) held.add(group)
+    if (held.state === 'discarding') this.#wakeIn(0)
     if (groups.length > 0 && held.state === 'loaded') {
       // The first group is the earliest one without an id, and may be due before the one that waits for a commit.
       const firstMs = groups[0].id === undefined ? groups[0].dueMs : Infinity
@@ -235,6 +236,7 @@ export class PartitionDelivery {
     if (this.#isWoken) return
     let nextMs = REVIEW_MS
     try {
+      if (held.state === 'discarding') await held.finishDiscarding()
       if (held.state === 'loading') await held.load()
       if (held.isServing) {
         await held.listInNewSegment()

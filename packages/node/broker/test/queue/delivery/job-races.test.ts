@@ -15,6 +15,7 @@ import {
 } from '@odradek/protocol'
 import { decodeDelivery, encodeOpen } from '../../../src/queue/delivery/delivery-records.ts'
 import type { HeldGroup } from '../../../src/queue/delivery/held-group.ts'
+import { DISCARDED_AT_ONCE } from '../../../src/queue/delivery/held-records.ts'
 import { readOpenGroups } from '../../../src/queue/delivery/open-groups.ts'
 import { PartitionDelivery } from '../../../src/queue/delivery/partition-delivery.ts'
 import type { WorkerProgress } from '../../../src/share/queue-hooks.ts'
@@ -493,3 +494,49 @@ test('a last job waits for a part that arrives while it is being read', async (t
   assert.deepEqual(await bench.fetch(UNFINISHED), ['part'])
   assert.deepEqual(await bench.fetch(FINISHED), ['part', 'last'])
 })
+
+for (const scope of [{ group: 'acme' }, { group: 'acme', batch: 'doc' }]) {
+  test(`a large cancellation of ${Object.values(scope)} ends in later turns, and spares only newer jobs`, async () => {
+    const bench = await openQueue({ groupsMax: 100_000 })
+    const name = (id: string) => formatJobName({ group: 'acme', batch: 'doc', id })
+    const toRecord = (command: string, id: string, value: string, priority = 0) => ({
+      value,
+      headers: [
+        { key: JOB_PRIORITY_HEADER, value: String(priority) },
+        { key: JOB_ID_HEADER, value: id },
+        ...toCommandHeaders(command)
+      ]
+    })
+    const append = (records: ReturnType<typeof toRecord>[]) => {
+      const now = bench.world.clock.now()
+      const batch = encodeBatch({ timestamp: now, records })
+      assert.equal(bench.delivery().append(batch, { origin: 'client', now }).errorCode, NONE)
+    }
+    for (let call = 0; call < 5; call++) {
+      const ids = Array.from({ length: DISCARDED_AT_ONCE / 4 }, (_, at) => name(`${call}-${at}`))
+      append(ids.map((id) => toRecord('keep', id, 'cancelled')))
+    }
+    bench.send('keep', 'other', { id: formatJobName({ group: 'other', id: 'a' }) })
+    await bench.world.advance(100)
+
+    const cancelAll = toRecord('cancel-all', formatJobName({ ...scope, token: '' }), '')
+    append([
+      toRecord('keep', name('4-1'), 'raises', 5),
+      toRecord('replace', name('4-2'), 'cancelled'),
+      cancelAll,
+      cancelAll,
+      toRecord('cancel', name('4-3'), ''),
+      toRecord('keep', name('4-4'), 'newer')
+    ])
+    assert.equal(bench.delivery().held, undefined)
+    assert.equal(bench.send('keep', 'refused'), NOT_ENOUGH_REPLICAS)
+    assert.equal(bench.log.retainedFrom?.(), 0)
+
+    await bench.world.advance(100)
+    assert.equal(bench.delivery().held?.open.size, 2)
+    assert.equal(bench.delivery().held?.index.count({}, Infinity).due, 2)
+    assert.deepEqual((await bench.fetch(FINISHED)).sort(), ['newer', 'other'])
+    bench.elect()
+    assert.deepEqual((await bench.fetch(FINISHED)).sort(), ['newer', 'other'])
+  })
+}
