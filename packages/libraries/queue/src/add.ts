@@ -60,15 +60,23 @@ const SLOW_WRITE_MS = 500
 
 const isCancellation = (command: Command | undefined) => command?.text === 'cancel' || command?.text === CANCEL_ALL
 
-export async function addJobs<In>(host: AddHost<In>, jobs: readonly NewJob<In>[], call: AddCall): Promise<void> {
-  const { interceptors, context } = host
-  if (interceptors === undefined || isCancellation(call.command)) return void (await writeInTime(host, jobs, call))
+export function addJobs<In>(host: AddHost<In>, jobs: readonly NewJob<In>[], call: AddCall): Promise<unknown> {
+  const { interceptors } = host
+  if (interceptors === undefined || isCancellation(call.command)) return writeInTime(host, jobs, call)
+  return writeIntercepted(host, interceptors, jobs, call)
+}
 
+async function writeIntercepted<In>(
+  host: AddHost<In>,
+  interceptors: Interceptors,
+  jobs: readonly NewJob<In>[],
+  call: AddCall
+): Promise<void> {
   const written = Promise.withResolvers<RecordMetadata[]>()
   const intercepted = [...jobs]
   const acknowledged = jobs.map((job, at) =>
     interceptors.around(
-      context.layout.topic,
+      host.context.layout.topic,
       { key: job.key, value: job.value, headers: job.headers },
       (_, { key, value, headers }) => {
         intercepted[at] = { ...job, key, value, headers } as NewJob<In>

@@ -85,9 +85,10 @@ export function toAddCommand(
   if (callId === undefined) return toHeldCommand(job, createToken)
 
   const command = toHeldCommand(job, () => formatBatchToken(callId, createToken()))
-  return (
-    command && { ...command, text: formatBatchCommand(command.text, callId), needsBatches: true, isLast: job.isLast }
-  )
+  if (command === undefined) return undefined
+
+  const { id, priority, text } = command
+  return { id, priority, text: formatBatchCommand(text, callId), needsBatches: true, isLast: job.isLast }
 }
 
 function toHeldCommand(job: JobOptions, createToken: () => string): Command | undefined {
@@ -145,8 +146,10 @@ export function toScheduleCommand(id: string, options: ScheduleOptions): Command
 }
 
 export function withId(record: JobRecord, { id, priority }: Command): JobRecord {
-  const ofPriority = priority ? [{ key: JOB_PRIORITY_HEADER, value: String(priority) }] : []
-  return { ...record, headers: [...(record.headers ?? []), ...ofPriority, { key: JOB_ID_HEADER, value: id }] }
+  const headers = record.headers?.slice() ?? []
+  if (priority) headers.push({ key: JOB_PRIORITY_HEADER, value: String(priority) })
+  headers.push({ key: JOB_ID_HEADER, value: id })
+  return { key: record.key, value: record.value, headers }
 }
 
 export interface Turn {

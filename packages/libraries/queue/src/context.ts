@@ -31,7 +31,7 @@ export const REQUEST_BYTES_MAX = 100 * 2 ** 20
 /** Producer settings under which only the topic's `max.message.bytes` limits the size of a job. */
 export const ANY_SIZE = { maxRequestSize: REQUEST_BYTES_MAX, bufferMemory: REQUEST_BYTES_MAX }
 
-const DENIALS = [
+export const DENIALS = [
   ErrorCode.TOPIC_AUTHORIZATION_FAILED,
   ErrorCode.GROUP_AUTHORIZATION_FAILED,
   ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED

@@ -23,7 +23,11 @@ export const LINEAGE_REPORT_HEADER = 'dlq.job.lineage'
 /** `recordMs` is the delivery time of a delayed record, and otherwise the timestamp in the job's id. */
 export function toLineageHeaders(lineage: Lineage | undefined, recordMs: number, key = RETRY_HEADER): RecordHeader[] {
   if (lineage === undefined) return []
-  return [{ key, value: Buffer.from(`${lineage.id} ${lineage.addedMs} ${lineage.manualRetries} ${recordMs}`) }]
+  return [{ key, value: Buffer.from(formatLineage(lineage, recordMs)) }]
+}
+
+export function formatLineage({ id, addedMs, manualRetries }: Lineage, recordMs: number): string {
+  return `${id} ${addedMs} ${manualRetries} ${recordMs}`
 }
 
 export function parseLineage(text: string | undefined, recordMs: number): Lineage | undefined {

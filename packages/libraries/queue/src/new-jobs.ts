@@ -20,8 +20,9 @@ import {
   JOB_PRIORITY_HEADER,
   parseDeliverAt
 } from '@odradek/protocol'
-import { type Lineage, toLineageHeaders } from './lineage.ts'
+import { formatLineage, type Lineage } from './lineage.ts'
 import type { JobOptions, NewJob } from './options.ts'
+import { RETRY_HEADER } from './retry-header.ts'
 
 export interface JobRecord {
   readonly key: string | undefined
@@ -72,8 +73,10 @@ export function toDueTime(job: JobOptions, nowMs: number): DueTime | undefined {
 
 export function withDueTime(record: JobRecord, due: DueTime, clockLeadMs: number, lineage: Lineage): JobRecord {
   const dueMs = Math.ceil(due.ms + (due.isRelative ? clockLeadMs : 0))
-  const added = measure(record) < LINEAGE_JOB_BYTES_MAX ? toLineageHeaders(lineage, dueMs) : []
-  return { ...record, headers: [...(record.headers ?? []), ...added, { key: DELIVER_AT_HEADER, value: String(dueMs) }] }
+  const headers = record.headers?.slice() ?? []
+  if (measure(record) < LINEAGE_JOB_BYTES_MAX) headers.push({ key: RETRY_HEADER, value: formatLineage(lineage, dueMs) })
+  headers.push({ key: DELIVER_AT_HEADER, value: String(dueMs) })
+  return { key: record.key, value: record.value, headers }
 }
 
 export function measure({ key, value, headers = [] }: JobRecord): number {

@@ -129,7 +129,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   readonly #pool: QueuePool
   readonly #addHost: AddHost<In>
   readonly #workers = new Set<ShareConsumer>()
-  readonly #adding = new Set<Promise<void>>()
+  readonly #adding = new Set<Promise<unknown>>()
   readonly #stop = new AbortController()
   /** The running administrative calls, which `close` aborts. */
   readonly #calls = new Set<AbortController>()
@@ -495,9 +495,13 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
 
         this.#adding.add(sending)
         this.#pool.busy.add(this)
-        return sending.finally(() => {
+        const onEnded = () => {
           this.#adding.delete(sending)
           this.#leavePoolIfIdle()
+        }
+        return sending.then(onEnded, (error) => {
+          onEnded()
+          throw error
         })
       })
     } catch (error) {

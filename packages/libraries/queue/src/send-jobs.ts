@@ -8,7 +8,7 @@ import { KafkaError, type RecordMetadata } from '@odradek/client'
 import { DELAY_CONDITION, DELIVERIES, describeTopics, isNotDone, isTooLarge, raw } from '@odradek/client/internal'
 import { ErrorCode } from '@odradek/protocol'
 import { type Command, sendCommands, type Writer } from './commands.ts'
-import { explainDenial, hasErrorCode, permissionError } from './context.ts'
+import { DENIALS, hasErrorCode, permissionError } from './context.ts'
 import { isDelayed, type JobRecord, measure } from './new-jobs.ts'
 import type { QueuePool } from './pool.ts'
 
@@ -23,14 +23,20 @@ const FALLBACK_MS = 60_000
  * `commands` has an entry for each record with an id. The last jobs of batches are sent only when all other jobs are
  * stored, so a partly added batch has none. A transaction stores all jobs or none.
  */
-export async function sendJobs(
+export function sendJobs(
   sending: Sending,
   records: readonly JobRecord[],
   commands: readonly (Command | undefined)[]
 ): Promise<RecordMetadata[]> {
-  if (!sending.isOwnProducer || !commands.some((command) => command?.isLast))
-    return sendTogether(sending, records, commands)
+  const isOneStep = !sending.isOwnProducer || !commands.some((command) => command?.isLast)
+  return isOneStep ? sendTogether(sending, records, commands) : sendInTwoSteps(sending, records, commands)
+}
 
+async function sendInTwoSteps(
+  sending: Sending,
+  records: readonly JobRecord[],
+  commands: readonly (Command | undefined)[]
+): Promise<RecordMetadata[]> {
   const results: RecordMetadata[] = []
   for (const isLast of [false, true]) {
     const positions = commands.flatMap((command, at) => ((command?.isLast ?? false) === isLast ? at : []))
@@ -72,14 +78,13 @@ async function sendTogether(
     return commands.map((command) => (command === undefined ? sent[0][next[0]++] : sent[1][next[1]++]))
   }
 
-  const permission = `Write on the topic ${topic}`
   try {
-    const writing =
-      withIds.length === 0 ? sendOrdinary(records) : ordinary.length === 0 ? sendCommands(sending, withIds) : sendBoth()
-    return await explainDenial(context, permission, writing)
+    if (withIds.length === 0) return await sendOrdinary(records)
+    return await (ordinary.length === 0 ? sendCommands(sending, withIds) : sendBoth())
   } catch (cause) {
     // A user who may not write to any topic is refused a producer id, before the topic is checked.
-    if (hasErrorCode(cause, ErrorCode.CLUSTER_AUTHORIZATION_FAILED)) {
+    if (hasErrorCode(cause, ErrorCode.CLUSTER_AUTHORIZATION_FAILED, ...DENIALS)) {
+      const permission = `Write on the topic ${topic}`
       throw permissionError(context, cause.errorCode, permission)
     }
     if (!(cause instanceof KafkaError && isTooLarge(cause))) throw cause
