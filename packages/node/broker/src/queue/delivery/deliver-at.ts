@@ -38,7 +38,10 @@ export function readHeaders(reader: RecordReader): RecordHeader[] {
   const headers: RecordHeader[] = []
   reader.position = reader.headersStart
   for (let i = 0; i < reader.headerCount; i++) {
-    headers.push({ key: String(readNullableBytes(reader)), value: readNullableBytes(reader) })
+    const keyBytes = reader.varint(true)
+    const key = reader.buffer.toString('utf8', reader.position, reader.position + keyBytes)
+    reader.position += keyBytes
+    headers.push({ key, value: readNullableBytes(reader) })
   }
   reader.position = position
   return headers
