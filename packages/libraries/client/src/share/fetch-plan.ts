@@ -16,6 +16,8 @@ export interface LeaderLoad {
   readonly isReady: boolean
   /** True if its last fetch returned records. */
   readonly hasBacklog: boolean
+  /** True if a queue's rate has kept waiting jobs from its last fetch. */
+  readonly isPaced?: boolean
   /** The time since its last fetch began. */
   readonly unaskedMs: number
 }
@@ -62,8 +64,8 @@ export function planFetches<L extends LeaderLoad>(
     if (backlogs > 0 && !leader.hasBacklog && leader.unaskedMs < PROBE_MS) continue
 
     // Request only one record from a leader without a backlog. That leaves the capacity to other leaders, and spreads a
-    // burst over all idle workers.
-    const part = leader.hasBacklog ? Math.ceil(demand.room / backlogs) : 1
+    // burst over all idle workers. A pace releases jobs in bursts, and would hold the rest of one after a single job.
+    const part = leader.hasBacklog || leader.isPaced ? Math.ceil(demand.room / Math.max(1, backlogs)) : 1
     const maxRecords = Math.min(part, left, limits.maxRecords)
     plan.set(leader, { maxRecords, maxWaitMs })
     left -= maxRecords

@@ -301,7 +301,8 @@ export class ShareFetcher {
     const loads = Array.from(byLeader, ([id, wanted]) => {
       const leader = this.#leader(id)
       const isReady = !leader.isBusy && leader.retryAtMs <= now && !leader.outbox.hasRenewals
-      return { leader, wanted, isReady, hasBacklog: leader.hasBacklog, unaskedMs: now - leader.askedAtMs }
+      const isPaced = leader.isLimited && leader.heldBy === 'rate'
+      return { leader, wanted, isReady, isPaced, hasBacklog: leader.hasBacklog, unaskedMs: now - leader.askedAtMs }
     })
     const { maxWaitMs, cluster } = this.#options
     const plan =

@@ -63,6 +63,22 @@ scenario('pacing does not lower a high rate', async ({ queue, sleep, now }) => {
   assert.ok(starts[1499].atMs - starts[0].atMs < 5300, `${starts[1499].atMs - starts[0].atMs} ms`)
 })
 
+scenario('a high rate hands out the jobs of 50 ms together', async ({ queue, sleep, now }) => {
+  await queue.setLimits({ rate: { jobs: 400, perMs: 1000 } })
+  await queue.addMany(createJobs(1600))
+  const startsMs: number[] = []
+  const handle = async () => {
+    startsMs.push(now())
+    await sleep(3)
+  }
+  void queue.work(handle, { concurrency: 50 })
+  while (startsMs.length < 1000) await sleep(500)
+
+  // These jobs take two seconds.
+  const fetches = new Set(startsMs.slice(200, 1000)).size
+  assert.ok(fetches <= 45, `${fetches} fetches`)
+})
+
 scenario("a paused group's backlog does not pace the other jobs", async ({ queue, sleep, now }) => {
   await queue.setLimits({ rate: RATE })
   await queue.pause({ group: 'paused' })
