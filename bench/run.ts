@@ -27,8 +27,9 @@ const USAGE = `Usage: npm run bench -- [PART | ROW]... [options]
        npm run bench -- soak | large-cluster [--help]
 
 Builds the package, measures it beside its peers, and writes the figures of docs/concepts/benchmarks.md and the README.
-It needs an idle Linux machine that allows network namespaces, with ip, Java 25, Maven, Go, micromamba, PostgreSQL, kcat,
-a C and a C++ compiler, and the headers of OpenSSL. ODRADEK_PACKAGE names a package that is already built.
+It needs an idle Linux machine that allows network namespaces, with ip, Java 25, Maven, Go, Rust, micromamba, PostgreSQL,
+kcat, a C and a C++ compiler, and the headers of OpenSSL. The first run installs the peers, and compiles Nisshi for up to
+an hour. ODRADEK_PACKAGE names a package that is already built.
 
   --old FOLDER   also measures the checkout in this folder, after its npm ci; its figures are only printed
   --rounds N     the number of measured rounds, without the rows' time limits
@@ -124,7 +125,7 @@ async function measureRow(id: string, plan: Plan): Promise<Line[]> {
   const env = { ...process.env, TMPDIR: folder.path }
   const child = spawn(program, args, { detached: true, env, stdio: ['ignore', 'inherit', 'inherit'] })
 
-  const limitMs = Math.ceil(1000 * (60 + 2 * plan.secondsMax * Math.max(1, (plan.rounds ?? 0) / 3)))
+  const limitMs = Math.ceil(1000 * (120 + 2 * plan.secondsMax * Math.max(1, (plan.rounds ?? 0) / 3)))
   const signal = AbortSignal.any([interruption.signal, AbortSignal.timeout(limitMs)])
   try {
     const [code] = await once(child, 'exit', { signal })

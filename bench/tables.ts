@@ -57,7 +57,7 @@ export interface Comparison {
 
 export const formatFigure = (value: number): string => Number(value.toPrecision(3)).toLocaleString('en')
 
-export function compareLine({ table, label, values }: Line): Comparison[] {
+export function compareLine({ table, label, values, note }: Line): Comparison[] {
   const { isRate, limit = Number.POSITIVE_INFINITY }: Table = TABLES[table]
   const names = Object.keys(values)
   const peerNames = names.filter((name) => !name.startsWith(OWN) && !name.startsWith(OLD))
@@ -72,7 +72,7 @@ export function compareLine({ table, label, values }: Line): Comparison[] {
       const own = median(values[name])
       const ratios = bestPeer === undefined ? undefined : divideBy(bestPeer)
       const slowdowns = divideBy(OLD + variant)?.map((ratio) => (isRate ? 1 / ratio : ratio))
-      return { label: label + variant, own, peers, bestPeer, ratios, slowdowns, isOverLimit: own > limit }
+      return { label: `${label}${variant}${note ? ' †' : ''}`, own, peers, bestPeer, ratios, slowdowns, isOverLimit: own > limit }
     })
 }
 
@@ -89,7 +89,7 @@ export function formatMarkdown(heads: readonly string[], rows: readonly (readonl
 /** All lines belong to the table. Columns that no line has are left out. */
 export function formatTable(id: TableId, lines: readonly Line[]): string {
   const { unit, limit }: Table = TABLES[id]
-  const compared = lines.flatMap((line) => compareLine({ ...line, label: line.note ? `${line.label} †` : line.label }))
+  const compared = lines.flatMap(compareLine)
   const peers = [...new Set(compared.flatMap((each) => [...each.peers.keys()]))]
   const columns = new Map<string, (line: Comparison) => string>([
     [unit, ({ label }) => label],

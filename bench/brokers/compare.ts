@@ -5,9 +5,10 @@ import { builtGo, kafka44ClassPath, repositoryRoot, run } from '../../test/suppo
 import { alternate, type Plan, type Row } from '../rounds.ts'
 import { createReadyTopic, sum } from '../support.ts'
 import type { Line } from '../tables.ts'
-import { apacheVersions } from '../versions.ts'
+import { apacheVersions, programVersion } from '../versions.ts'
 import { BYTE_LOADS, type Load, REPLICATED_LOADS, REQUEST_LOADS, scaled } from './load-list.ts'
 import { brokerPass } from './loads.ts'
+import { installNisshi, startNisshi } from './nisshi.ts'
 import { isSteady } from './steady.ts'
 import { startCluster, startCores, startSingle, type Target } from './target.ts'
 import { BYSTANDER_TOPIC, javaLoadClassPath, Tools } from './tools.ts'
@@ -39,8 +40,8 @@ async function startTargets(
 }
 
 function createPasses(plan: Plan, tools: Tools, targets: ReadonlyMap<string, Target>, loads: readonly Load[]) {
-  const sized = loads.map((load) => scaled(load, plan.scale))
-  return new Map([...targets].map(([name, target]) => [name, () => brokerPass(tools, target, sized)]))
+  const sizeLoads = ({ loadShare = 1 }: Target) => loads.map((load) => scaled(load, plan.scale * loadShare))
+  return new Map([...targets].map(([name, target]) => [name, () => brokerPass(tools, target, sizeLoads(target))]))
 }
 
 /** Apache Kafka warms up until its CPU cost is level. Resolves to a note for the page if its time ran out before. */
@@ -65,9 +66,9 @@ async function measureWarm(plan: Plan, passes: ReturnType<typeof createPasses>):
 }
 
 export const requestsRow: Row = {
-  seconds: 150,
+  seconds: 170,
   hasNamespace: true,
-  install: apacheVersions,
+  install: () => [...apacheVersions(), programVersion('Nisshi', installNisshi())],
   async measure(plan, stack) {
     const tools = stack.use(new Tools())
     const targets = await startTargets(plan, stack, (options) => startSingle(options, tools.keyStore))
@@ -76,6 +77,7 @@ export const requestsRow: Row = {
       const options = { builtPackage, overrides, port: 9092 + 100 * index }
       targets.set(`${name}, \`--cores 2\``, stack.use(await startCores(options, 2)))
     }
+    targets.set('Nisshi', stack.use(await startNisshi()))
     const note = await warmUp(plan, createPasses(plan, tools, targets, REQUEST_LOADS))
 
     // Each load has its own rounds, so that it follows a pause, and an equal share of the remaining time.

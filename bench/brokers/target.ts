@@ -9,6 +9,8 @@ export interface Target extends AsyncDisposable {
   readonly bootstrapServers: string
   readonly nodes: readonly Pick<BrokerProcess, 'pid' | 'dataDir'>[]
   readonly tlsPort?: number
+  /** A slow broker gets this share of each load, so that its rounds are about as long as the others'. */
+  readonly loadShare?: number
 }
 
 /** `keyStore` is a PEM file with a key and its self-signed certificate. */
