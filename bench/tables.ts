@@ -72,7 +72,15 @@ export function compareLine({ table, label, values, note }: Line): Comparison[] 
       const own = median(values[name])
       const ratios = bestPeer === undefined ? undefined : divideBy(bestPeer)
       const slowdowns = divideBy(OLD + variant)?.map((ratio) => (isRate ? 1 / ratio : ratio))
-      return { label: `${label}${variant}${note ? ' †' : ''}`, own, peers, bestPeer, ratios, slowdowns, isOverLimit: own > limit }
+      return {
+        label: `${label}${variant}${note ? ' †' : ''}`,
+        own,
+        peers,
+        bestPeer,
+        ratios,
+        slowdowns,
+        isOverLimit: own > limit
+      }
     })
 }
 

@@ -30,12 +30,6 @@ export const CREDENTIAL = {
 const codecs = new Map<string, unknown>(Object.entries(protocol))
 const codec = (name: string) => codecs.get(name) as protocol.MessageCodec<object>
 
-/** The frame of a request, with its size. */
-export function encodeRequest<Name extends Api>(api: Name, apiVersion: number, body: Request<Name>): Buffer {
-  const header = { apiVersion, correlationId: 1, clientId: 'raw' }
-  return Buffer.concat(protocol.encodeRequestFrame(codec(`${api}Request`), header, body as object))
-}
-
 function findError(value: unknown, expected: readonly number[]): string | undefined {
   if (typeof value !== 'object' || value === null || Buffer.isBuffer(value)) return undefined
   const { errorCode = 0, errorMessage } = value as { errorCode?: number; errorMessage?: string | null }

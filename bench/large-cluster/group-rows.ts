@@ -185,11 +185,6 @@ const PROTOCOLS: readonly Protocol[] = [
   }
 ]
 
-export function joinGroups(cluster: Cluster, groupIds: readonly string[]): Promise<unknown> {
-  const protocols = PROTOCOLS.filter(({ groupId }) => groupIds.includes(groupId))
-  return Promise.all(protocols.map((protocol) => joined(cluster, protocol)))
-}
-
 function settledRow(
   protocol: Protocol,
   name: string,
