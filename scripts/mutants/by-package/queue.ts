@@ -3,21 +3,16 @@ import type { Mutant } from '../mutant.ts'
 
 export const queueMutants: readonly Mutant[] = [
   {
-    name: 'job ids: a successor replaces the postponed job that it has overtaken',
-    breaks: 'a chain loses no job',
-    file: 'packages/node/broker/src/queue/delivery/job-commands.ts',
-    edits: [['!this.#isOvertaken(retry, table)', 'true']],
-    killedBy: { file: 'packages/libraries/queue/test/retry-later.sim.ts', title: 'a chain loses no job' }
-  },
-  {
-    name: 'job ids: the pending job overtakes any number of postponed ones',
-    breaks: 'an id absorbs repeated jobs during an outage',
+    name: 'job ids: the pending job overtakes a postponed one',
+    breaks: 'the newest value of an id is handled last',
     file: 'packages/node/broker/src/queue/delivery/job-table.ts',
-    edits: [['retries.length === 1 && ', '']],
-    killedBy: {
-      file: 'packages/node/broker/test/queue/delivery/job-table.test.ts',
-      title: 'a second postponed job makes the pending one wait'
-    }
+    edits: [
+      [
+        'this.#keptRetries.get(id)?.[0] ??',
+        'this.#keptRetries.get(id)?.find((each) => !each.earlierRun?.isPostponed || !this.#jobs.byId.has(id)) ??'
+      ]
+    ],
+    killedBy: { file: 'packages/libraries/queue/test/retry-later.sim.ts', title: 'a postponed job stays ahead' }
   },
   {
     name: 'job batches: a large cancellation keeps a job whose priority was raised',

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { withCluster } from '@odradek/testkit/cluster'
-import { type Kafka, PermanentError, type Queue, RetryLater, type SimulatedKafka, simulateKafka } from 'odradek'
+import { type Kafka, type Queue, RetryLater, type SimulatedKafka, simulateKafka } from 'odradek'
 
 interface Scene extends Pick<SimulatedKafka, 'sleep'> {
   readonly queue: Queue<string>
@@ -67,7 +67,7 @@ scenario('RetryLater uses no attempt, is no failure, and survives a deployment',
   assert.deepEqual([warnings, failures, (await queue.counts()).failed], [[], [], 0])
 })
 
-scenario('a postponed job lets a newer job of its id run meanwhile', async ({ queue, warnings, sleep }) => {
+scenario('a postponed job runs before a newer job of its id', async ({ queue, warnings, sleep }) => {
   const runs: string[] = []
   await queue.add('old', { id: 'a' })
   void queue.work(
@@ -79,13 +79,13 @@ scenario('a postponed job lets a newer job of its id run meanwhile', async ({ qu
     { attempts: 1 }
   )
   await sleep(10_000)
-  assert.deepEqual([runs, warnings], [['old', 'new', 'old'], []])
+  assert.deepEqual([runs, warnings], [['old', 'old', 'new'], []])
 })
 
 for (const [ifPending, error, expected] of [
   ['replace', new RetryLater({ afterMs: 9000 }), ['old', 'new']],
-  ['update', new RetryLater({ afterMs: 9000 }), ['old', 'new', 'old']],
-  ['keep', new RetryLater({ afterMs: 9000 }), ['old', 'new', 'old']],
+  ['update', new RetryLater({ afterMs: 9000 }), ['old', 'old', 'new']],
+  ['keep', new RetryLater({ afterMs: 9000 }), ['old', 'old', 'new']],
   ['replace', new Error('failed'), ['old', 'old', 'new']]
 ] as const) {
   scenario(`only replace removes a postponed job: ${ifPending} after ${error.name}`, async ({ queue, sleep }) => {
@@ -105,28 +105,17 @@ for (const [ifPending, error, expected] of [
   })
 }
 
-scenario('a job that polls keeps no other job of its id waiting, and overlaps with none', async ({ queue, sleep }) => {
-  const runs: Record<string, number> = { polls: 0, failed: 0, delayed: 0 }
-  let [running, runningMax] = [0, 0]
-  void queue.work(
-    async ({ value }) => {
-      runs[value]++
-      runningMax = Math.max(runningMax, ++running)
-      await sleep(300)
-      running--
-      if (value === 'failed') throw new PermanentError('no')
-      if (value === 'polls') throw new RetryLater({ afterMs: 1 })
-    },
-    { concurrency: 5 }
-  )
-  for (const value of Object.keys(runs)) {
-    await queue.add(value, { id: 'a', ...(value === 'delayed' && { delayMs: 1000 }) })
-    await sleep(3000)
-  }
-  await queue.retryFailed('all')
-  await sleep(3000)
-  const { polls, ...others } = runs
-  assert.deepEqual([others, polls > 10, runningMax], [{ failed: 2, delayed: 1 }, true, 1])
+scenario('a postponed job stays ahead of a replacement that arrived during its run', async ({ queue, sleep }) => {
+  const written: string[] = []
+  let refusals = 2
+  await queue.add('old', { id: 'a' })
+  void queue.work(async ({ value }) => {
+    if (refusals === 2) await queue.add('new', { id: 'a', ifPending: 'replace' })
+    if (value === 'old' && refusals-- > 0) throw new RetryLater({ afterMs: 2000 })
+    written.push(value)
+  })
+  await sleep(10_000)
+  assert.deepEqual(written, ['old', 'new'])
 })
 
 for (const source of ['schedule', 'keep', 'update'] as const) {
@@ -143,27 +132,27 @@ for (const source of ['schedule', 'keep', 'update'] as const) {
       await sleep(1000)
     }
     const { waiting, active, delayed } = await queue.counts()
-    assert.equal(waiting + active + delayed, 3, 'two are postponed, and one is pending')
+    assert.equal(waiting + active + delayed, 2, 'one is postponed, and one is pending')
     if (source === 'schedule') return
 
     isDown = false
     await sleep(5000)
-    assert.equal(successes, 3)
+    assert.equal(successes, 2)
   })
 }
 
 for (const ifPending of ['keep', 'replace'] as const) {
   scenario(`a chain loses no job that is postponed beyond its successor: ${ifPending}`, async ({ queue, sleep }) => {
-    const charged = new Set<string>()
+    const charged: string[] = []
     let refusals = 3
     await queue.add('1', { id: 'a' })
     void queue.work(async ({ value }) => {
       if (value < '4') await queue.add(String(Number(value) + 1), { id: 'a', ifPending, delayMs: 700 })
       if (value === '1' && refusals-- > 0) throw new RetryLater({ afterMs: 1000 })
-      charged.add(value)
+      charged.push(value)
     })
     await sleep(15_000)
-    assert.deepEqual([...charged].sort(), [...'1234'])
+    assert.deepEqual(charged, [...'1234'])
   })
 }
 

@@ -150,11 +150,11 @@ export class Model {
 
     const key = `attempt ${run.attempt}.${run.postponements} of ${name} (${run.jobId})`
     const last = [...state.attempts.values()].at(-1)
-    // A postponed job lets the other jobs of its id run meanwhile.
-    const isRetry = run.attempt > 1 && run.postponements === 0
+    // After a fault, the run that follows a postponement cannot be distinguished from a repetition.
+    const isRetry = run.attempt > 1 || (run.postponements > 0 && !this.hasHadFault)
     const isLate = isRetry && !state.attempts.has(key) && last?.jobId !== run.jobId
     assert.ok(!isLate, `${key} starts after a newer job`)
-    this.#checkOverlap(state, key, run)
+    this.#checkOverlap(state, key)
     const attempt = state.attempts.get(key) ?? { jobId: run.jobId, running: 0, hasEnded: false }
     state.attempts.set(key, attempt)
     attempt.running++
@@ -164,12 +164,11 @@ export class Model {
     }
   }
 
-  #checkOverlap({ attempts }: Id, key: string, { postponements }: Run): void {
+  #checkOverlap({ attempts }: Id, key: string): void {
     if (attempts.has(key)) {
       assert.ok(this.hasHadFault, `${key} runs twice`)
       const isLast = [...attempts.keys()].at(-1) === key
-      // After a fault, the run that follows a postponement cannot be distinguished from a repetition.
-      assert.ok(isLast || postponements > 0 || this.hasHadSplit, `${key} runs again after its successor`)
+      assert.ok(isLast || this.hasHadSplit, `${key} runs again after its successor`)
       return
     }
 

@@ -6,7 +6,6 @@ import {
   findBatchKey,
   findCallIds,
   findJobGroup,
-  findRunningId,
   formatJobRefusal,
   isInScope,
   type JobCommand,
@@ -115,7 +114,7 @@ export class CommandPlan {
     const retries = selectRemovedRetries(command, () => [
       ...table.listKeptRetries(id),
       ...(this.#retries.get(id) ?? [])
-    ]).filter((retry) => command.action === 'cancel' || !this.#isOvertaken(retry, table))
+    ])
     if (table.state(id) === 'undecided' || retries.some((each) => table.undecided.has(each))) {
       return { errorCode: RETRY, message: 'A failed job with this id is being retried in an open transaction' }
     }
@@ -213,14 +212,6 @@ export class CommandPlan {
     this.held.push({ entry, part, effect: { hasRemoved: names.length > 0 }, raises: undefined, cancelled })
     this.discarded.add(entry)
     return undefined
-  }
-
-  /** True while another job of the retry's id runs. That job may be adding its successor, which must not remove it. */
-  #isOvertaken({ id: name }: JobEntry, table: JobTable): boolean {
-    const id = findRunningId(name)
-    const offset = table.running.get(id)
-    if (offset === undefined || this.#options.isFinished?.(offset)) return false
-    return name !== nameKeptRetry({ id, failedOffset: offset })
   }
 
   #isCancelledRun(offset: number, { cancellations }: JobTable): boolean {

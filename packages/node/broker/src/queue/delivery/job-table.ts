@@ -2,8 +2,7 @@
 //
 // An id has at most one pending job, one running job and one schedule. A job is pending while its record is held, and
 // running from its release until the group's acknowledgement of that record is stored. A kept retry is a job under a
-// name of its own (`nameKeptRetry`). It runs as its id, and blocks the id's other jobs while it waits, unless it was
-// postponed: one postponed job and the pending one run in the order of their due times.
+// name of its own (`nameKeptRetry`). It runs as its id, and blocks the id's pending job while it waits.
 import { assert, countWhile } from '@odradek/base'
 import {
   findActivePause,
@@ -96,7 +95,7 @@ export class JobTable {
   readonly #schedules = new DueEntries({ isBlocked: () => false, countPlaces: () => Infinity })
   readonly #heldByGroup = new GroupCounts()
   readonly #runningByGroup = new GroupCounts()
-  /** The kept retries of each id, in the order of their runs. They are in `#jobs` too. */
+  /** The kept retries of each id, sorted by name. They are in `#jobs` too. */
   readonly #keptRetries = new Map<string, JobEntry[]>()
   readonly #undecided = new Set<JobEntry>()
   /** The offset of each running job's record, in ascending order. */
@@ -145,14 +144,9 @@ export class JobTable {
     return this.#keptRetries.get(id) ?? []
   }
 
-  /**
-   * The entry that the id runs next. Behind two postponed jobs, the pending one waits and so absorbs further ones.
-   * Otherwise an outage would leave a postponed job for each `add` and for each time of a schedule.
-   */
+  /** The entry that the id runs next. */
   #findNext(id: string): JobEntry | undefined {
-    const [retries, job] = [this.#keptRetries.get(id), this.#jobs.byId.get(id)]
-    if (retries === undefined) return job
-    return retries.length === 1 && job !== undefined && job.dueMs < findTurnMs(retries[0]) ? job : retries[0]
+    return this.#keptRetries.get(id)?.[0] ?? this.#jobs.byId.get(id)
   }
 
   #isBlocked(entry: JobEntry): boolean {
@@ -194,7 +188,6 @@ export class JobTable {
 
     if (entry.producerId >= 0) this.#undecided.add(entry)
     else entries.enqueue(entry)
-    if (this.#keptRetries.get(id)?.length === 2) this.#enqueueNext(id)
   }
 
   remove(entry: JobEntry): void {
@@ -208,10 +201,10 @@ export class JobTable {
     this.#leaveBatch(entry.id, entry)
 
     const id = findRunningId(entry.id)
-    const retries = this.#keptRetries.get(id)
-    if (retries === undefined) return
+    if (id === entry.id) return
 
-    if (id !== entry.id) retries.splice(countBefore(retries, entry), 1)
+    const retries = this.#keptRetries.get(id) ?? []
+    retries.splice(countBefore(retries, entry), 1)
     if (retries.length === 0) this.#keptRetries.delete(id)
     this.#enqueueNext(id)
   }
@@ -293,15 +286,7 @@ export class JobTable {
   }
 }
 
-/** A retry precedes the jobs of its id that have a later turn. */
-function findTurnMs({ earlierRun, dueMs }: JobEntry): number {
-  return earlierRun?.isPostponed ? dueMs : -1
-}
-
 /** A binary search, because `retryFailed` can add every occurrence of a schedule to one id. */
-function countBefore(sorted: readonly JobEntry[], entry: JobEntry): number {
-  return countWhile(sorted.length, (at) => {
-    const leadMs = findTurnMs(entry) - findTurnMs(sorted[at])
-    return leadMs === 0 ? sorted[at].id < entry.id : leadMs > 0
-  })
+function countBefore(sorted: readonly JobEntry[], { id }: JobEntry): number {
+  return countWhile(sorted.length, (at) => sorted[at].id < id)
 }

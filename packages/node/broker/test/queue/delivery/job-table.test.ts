@@ -218,22 +218,6 @@ test('a list of ids has the earlier runs of kept retries', () => {
   assert.deepEqual([...decodeIdList(encodeIdList(0, { groups, running: new Map() })).groups], groups)
 })
 
-test('a second postponed job makes the pending one wait, in any order of loading', () => {
-  const postponed = (offset: number) =>
-    entry(nameKeptRetry({ id: 'a', failedOffset: offset }), offset, {
-      earlierRun: { firstOffset: offset, isPostponed: true }
-    })
-  const entries = [entry('a', 1), postponed(2), postponed(3)]
-  for (const order of ['012', '021', '102', '120', '201', '210']) {
-    const table = new JobTable(new Map(), 10)
-    for (const at of order) table.add(entries[Number(at)])
-    assert.deepEqual(table.listReady(10, 5), [entries[1]], order)
-
-    table.remove(entries[2])
-    assert.deepEqual(table.listReady(10, 5), [entries[0]], order)
-  }
-})
-
 test('no retry overtakes another twice', () => {
   const table = new JobTable()
   const release = (nowMs: number) => {
