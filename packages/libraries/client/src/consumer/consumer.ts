@@ -50,7 +50,7 @@ import { PollWait } from './poll-wait.ts'
 import { PollWork } from './poll-work.ts'
 import { busyError, ReaderSlot } from './reader-slot.ts'
 import { awaitReady } from './readiness.ts'
-import { type ConsumerRecord, renewRecord } from './record.ts'
+import type { ConsumerRecord } from './record.ts'
 import { type ConsumerInspection, INSPECT } from './resume/inspection.ts'
 import { readBatchLimits } from './run/batches.ts'
 import type { ConsumerEngine, TakeOptions } from './run/engine.ts'
@@ -691,8 +691,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       groupId: this.#settings['group.id'] ?? '',
       commitsAutomatically: this.commitsAutomatically,
       slot: this.#slot,
-      // An interceptor has seen the record, and may have changed or remembered it.
-      handOver: this.#interceptors.seeRecords ? (record) => record : renewRecord,
+      handOver: this.#interceptors.handOver,
       take: async (options) => {
         this.#beginPoll()
         try {

@@ -5,7 +5,7 @@ import { interceptorError } from '../errors.ts'
 import { isPromiseLike } from '../logging.ts'
 import { invalidConfig } from '../options.ts'
 import { keepRecords, type RecordRange } from './consumer-records.ts'
-import type { ConsumerRecord } from './record.ts'
+import { type ConsumerRecord, renewRecord } from './record.ts'
 import type { TopicPartitionOffset } from './types.ts'
 
 type AnyRecord = ConsumerRecord<unknown, unknown>
@@ -37,8 +37,9 @@ export class ConsumerInterceptors {
     this.#logger = logger
   }
 
-  get seeRecords(): boolean {
-    return this.#interceptors.length > 0
+  /** Keeps the object of a record that an interceptor has seen, because it may have changed or remembered it. */
+  get handOver(): typeof renewRecord {
+    return this.#interceptors.length > 0 ? (record) => record : renewRecord
   }
 
   /** Changes `records` in place; `taken` lists the partition and number of the records. */
