@@ -80,6 +80,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   readonly #cluster: Cluster
   readonly #world: World
   readonly #settings: ConsumerSettings
+  readonly #isolation: Isolation
   /** The run writes to its retry topics, so brokers may create those, unless the program forbids it. */
   readonly #mayCreateRetryTopics: boolean
   readonly #warn = (message: string, error?: unknown): void =>
@@ -137,7 +138,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#assignors = resolveAssignors(settings['partition.assignment.strategy'])
 
     const groupId = readGroupId(init)
-    const isReadCommitted = this.#isolation === 'read_committed'
+    const isReadCommitted = this.#settings['isolation.level'].toLowerCase() === 'read_committed'
+    this.#isolation = isReadCommitted ? 'read_committed' : 'read_uncommitted'
     const onError: PollWait['fail'] = (error, current) => this.#wait.fail(nameReadPermission(error, groupId), current)
     const refresh = (topic: string): void => this.#subscriber.refresh(topic)
     const states = (): Iterable<PartitionState> => this.#assignment.states()
@@ -806,10 +808,6 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   #resetTo(partitions: readonly Named<TopicPartition>[], kind: 'earliest' | 'latest'): void {
     this.#assignment.seekToEdge(partitions, kind)
     this.#updateFetchesSoon()
-  }
-
-  get #isolation(): Isolation {
-    return this.#settings['isolation.level'].toLowerCase() === 'read_committed' ? 'read_committed' : 'read_uncommitted'
   }
 
   /**
