@@ -59,8 +59,10 @@ scenario('a pause is not exported, ended or reported as drift', async ({ cluster
 
   await apply(topic('sms.jobs', ''))
   assert.deepEqual(await queue.limits(), paused)
+  // The rate is still the program's.
+  await queue.setLimits({ concurrency: 4 })
   await apply(topic('sms.jobs', ''), '--complete')
-  assert.deepEqual(await queue.limits(), { ...paused, concurrency: null, concurrencyPerGroup: null, rate: null })
+  assert.deepEqual(await queue.limits(), { ...paused, concurrency: null })
 
   for (const value of ['false', 'null']) {
     await refuse(topic('sms.jobs', `config: { odradek.queue.pause: ${value} }`), /cannot declare odradek.queue.pause/)

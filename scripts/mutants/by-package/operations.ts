@@ -82,6 +82,13 @@ export const operationsMutants: readonly Mutant[] = [
     killedBy: { file: 'test/apply/queue-limits.sim.ts', title: 'a pause is not exported' }
   },
   {
+    name: 'apply: --complete resets the retention of a dead letter topic',
+    breaks: 'dead letters do not expire',
+    file: 'packages/services/operations/src/apply/plan/complete.ts',
+    edits: [['recorded.hasDeadLetters &&', 'false &&']],
+    killedBy: { file: 'test/apply/program-values.sim.ts', title: '--complete keeps dead letters from expiring' }
+  },
+  {
     name: 'apply: a retention is judged without its policy',
     breaks: 'AP2',
     file: 'packages/services/operations/src/apply/plan/topic-losses.ts',

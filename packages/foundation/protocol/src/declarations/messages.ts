@@ -58,8 +58,8 @@ export function readDeclarationResponse(message: Extensible): DeclarationRespons
 }
 
 /**
- * The name of the ConfigRecord with a topic's declarations. It is not a defined setting, so no request can read or set
- * it, and earlier releases ignore it.
+ * The name of the ConfigRecord with a topic's declarations. It is not a defined setting, so no request can set it, and
+ * earlier releases ignore it. DescribeConfigs returns it only when asked for it by name.
  */
 export const RECORDED_DECLARATIONS = 'odradek.declarations'
 

@@ -29,6 +29,7 @@ import {
   hasExtension,
   type Input,
   QueueReport,
+  RECORDED_DECLARATIONS,
   RECORDED_GROWTH,
   timeField
 } from '@odradek/protocol'
@@ -164,7 +165,7 @@ function configEntries(node: NodeContext, { resourceType, resourceName }: Resour
       if (problem !== undefined) return { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION, errorMessage: problem }
       if (image.topic(resourceName) === undefined)
         return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: '' }
-      return [...describeTopicConfig(config, overrides, names, level), ...describeGrowth(node, resourceName, names)]
+      return [...describeTopicConfig(config, overrides, names, level), ...describeRecords(node, resourceName, names)]
     }
     case CONFIG_RESOURCE_BROKER:
       if (resourceName === '') return describeClusterConfig(config, names)
@@ -193,11 +194,17 @@ function configEntries(node: NodeContext, { resourceType, resourceName }: Resour
   }
 }
 
-/** Only our own tools ask for this entry. Others would take it for a setting, and copy or delete it. */
-function describeGrowth({ config, image }: NodeContext, name: string, names: ConfigNames): ConfigEntry[] {
+/** Only our own tools ask for these entries. Others would take them for settings, and copy or delete them. */
+function describeRecords({ config, image }: NodeContext, name: string, names: ConfigNames): ConfigEntry[] {
   const topic = names?.has(RECORDED_GROWTH) ? image.topic(name) : undefined
   const growth = topic && findGrowth(image, config, topic)
-  return growth === undefined ? [] : [reportEntry(RECORDED_GROWTH, formatGrowth(growth))]
+  const declarations = names?.has(RECORDED_DECLARATIONS)
+    ? image.configs(CONFIG_RESOURCE_TOPIC, name).get(RECORDED_DECLARATIONS)
+    : undefined
+  return [
+    ...(growth === undefined ? [] : [reportEntry(RECORDED_GROWTH, formatGrowth(growth))]),
+    ...(declarations === undefined ? [] : [reportEntry(RECORDED_DECLARATIONS, declarations)])
+  ]
 }
 
 function wrongBroker(resourceName: string, unexpected: string): Found {

@@ -53,6 +53,8 @@ export interface DeclaredTopic extends Omit<DeclaredQueue, 'failedRetentionMs' |
   readonly isQueueTopic?: boolean
   /** A `topic()` without `config`, as in a consumer. It refers to the topic without defining it. */
   readonly isReference?: boolean
+  /** A `topic()` or a queue defines it, so it supersedes what the cluster has recorded of programs. */
+  readonly isFromProgram?: boolean
 }
 
 export const principalOf = ({ name, isGroup }: Pick<DeclaredUser, 'name' | 'isGroup'>): string =>
@@ -148,7 +150,7 @@ export function mergeDeclarations(parts: readonly Declarations[]): Declarations 
   const all = <K extends keyof Declarations>(kind: K) => parts.flatMap<Declarations[K][number]>((part) => part[kind])
 
   const merged = {
-    topics: deduplicate('topic', withoutNameOnlyTopics(all('topics')), problems),
+    topics: deduplicate('topic', unifyTopicSources(withoutNameOnlyTopics(all('topics'))), problems),
     queues: deduplicate('queue', all('queues'), problems),
     users: deduplicate('user', all('users'), problems),
     subjects: deduplicate('subject', unifySchemaSources(withSharedLevels(all('subjects'))), problems),
@@ -179,6 +181,12 @@ function withoutNameOnlyTopics(topics: readonly DeclaredTopic[]): DeclaredTopic[
   return topics.filter((topic) => !isBare(topic) || !(topic.isReference ? defined : shaped).has(topic.name))
 }
 
+/** A file may repeat what a `topic()` declares. */
+function unifyTopicSources(topics: readonly DeclaredTopic[]): DeclaredTopic[] {
+  const inPrograms = new Set(topics.filter(({ isFromProgram }) => isFromProgram).map(({ name }) => name))
+  return topics.map((topic) => (inPrograms.has(topic.name) ? { ...topic, isFromProgram: true } : topic))
+}
+
 /** An export lists the topics of a queue. Such a topic may add settings to its queue, but must not contradict it. */
 function mergeWithQueue(topic: DeclaredTopic, queues: readonly DeclaredQueue[], problems: Problem[]): DeclaredTopic {
   const queue = queues.find((each) => allQueueTopics(each).includes(topic.name))
@@ -205,6 +213,7 @@ function mergeWithQueue(topic: DeclaredTopic, queues: readonly DeclaredQueue[], 
   }
   return {
     ...topic,
+    isFromProgram: true,
     partitions: topic.partitions ?? partitions,
     replicas: topic.replicas ?? replicas,
     configs: { ...configs, ...topic.configs }

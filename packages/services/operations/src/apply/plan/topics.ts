@@ -54,12 +54,8 @@ export async function planTopics(draft: Draft, topics: readonly DeclaredTopic[])
   const missing = topics.filter(({ name, isDeleted }) => states.get(name) === MISSING && !isDeleted)
   await planCreations(draft, await addCreations(draft, missing))
 
-  const kept = found.filter(({ topic }) => !topic.isDeleted)
-  for (const each of draft.isComplete ? kept : []) {
-    // If the lookup fails, the topic may belong to a queue, and keeps the queue's settings.
-    const queue = await findOwningQueue(draft.clients.admin, each.topic.name).catch(operational)
-    each.topic = addResets(each.topic, { overrides: each.state.own, belongsToQueue: queue !== undefined })
-  }
+  const remaining = found.filter(({ topic }) => !topic.isDeleted)
+  const kept = draft.isComplete ? await addResets(draft, remaining) : remaining
   for (const each of draft.allowsLoss ? [] : kept) {
     const changelog = keepSentinel(each.topic, each.state)
     if (changelog === undefined) continue
@@ -162,7 +158,7 @@ function compare(
     const isManaged = draft.isComplete && !topic.isReference
     const hint = draft.onlyMissing || topic.isReference ? '' : ' (see --complete)'
     note(
-      `keeps ${listed.sort().join(', ')}, which ${isManaged ? 'another feature manages' : `no file declares${hint}`}`
+      `keeps ${listed.sort().join(', ')}, which ${isManaged ? 'a program or another feature manages' : `no file declares${hint}`}`
     )
   }
 

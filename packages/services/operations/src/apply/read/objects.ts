@@ -63,6 +63,7 @@ export function toTopic({ name, config }: TopicObject, place: Place, problems: P
   return {
     name,
     place,
+    isFromProgram: true,
     ...(Object.values(config).every((value) => value === undefined) && { isReference: true }),
     partitions: toCount('numPartitions', config.numPartitions, refuse),
     replicas: toCount('replicationFactor', config.replicationFactor, refuse),
