@@ -66,12 +66,24 @@ export const streamsEventTimeMutants: readonly Mutant[] = [
     name: 'event time: a commit passes the held records',
     file: 'packages/libraries/streams/src/processor/record-queues.ts',
     edits: [['offset: held.from, held', 'held']],
-    ...byTest('time-order.test.ts', 'each record of a sorted link is taken once, wherever its owners commit and stop')
+    ...byTest('time-order.test.ts', 'each record of a sorted link is taken once')
+  },
+  {
+    name: 'event time: a record without a sort time overtakes the held records',
+    file: 'packages/libraries/streams/src/processor/record-queues.ts',
+    edits: [['due(isUnsorted ?', 'due(false ?']],
+    ...byTest('time-order.test.ts', 'each record of a sorted link is taken once')
+  },
+  {
+    name: 'event time: the sort time of a writer decreases',
+    file: 'packages/libraries/streams/src/watermarks/sort-times.ts',
+    edits: [['this.#metadata.get(key) ?? -1', '-1']],
+    ...byTest('sort-times.sim.ts', 'a record that is sent after a restart does not overtake')
   },
   {
     name: 'event time: records stay held while the group has an older member',
     file: 'packages/libraries/streams/src/processor/record-queues.ts',
-    edits: [['this.order?.due(this.#handOutTime)', 'this.order?.due(this.#shared.completeTime)']],
+    edits: [['POSITIVE_INFINITY : this.#handOutTime)', 'POSITIVE_INFINITY : this.#shared.completeTime)']],
     ...byTest(
       'time-order.test.ts',
       'in offset order, a sorted link hands out what it holds, and then commits no held range'

@@ -34,7 +34,7 @@ function build(checkout: string): Streams.Topology {
     }
   }
   const builder = new StreamsBuilder()
-  builder.stream('in', text).repartition({ name: 'again' }).process(createProcessor).to('out', text)
+  builder.stream('in', text).repartition({ name: 'again', partitions: 2 }).process(createProcessor).to('out', text)
   return builder.build()
 }
 
@@ -102,12 +102,14 @@ class Deployment {
     return offsets.values().some((each) => decodeCommit(each ?? undefined).held !== undefined)
   }
 
-  /** A late record is not held, so it overtakes the one before it. */
+  /** The third partition has only late records. They are not held, so they overtake those of the others. */
   async #send(): Promise<void> {
     const nowMs = Math.floor(this.#cluster.sim.node('client').world.clock.now())
     const records = [nowMs, nowMs - 600_000].flatMap((timestamp) =>
       [...'abcdef'].map((key, at) => ({ key, value: `${timestamp}`, timestamp, partition: at % 2 }))
     )
+    const timestamp = nowMs - 600_000
+    records.push(...[...'uvwxyz'].map((key) => ({ key, value: `${timestamp}`, timestamp, partition: 2 })))
     await this.#producer.sendBatch('in', records)
     this.sent.push(...records.map(({ key, value }) => `${key}=${value}`))
   }
@@ -125,7 +127,7 @@ class Deployment {
 export async function rollPunctuator(roll: PunctuatorRoll): Promise<void> {
   const { older, newer, rollback, isStatic } = roll
   await simulate(CALM, async (sim) => {
-    const cluster = await SimulatedCluster.start(sim, { in: 2, out: 1 })
+    const cluster = await SimulatedCluster.start(sim, { in: 3, out: 1 })
     const run = async (): Promise<void> => {
       const output = cluster.follow('out')
       const deployment = new Deployment(cluster, roll)
@@ -151,6 +153,8 @@ export async function rollPunctuator(roll: PunctuatorRoll): Promise<void> {
       const counts = Map.groupBy(output, (record) => record)
       const wrong = deployment.sent.filter((record) => counts.get(record)?.length !== 1)
       assert.equal(wrong.length, 0, `repeated or lost: ${wrong.slice(0, 5)}`)
+      const byKey = (records: string[]) => Map.groupBy(records, (record) => record[0])
+      assert.deepEqual(byKey(output), byKey(deployment.sent))
     }
     await sim.complete(run())
   })

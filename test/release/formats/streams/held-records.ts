@@ -1,6 +1,6 @@
 // A stopped Streams application with a punctuator behind a repartition. It has processed a record that follows a held
 // one in the topic, and has read one from the future, so the metadata of its committed offsets has both kinds of keys,
-// and the guard against older members.
+// and the guard against older members. The records in the repartition topic have sort times.
 import assert from 'node:assert/strict'
 import { eventually } from '@odradek/testkit'
 import { type Producer, string, topic } from 'odradek'
@@ -15,22 +15,22 @@ const TEXT = { key: string(), value: string() }
 
 export const heldRecords = archived({
   name: 'held-records',
-  title: 'the records that a task has held are processed in timestamp order, and the others are not repeated',
+  title: 'the records that a task has held are merged by their sort times, and the others are not repeated',
 
   async record() {
     await using node = await startNode({ dataDir: 'data', topics: ['seen'] })
     await node.admin.createTopics([{ name: 'clicks', numPartitions: 2 }])
     writeJson('start.json', Date.now() - 20 * MINUTE_MS)
-    await send(node.producer, 0, [9, 1, 70])
-    await send(node.producer, 1, [2])
+    await send(node.producer, 0, [1, 9, 8])
+    await send(node.producer, 1, [2, 70, 3])
 
     // The open transaction keeps the second partition behind until the application has stopped.
     const late = node.kafka.producer({ transactionalId: 'late' })
     await late.initTransactions()
     late.beginTransaction()
-    await send(late, 1, [3])
+    await send(late, 1, [4])
     await runUntil(node, async () => {
-      assert.deepEqual(await readSeen(node), ['70', '1'])
+      assert.deepEqual(await readSeen(node), ['1', '2', '70'])
       const found = await readMetadata(node)
       assert.ok(found.some(({ held, processors }) => held !== undefined && processors.has('#?future-6')))
     })
@@ -41,7 +41,7 @@ export const heldRecords = archived({
 
   async verify() {
     await using node = await startNode({ dataDir: 'data' })
-    await runUntil(node, async () => assert.deepEqual(await readSeen(node), ['70', '1', '2', '3', '9']))
+    await runUntil(node, async () => assert.deepEqual(await readSeen(node), ['1', '2', '70', '3', '4', '9', '8']))
   }
 })
 

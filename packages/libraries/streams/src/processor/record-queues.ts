@@ -5,6 +5,7 @@ import { Heap } from '@odradek/base'
 import type { Serde, TopicPartition } from '@odradek/client'
 import { requireSynchronous } from '../errors.ts'
 import { FutureTimes } from '../watermarks/future-times.ts'
+import { takeSortTime } from '../watermarks/sort-times.ts'
 import { type HeldRange, TimeOrder } from '../watermarks/time-order.ts'
 import type { RawRecord, RecordContext } from './record.ts'
 import type { RunningNode, TimestampExtractor } from './types.ts'
@@ -99,7 +100,7 @@ class PartitionQueue {
     if (isFirstOfSuccessor || (this.size === 0 && record.offset < (this.nextOffset ?? 0)))
       this.nextOffset = record.offset
     this.#topicId = record.topicId ?? this.#topicId
-    if (this.size === 0) this.#offer(record)
+    if (this.size === 0 && this.order === undefined) this.#offer(record)
     else this.#records.push(record)
     this.advance()
   }
@@ -116,11 +117,13 @@ class PartitionQueue {
   /** Reads the next record that can be used. */
   advance(): void {
     while (this.head === undefined) {
-      const due = this.order?.due(this.#handOutTime)
+      const next: RawRecord | undefined = this.#records[this.#taken]
+      const isUnsorted = next !== undefined && this.order?.canSort(next, this.#shared.future) === false
+      const due = this.order?.due(isUnsorted ? Number.POSITIVE_INFINITY : this.#handOutTime)
       if (due !== undefined) {
         this.head = this.#read(due)
         if (this.head === undefined) this.order?.remove(due)
-      } else if (this.#taken < this.#records.length) this.#offer(this.#shift())
+      } else if (next !== undefined) this.#offer(this.#shift(), isUnsorted)
       else return
     }
   }
@@ -165,9 +168,8 @@ class PartitionQueue {
     return record
   }
 
-  #offer(record: RawRecord): void {
-    const { future } = this.#shared
-    if (!this.order?.keep(record, this.#handOutTime, future.isFuture(record.timestamp))) this.head = this.#read(record)
+  #offer(record: RawRecord, isUnsorted = false): void {
+    if (isUnsorted || !this.order?.keep(record, this.#handOutTime)) this.head = this.#read(record)
     if (this.head === undefined) this.#pass(record)
   }
 
@@ -302,7 +304,7 @@ export class RecordQueues {
   add(record: RawRecord): void {
     const queue = this.#at(record.topic, record.partition) ?? this.open(record.topic, record.partition)
     const wasEmpty = queue.head === undefined
-    queue.add(record)
+    queue.add(takeSortTime(record))
     if (queue.head === undefined) return
     if (wasEmpty) {
       this.#emptyCount--
@@ -334,7 +336,7 @@ export class RecordQueues {
     return this.#sorted.some(({ head }) => head !== undefined)
   }
 
-  /** From now on, records are taken in timestamp order, as far as `release` has declared these links complete. */
+  /** From now on, the records of these links are taken by their sort times, as far as `release` allows. */
   sortLinks(links: readonly string[], completeTime: number, { hasOnlyTables = false } = {}): void {
     this.#shared.hasOnlyTables = hasOnlyTables
     this.#sortedTopics = links
@@ -346,9 +348,13 @@ export class RecordQueues {
 
   /** Suspends the sorting, so that commits have no held range. Stream time still waits for `release`. */
   setOffsetOrder(isInOffsetOrder: boolean): void {
-    if (isInOffsetOrder === (this.#shared.isInOffsetOrder ?? false)) return
+    if (isInOffsetOrder === this.isInOffsetOrder) return
     this.#shared.isInOffsetOrder = isInOffsetOrder
     this.release(-1)
+  }
+
+  get isInOffsetOrder(): boolean {
+    return this.#shared.isInOffsetOrder ?? false
   }
 
   get isSorting(): boolean {
@@ -482,7 +488,8 @@ export class RecordQueues {
   }
 
   #enqueue(queue: PartitionQueue, head: QueuedRecord): void {
-    queue.mergeTime = head.context.timestamp
+    const { timestamp } = head.context
+    queue.mergeTime = queue.order === undefined ? timestamp : Math.min(timestamp, head.raw.sortTime ?? timestamp)
     if (head.isFuture && this.#count > 1 && !queue.placeFutureHead(head)) this.#unplaced.add(queue)
     this.#byTime.add(queue)
   }

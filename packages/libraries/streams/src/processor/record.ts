@@ -90,6 +90,8 @@ export interface RawRecord {
   readonly headers: readonly RecordHeader[]
   /** Set for the delete of a table's repair, which is in no topic. Its offset is that of the next record. */
   readonly deletedKey?: unknown
+  /** The record's place in a sorted link (watermarks/sort-times.ts). */
+  readonly sortTime?: number | undefined
 }
 
 export type RecordBytes = Pick<RawRecord, 'key' | 'value'>

@@ -42,6 +42,8 @@ export interface TaskOptions {
   readonly idleAdvanceMs?: number
   /** The task's input topics that another subtopology writes. With any, the driver calls `advanceWatermark`. */
   readonly links?: readonly string[]
+  /** The links that the task writes, and whose records need sort times. */
+  readonly sortableLinks?: readonly string[]
   /** Identifies records from the future. Default: there are none, as with the invented times of a test. */
   readonly readerClock?: ReaderClock
   /** By store: the retention that it had before a deployment raised it. */

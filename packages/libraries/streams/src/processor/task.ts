@@ -13,6 +13,7 @@ import { resolveSerde } from '../serdes/serde-source.ts'
 import { WrittenSerdes } from '../serdes/written-serdes.ts'
 import type { StateStore, StoreBuilder } from '../state/state-store.ts'
 import { matches, type SourceNode, type TopologyBuilder, type TopologyNode } from '../topology/topology-builder.ts'
+import { inheritedSortTime, SortTimes, withSortTime } from '../watermarks/sort-times.ts'
 import { Agenda } from './agenda.ts'
 import { TableAggregate } from './aggregate.ts'
 import { areKeysIndependent, Gates } from './gates.ts'
@@ -53,6 +54,7 @@ export class StreamTask implements NodeHost {
   readonly gates: Gates
   readonly queues: RecordQueues
   readonly written: WrittenSerdes
+  readonly sortTimes: SortTimes
   readonly fills: StoreFills = new StoreFills(this)
   /** True when a processor has requested a commit. */
   wantsCommit = false
@@ -90,6 +92,7 @@ export class StreamTask implements NodeHost {
     this.partition = Number(id.slice(id.indexOf('_') + 1))
     this.options = options
     this.#links = options.links ?? []
+    this.sortTimes = new SortTimes(options.sortableLinks ?? [], this.metadata)
     this.hasWatermark = this.#links.length > 0 && hasExpiringStores(connectedStores(topology, nodes))
     this.#idleTime = idleAdvanceMs < 0 ? undefined : new IdleTime(idleAdvanceMs)
 
@@ -389,7 +392,7 @@ export class StreamTask implements NodeHost {
     if (this.#isCancelled) return
     if (sink !== undefined && this.fills.isMuted(record.topic)) return
     if (sink !== undefined) this.options.observer?.produced(sink, record)
-    if (this.#captured === undefined) this.options.send(record)
+    if (this.#captured === undefined) this.options.send(withSortTime(record, this.#chooseSortTime(record)))
     else this.#captured.push(record)
   }
 
@@ -436,6 +439,15 @@ export class StreamTask implements NodeHost {
     const where = record.topic === null ? 'a punctuation' : describeRecord(record)
     const message = `${node} failed on ${where}: ${messageOf(error)}${advice === undefined ? '' : `. ${advice}`}`
     this.#fail(processingFailed(message, error), this.origin.input(), node)
+  }
+
+  /** Returns undefined if the record's reader has to keep the order of arrival. */
+  #chooseSortTime(record: OutgoingRecord): number | undefined {
+    const { queues, origin } = this
+    if (!this.sortTimes.isNeededIn(record.topic) || queues.isInOffsetOrder) return undefined
+    if (this.#links.length === 0 || queues.isSorting) return this.sortTimes.next(record, origin.streamTime)
+    // This task takes a backlog in any order of time. Only without state are its results independent of that order.
+    return this.#stores.isEmpty && this.#nodes.userProcessors.length === 0 ? inheritedSortTime(origin) : undefined
   }
 
   /** Throws the failure, unless the application's handler skips the record, with or without a dead letter. */
@@ -555,7 +567,7 @@ export class StreamTask implements NodeHost {
     this.queues.sortLinks(this.#links, this.watermark, { hasOnlyTables })
   }
 
-  /** The changes of a table must keep their order, and a restart finds held records by the timestamps in the topic. */
+  /** The changes of a table must keep their order, and sort times follow the timestamps in the topic. */
   #canSort(topic: string): boolean {
     const { nodes, timestampExtractor = failOnInvalidTimestamp } = this.options
     const source = sourceFor(nodes, topic, (name) => this.topicName(name))

@@ -11,7 +11,7 @@ import type { HeldRange } from '../watermarks/time-order.ts'
 const FORMAT = 2
 const ONLY_TIME = 1
 const FIRST_PARTITIONS = '#first-partitions'
-const HELD_FIELDS = ['from', 'to', 'time', 'offset', 'passedTime'] as const
+const HELD_FIELDS = ['from', 'to', 'time', 'offset'] as const
 /** The default of offset.metadata.max.bytes. */
 const METADATA_LENGTH_MAX = 4096
 /**

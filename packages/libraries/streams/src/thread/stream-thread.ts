@@ -458,9 +458,9 @@ export class StreamThread {
     this.metrics.poll.record(this.#now() - begin)
   }
 
-  /** Returns true if tasks that would sort their records take them in offset order. */
+  /** Returns true if tasks that would sort their records take them in offset order, and none writes sort times. */
   async #chooseOrder({ isFresh = false } = {}): Promise<boolean> {
-    const sorting = this.#tasks.running().filter(({ task }) => task.queues.isSorting)
+    const sorting = this.#tasks.running().filter(({ task }) => task.queues.isSorting || task.sortTimes.isUsed)
     if (sorting.length === 0) return false
     const hasOlderMember = await this.#member.hasOlderMember({ isFresh, signal: this.#abandoning.signal })
     for (const { task } of sorting) task.queues.setOffsetOrder(hasOlderMember)

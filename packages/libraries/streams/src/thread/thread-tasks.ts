@@ -36,7 +36,7 @@ import { StoreBase } from '../state/store-base.ts'
 import { commitInBackground, MemoryStorage, type MemoryStore, type TaskStorage } from '../state/task-storage.ts'
 import type { NodeGroup, SourceNode, TopologyBuilder } from '../topology/topology-builder.ts'
 import { checkTaskWithoutOffsets } from '../upgrade/missing-offsets.ts'
-import { findLinks, readSubtopologies } from '../watermarks/pipelines.ts'
+import { findLinks, findSortableLinks, readSubtopologies } from '../watermarks/pipelines.ts'
 import type { HeldRange } from '../watermarks/time-order.ts'
 import { decideOnFailure, handlesFailures } from './failed-records.ts'
 import { type CommittedOffsets, committedTime, committedValues, committedWatermark } from './offset-metadata.ts'
@@ -114,8 +114,8 @@ export class ThreadTasks {
   readonly #events: TasksEvents
   readonly #metrics: ThreadMetrics
   readonly #groups: readonly NodeGroup[]
-  /** By subtopology: the links that it reads, and whether it reads or writes any. */
-  readonly #links = new Map<number, { readonly links: string[]; readonly isLinked: boolean }>()
+  /** By subtopology: the links that it reads, the sortable ones that it writes, and whether it reads or writes any. */
+  readonly #links = new Map<number, { links: string[]; sortableLinks: string[]; isLinked: boolean }>()
   readonly #slots = new Map<TaskId, TaskSlot>()
   readonly #byPartition = new Map<string, TaskSlot[]>()
   readonly #standbys: StandbyReader
@@ -144,9 +144,11 @@ export class ThreadTasks {
     this.#groups = host.topology.groups().filter(({ isGlobal }) => !isGlobal)
     const subtopologies = readSubtopologies(host.topology, host.options.settings['application.id'])
     const all = findLinks(subtopologies)
+    const sortable = findSortableLinks(host.topology, host.options.settings['application.id'])
     for (const { id, sources, sinks } of subtopologies) {
       const links = all.filter((topic) => sources.has(topic))
-      this.#links.set(id, { links, isLinked: links.length > 0 || all.some((topic) => sinks.has(topic)) })
+      const sortableLinks = sortable.filter((topic) => sinks.has(topic))
+      this.#links.set(id, { links, sortableLinks, isLinked: links.length > 0 || all.some((topic) => sinks.has(topic)) })
     }
     this.#standbys = new StandbyReader(host, events)
     this.maintenance = new ChangelogMaintenance(host)
@@ -254,7 +256,7 @@ export class ThreadTasks {
     const { key, value, timestampExtractor, processorWrapper, settings } = options
     const metrics = new TaskMetrics(this.#metrics)
     const { send, slices } = this.#events
-    const { links, isLinked = false } = this.#links.get(Number.parseInt(id, 10)) ?? {}
+    const { links, sortableLinks, isLinked = false } = this.#links.get(Number.parseInt(id, 10)) ?? {}
 
     const task: StreamTask = new StreamTask({
       id,
@@ -272,6 +274,7 @@ export class ThreadTasks {
       callsMax: settings['max.in.flight.calls.per.task'],
       idleAdvanceMs: settings['stream.time.idle.advance.ms'],
       links,
+      sortableLinks,
       formerRetentions: this.#host.formerRetentions,
       readerClock: { now: () => world.clock.now(), queuedMax: settings['buffered.records.per.partition'] },
       keepsRawRecords: handlesFailures(options),

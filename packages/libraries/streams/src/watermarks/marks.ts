@@ -11,7 +11,7 @@ export interface Progress {
   readonly end: number
   /** The highest timestamp before `offset`; -1 if it is unknown. */
   readonly time: number
-  /** The lowest timestamp of the records before `offset` that the task still holds. */
+  /** The lowest sort time of the records before `offset` that the task still holds. */
   readonly heldTime?: number | undefined
   /** The time that the task needs the pipeline to pass, or it will pause; -1 if there is none. */
   readonly awaitedTime: number

@@ -2,6 +2,7 @@
 // time behind a repartition, and all that feed them. Pipelines do not wait for each other.
 import { type Group, readGroups } from '../assignment/topics-plan.ts'
 import { connectedStores } from '../processor/task.ts'
+import { supplierTraits } from '../processor/types.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import { storeTraits } from '../topology/store-traits.ts'
 import type { TopologyBuilder, TopologyNode } from '../topology/topology-builder.ts'
@@ -35,6 +36,24 @@ export function findLinks(groups: readonly Group[]): string[] {
     .filter(({ topic, ancestors }) => groups.some(({ sinks }) => sinks.has(topic)) && !ancestors.has(topic))
     .sort((a, b) => a.ancestors.size - b.ancestors.size)
     .map(({ topic }) => topic)
+}
+
+/**
+ * Returns the internal links that lead to a user's processor, directly or through further such links. Only the task
+ * that runs a processor learns whether it has a punctuator. A user's topic has other readers, so it gets no sort times.
+ */
+export function findSortableLinks(topology: TopologyBuilder, applicationId: string): string[] {
+  const groups = readSubtopologies(topology, applicationId)
+  const internal = new Set(Array.from(topology.internalTopics.keys(), (name) => `${applicationId}-${name}`))
+  const links = findLinks(groups).filter((topic) => internal.has(topic))
+  const linksInto = (readers: readonly Group[]): string[] =>
+    links.filter((topic) => readers.some(({ sources }) => sources.has(topic)))
+
+  const isUserProcessor = (node: TopologyNode): boolean =>
+    node.kind === 'processor' && supplierTraits(node.supplier).role === 'processor'
+  const ids = topology.groups().flatMap(({ id, nodes }) => (nodes.some(isUserProcessor) ? [id] : []))
+  const direct = linksInto(groups.filter(({ id }) => ids.includes(id)))
+  return [...reachable(direct, (topic) => linksInto(groups.filter(({ sinks }) => sinks.has(topic))))]
 }
 
 export function planPipelines(groups: readonly Group[], needsTime: (group: Group) => boolean): Pipeline[] {

@@ -1,60 +1,55 @@
-// Sorts the records of a link's partition by timestamp, so that processors and their punctuators see a backlog as they
-// see live input. A record is held until the link is complete up to its timestamp.
+// Sorts the records of a link's partition by their sort times (sort-times.ts), so that processors and their punctuators
+// see a backlog as they see live input. A record is held until the link is complete up to its sort time.
 //
 // Held records are not stored. The committed offset is that of the first one, and a `HeldRange` in its metadata tells
 // the next owner which later records are done. Invariant: each record that has been handed out since the first held
-// offset either sorts before all held records, or has a timestamp of at least `passedTime`, which no held record has.
-import { assert, Heap } from '@odradek/base'
+// offset sorts before all held records.
+import { Heap } from '@odradek/base'
 import type { RawRecord } from '../processor/record.ts'
+import type { FutureTimes } from './future-times.ts'
 
 /** Beyond these limits, the oldest records are handed out early. */
 export const HELD_MAX = { records: 200_000, bytes: 64 * 1024 * 1024 }
-const PASSED_MAX = 1000
 
 /** The offsets from `from` to before `to` have been read, but some of their records are held. */
 export interface HeldRange {
   readonly from: number
   readonly to: number
-  /** The timestamp and offset of the held record that sorts first. */
+  /** The sort time and offset of the held record that sorts first. */
   readonly time: number
   readonly offset: number
-  /** Records with this timestamp or a later one were not held; -1 if there are none. */
-  readonly passedTime: number
 }
 
-type Position = Pick<RawRecord, 'timestamp' | 'offset'>
+type Position = Pick<RawRecord, 'sortTime' | 'offset'>
 
-const compare = (a: Position, b: Position): number => a.timestamp - b.timestamp || a.offset - b.offset
+const sortTimeOf = ({ sortTime = -1 }: Position): number => sortTime
+const compare = (a: Position, b: Position): number => sortTimeOf(a) - sortTimeOf(b) || a.offset - b.offset
 const sizeOf = ({ key, value }: RawRecord): number => (key?.length ?? 0) + (value?.length ?? 0)
 
 export class TimeOrder {
   readonly #held = new Heap<RawRecord>(compare)
   /** In ascending order. */
   readonly #offsets = new Set<number>()
-  /** The records from the future, which are not held. Both timestamps and offsets ascend. */
-  readonly #passed: Position[] = []
   #bytes = 0
-  /** No record that was handed out in order has a higher timestamp. */
+  /** No record that was handed out in order has a higher sort time. */
   #handedTime = -1
   /** The highest offset of a record that is not held. */
   #doneOffset = -1
   /** The previous owner's range, until it has been read again. */
   #replayed: HeldRange | undefined
-  /** The highest timestamp that has been held. */
+  /** The highest sort time that has been held. */
   newestTime = -1
 
   constructor(range?: HeldRange) {
-    if (range === undefined) return
     this.#replayed = range
-    if (range.passedTime >= 0) this.#passed.push({ timestamp: range.passedTime, offset: range.to - 1 })
   }
 
-  /** The lowest timestamp that has yet to be handed out; Infinity if no record is held. */
+  /** The lowest sort time that has yet to be handed out; Infinity if no record is held. */
   get oldestTime(): number {
-    return this.#replayed?.time ?? this.#held.first?.timestamp ?? Number.POSITIVE_INFINITY
+    return this.#replayed?.time ?? this.#held.first?.sortTime ?? Number.POSITIVE_INFINITY
   }
 
-  /** The lowest timestamp of the previous owner's range; Infinity once that range has been read again. */
+  /** The lowest sort time of the previous owner's range; Infinity once that range has been read again. */
   get replayedTime(): number {
     return this.#replayed?.time ?? Number.POSITIVE_INFINITY
   }
@@ -65,36 +60,36 @@ export class TimeOrder {
     return this.#replayed !== undefined || this.#doneOffset > from
   }
 
-  /** Returns false if the record is to be processed now. Otherwise it is held, or the previous owner has processed it. */
-  keep(record: RawRecord, completeTime: number, isFuture: boolean): boolean {
-    const { timestamp, offset } = record
-    const doneOffset = this.#doneOffset
-    this.#doneOffset = offset
+  /**
+   * False if the record has no sort time, or one from a clock that is ahead. It is then processed right after all held
+   * records, so a held range never includes it.
+   */
+  canSort({ offset, sortTime }: RawRecord, future: FutureTimes): boolean {
     this.onRead(offset)
-    const replayed = this.#replayed
-    if (this.#offsets.size === 0 && replayed === undefined) this.#passed.length = 0
-    const isPassed = this.#passed.length > 0 && timestamp >= this.#passed[0].timestamp
+    return this.#replayed !== undefined || (sortTime !== undefined && !future.isFuture(sortTime))
+  }
 
+  /** Returns false if the record is to be processed now. Otherwise it is held, or the previous owner has processed it. */
+  keep(record: RawRecord, completeTime: number): boolean {
+    const time = sortTimeOf(record)
+    const replayed = this.#replayed
     if (replayed !== undefined) {
-      if (isPassed) return true
-      if (compare(record, { timestamp: replayed.time, offset: replayed.offset }) < 0) {
+      if (compare(record, { sortTime: replayed.time, offset: replayed.offset }) < 0) {
         // Only the records that are done show how far the previous owner got. The held ones wait for `completeTime`.
-        this.#handedTime = Math.max(this.#handedTime, Math.min(timestamp, replayed.time - 1))
+        this.#handedTime = Math.max(this.#handedTime, Math.min(time, replayed.time - 1))
+        this.#doneOffset = record.offset
         return true
       }
-    } else if (isPassed || (isFuture && timestamp > this.newestTime)) {
-      this.#pass(record)
-      return false
-    } else if (timestamp <= Math.max(completeTime, this.#handedTime) && timestamp < this.oldestTime) {
-      this.#handedTime = Math.max(this.#handedTime, timestamp)
+    } else if (time <= Math.max(completeTime, this.#handedTime) && time < this.oldestTime) {
+      this.#handedTime = Math.max(this.#handedTime, time)
+      this.#doneOffset = record.offset
       return false
     }
 
-    this.#doneOffset = doneOffset
     this.#held.add(record)
-    this.#offsets.add(offset)
+    this.#offsets.add(record.offset)
     this.#bytes += sizeOf(record)
-    this.newestTime = Math.max(this.newestTime, timestamp)
+    this.newestTime = Math.max(this.newestTime, time)
     return true
   }
 
@@ -108,7 +103,7 @@ export class TimeOrder {
     const { first } = this.#held
     if (first === undefined || this.#replayed !== undefined) return undefined
     const isFull = this.#offsets.size > HELD_MAX.records || this.#bytes > HELD_MAX.bytes
-    return isFull || first.timestamp <= Math.max(completeTime, this.#handedTime) ? first : undefined
+    return isFull || sortTimeOf(first) <= Math.max(completeTime, this.#handedTime) ? first : undefined
   }
 
   /** Returns false if the record was not held. */
@@ -118,7 +113,7 @@ export class TimeOrder {
     this.#offsets.delete(record.offset)
     this.#doneOffset = Math.max(this.#doneOffset, record.offset)
     this.#bytes -= sizeOf(record)
-    this.#handedTime = Math.max(this.#handedTime, record.timestamp)
+    this.#handedTime = Math.max(this.#handedTime, sortTimeOf(record))
     return true
   }
 
@@ -127,16 +122,6 @@ export class TimeOrder {
     const { first } = this.#held
     if (first === undefined || this.#replayed !== undefined) return this.#replayed
     const [from] = this.#offsets
-    while (this.#passed[0]?.offset < from) this.#passed.shift()
-    const passedTime = this.#passed[0]?.timestamp ?? -1
-    assert(passedTime < 0 || passedTime > first.timestamp, 'no held record is as late as one that has passed')
-    return { from, to, time: first.timestamp, offset: first.offset, passedTime }
-  }
-
-  #pass({ timestamp, offset }: RawRecord): void {
-    const passed = this.#passed
-    while (passed.length > 0 && passed[passed.length - 1].timestamp >= timestamp) passed.pop()
-    const merged = passed.length < PASSED_MAX ? undefined : passed.pop()
-    passed.push({ timestamp: merged?.timestamp ?? timestamp, offset })
+    return { from, to, time: sortTimeOf(first), offset: first.offset }
   }
 }

@@ -14,7 +14,7 @@ type Row = Event & { readonly queryKey: string }
 
 export function computeBatch({ query, routes, events }: Scenario): Result[] {
   const rows = events
-    .filter(({ role }) => role !== 'noise')
+    .filter(({ role }) => role !== 'noise' && role !== 'straggler')
     .map((event) => ({ ...event, queryKey: routes[event.side].repartitions > 0 ? event.target : event.key }))
   if (query.kind === 'tableAggregate') return aggregateTable(rows, query.historyMs !== undefined)
   return [...Map.groupBy(rows, ({ queryKey }) => queryKey)].flatMap(([key, own]) => computeKey(query, key, own))

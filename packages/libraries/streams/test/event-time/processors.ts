@@ -1,5 +1,6 @@
 // Processors that compute windows with their own store and stream-time punctuators. They rely on what a single ordered
 // partition gives them live: each record arrives at its own time, and each punctuation before any later record.
+// They also report a record that overtakes another of its key and input partition.
 import { json, string } from '@odradek/client'
 import {
   type KeyValueStore,
@@ -10,20 +11,23 @@ import {
   StreamRecord,
   type StreamsBuilder
 } from '@odradek/streams'
-import type { Event, WindowQuery } from './scenario.ts'
+import type { Event, Scenario, WindowQuery } from './scenario.ts'
 
 type Entry = Pick<Event, 'id' | 'timestamp'>
 
 const STORE = 'pending'
+const LAST_IDS = 'last-ids'
 const NEVER_MS = 1e14
 
 abstract class Collector implements Processor<string, Event, string, string> {
   protected readonly sizeMs: number
   protected context!: ProcessorContext<string, string>
   protected store!: KeyValueStore<string, Entry[]>
+  readonly #routes: Scenario['routes']
 
-  constructor(sizeMs: number) {
+  constructor(sizeMs: number, routes: Scenario['routes']) {
     this.sizeMs = sizeMs
+    this.#routes = routes
   }
 
   init(context: ProcessorContext<string, string>): void {
@@ -31,7 +35,11 @@ abstract class Collector implements Processor<string, Event, string, string> {
     this.store = context.getStateStore(STORE)
   }
 
-  process({ key, value: { id, isFuture }, timestamp }: StreamRecord<string, Event>): void {
+  process({ key, value, timestamp }: StreamRecord<string, Event>): void {
+    const { id, isFuture, role } = value
+    this.#checkOrder(key, value)
+    if (role === 'straggler') return
+
     const time = this.context.currentStreamTimeMs()
     if (isFuture ? time >= timestamp : time !== timestamp) this.#forward(`record ${id} of ${timestamp}`, `at ${time}`)
     if (!isFuture) this.add(key, { id, timestamp })
@@ -53,6 +61,14 @@ abstract class Collector implements Processor<string, Event, string, string> {
     if (due.length === 0) return
     const ids = due.map(({ id }) => id).sort((a, b) => a - b)
     this.#forward(`${key} ${window(due[0].timestamp, due[due.length - 1].timestamp)}`, ids.join())
+  }
+
+  #checkOrder(key: string, { id, side, partition, via }: Event): void {
+    const lastIds: KeyValueStore<string, number> = this.context.getStateStore(LAST_IDS)
+    const path = `${key} ${side} ${partition} ${this.#routes[side].repartitions === 2 ? via : ''}`
+    const lastId = lastIds.get(path) ?? -1
+    if (id < lastId) this.#forward(`record ${id}`, `after record ${lastId}`)
+    lastIds.put(path, id)
   }
 
   #forward(key: string, value: string): void {
@@ -104,9 +120,12 @@ class Timeouts extends Collector {
 export function computeWithPunctuators(
   builder: StreamsBuilder,
   events: KStream<string, Event>,
-  { kind, sizeMs }: WindowQuery
+  { kind, sizeMs }: WindowQuery,
+  routes: Scenario['routes']
 ): KStream<string, string | null> {
   builder.addStateStore(keyValueStore(STORE, { key: string(), value: json<Entry[]>() }))
-  const results = events.process(() => (kind === 'session' ? new Timeouts(sizeMs) : new Reports(sizeMs)), STORE)
+  builder.addStateStore(keyValueStore(LAST_IDS, { key: string(), value: json<number>() }))
+  const create = (): Collector => (kind === 'session' ? new Timeouts(sizeMs, routes) : new Reports(sizeMs, routes))
+  const results = events.process(create, STORE, LAST_IDS)
   return results.mapValues<string | null>((_, value) => value)
 }

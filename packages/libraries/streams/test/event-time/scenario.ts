@@ -18,8 +18,11 @@ export interface Event {
   readonly timestamp: number
   /** When it is appended on live input, in the time of the timestamps. */
   readonly sentAt: number
-  /** The topology filters out `noise`. A `deletion` is a tombstone in a table. A `closer` ends all earlier windows. */
-  readonly role: 'data' | 'noise' | 'deletion' | 'closer'
+  /**
+   * The topology filters out `noise`. A `deletion` is a tombstone in a table. A `closer` ends all earlier windows.
+   * A `straggler` has a lowered timestamp, and a processor checks only its place among the records of its key.
+   */
+  readonly role: 'data' | 'noise' | 'deletion' | 'closer' | 'straggler'
   /** Its producer's clock is so far ahead that no reader's clock reaches the timestamp. */
   readonly isFuture?: true
 }
@@ -142,6 +145,7 @@ export function chooseScenario(random: Prng, nowMs: number): Scenario {
   const originMs = isSkewed ? nowMs - (nowMs % 2000) + random.pick([2000, 6000]) : nowMs - (nowMs % HOUR_MS) - HOUR_MS
   const events = chooseEvents(random, shape, { originMs, ticks: random.between(30, isLive ? 70 : 250) })
   setClocksAhead(random, shape, events, nowMs - (nowMs % 2000) + AHEAD_MS - originMs)
+  if (hasPunctuator(query)) addStragglers(events)
   if (options.streamTimeIdleAdvanceMs === undefined) addClosers(random, shape, events)
 
   const actions: Fault['action'][] = ['restart', 'add', 'remove']
@@ -202,7 +206,7 @@ function chooseQuery(random: Prng, routes: Scenario['routes'], graceMs: number, 
   }
 
   const sizeMs = random.pick(kind === 'hopping' ? [500, 1000, 2000] : [200, 500, 1000])
-  // A punctuator has no grace, so its input is in order.
+  // A punctuator has no grace, so the records of its windows are in order.
   if (kind !== 'sliding' && graceMs === 0 && random.chance(0.6)) {
     const inputs = isLive || random.chance(0.6) ? 'single' : 'merge'
     return { kind, sizeMs, advanceMs: sizeMs, emit: 'punctuator', inputs }
@@ -264,6 +268,13 @@ function setClocksAhead(random: Prng, { query }: Shape, events: Event[], aheadMs
     // The version of the table that a lookup from the future finds depends on when it arrives.
     const role = query.kind === 'lookup' && event.side === 'left' ? 'noise' : event.role
     events[at] = { ...event, role, timestamp: event.timestamp + aheadMs, isFuture: true }
+  }
+}
+
+function addStragglers(events: Event[]): void {
+  for (const [at, event] of events.entries()) {
+    if (event.role !== 'noise') continue
+    events[at] = { ...event, role: 'straggler', timestamp: event.timestamp - [5, 300, 5000][at % 3] }
   }
 }
 

@@ -63,7 +63,11 @@ export function buildTopology(scenario: Scenario, name: string, sleep: Sleep): T
   return builder.build()
 }
 
-function buildQuery(builder: StreamsBuilder, { query, graceMs }: Scenario, read: (side: Side) => Events): Results {
+function buildQuery(
+  builder: StreamsBuilder,
+  { query, graceMs, routes }: Scenario,
+  read: (side: Side) => Events
+): Results {
   const readTable = (side: Side, historyMs: number | undefined): KTable<string, Event> =>
     read(side)
       .mapValues((_, event) => (event.role === 'deletion' ? null : event) as Event)
@@ -99,7 +103,7 @@ function buildQuery(builder: StreamsBuilder, { query, graceMs }: Scenario, read:
     default: {
       if (query.emit === 'punctuator') {
         const events = query.inputs === 'merge' ? read('left').merge(read('right')) : read('left')
-        return computeWithPunctuators(builder, events, query)
+        return computeWithPunctuators(builder, events, query, routes)
       }
       const table = aggregateWindows(query, graceMs, read)
       return (query.emit === 'suppress' ? table.suppress({ untilWindowCloses: true }) : table)

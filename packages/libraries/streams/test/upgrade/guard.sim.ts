@@ -8,7 +8,7 @@ import { exactlyOnce, text } from '../simulated.ts'
 
 type Program = (input: KStream<string, string>) => unknown
 
-const setup = { topics: { in: 2 } }
+const setup = { topics: { in: 3 } }
 const windows = new TimeWindows(1000, { graceMs: 0 })
 const countFinal: Program = (input) => input.groupByKey().windowedBy(windows).emitStrategy('onWindowClose').count()
 const countUpdates: Program = (input) => input.groupByKey().windowedBy(windows).count()
@@ -25,7 +25,7 @@ async function isGuarded({ admin }: SimulatedCluster): Promise<boolean> {
 }
 
 /** Sends records that are this far ahead of the clock. Returns whether the last commit is guarded. */
-async function run(cluster: SimulatedCluster, program: Program, leadsMs: readonly number[]): Promise<boolean> {
+async function run(cluster: SimulatedCluster, program: Program, leadsMs: number[], partition = 0): Promise<boolean> {
   const builder = new StreamsBuilder()
   program(builder.stream('in', text))
   const { world } = cluster.machine('a')
@@ -40,7 +40,7 @@ async function run(cluster: SimulatedCluster, program: Program, leadsMs: readonl
   const nowMs = Math.floor(world.clock.now())
   await using producer = cluster.kafka.producer()
   for (const leadMs of leadsMs)
-    await producer.send('in', { key: 'k', value: 'v', partition: 0, timestamp: nowMs + leadMs })
+    await producer.send('in', { key: 'k', value: 'v', partition, timestamp: nowMs + leadMs })
   await cluster.sleep(3000)
   assert.ok(!(await isGuarded(cluster)), 'a running task has no guard')
   await streams.close()
@@ -54,8 +54,8 @@ test('held records are guarded only while a later one is done', () =>
     blocker.beginTransaction()
     await blocker.send('in', { key: 'k', value: 'v', partition: 1 })
     assert.equal(await run(cluster, punctuate, [-2000, -1000]), false)
-    // A record from the future is not held.
-    assert.equal(await run(cluster, punctuate, [60_000]), true)
+    // A record from the future is not held if it is the first of its input partition.
+    assert.equal(await run(cluster, punctuate, [60_000], 2), true)
     assert.equal(await run(cluster, punctuate, []), true)
     await blocker.abortTransaction()
     assert.equal(await run(cluster, punctuate, []), false)

@@ -12,7 +12,7 @@ const source = { key: string(), value: string(), extract } as QueueSource
 const events = { unreadable() {}, withoutTime() {} }
 
 function toRecord(timestamp: number, offset: number, topic = 'link'): RawRecord {
-  return { topic, partition: 0, offset, timestamp, key: null, value: null, headers: [] }
+  return { topic, partition: 0, offset, timestamp, sortTime: timestamp, key: null, value: null, headers: [] }
 }
 
 function createQueues(now: () => number, queuedMax = 1000): RecordQueues {
@@ -25,24 +25,30 @@ function takeAll(queues: RecordQueues): (number | undefined)[] {
   return times
 }
 
-test('each record of a sorted link is taken once, wherever its owners commit and stop', () => {
+test('each record of a sorted link is taken once and in its writer’s order, wherever owners stop', () => {
   for (let seed = 1; seed <= 300; seed++) {
     const random = createPrng(seed)
-    const log = Array.from({ length: 80 }, (_, at) => toRecord(at + random.below(random.pick([3, 30, 90])), 2 * at))
+    const sortTimes = [-1, -1, -1]
+    const unsortedShare = random.pick([0, 0, 0.05])
+    const writers = Array.from({ length: 80 }, () => random.below(sortTimes.length))
+    const log = writers.map((writer, offset) => {
+      const timestamp = 30 * writer + offset + random.below(random.pick([3, 30]))
+      sortTimes[writer] = Math.max(sortTimes[writer], timestamp)
+      const sortTime = random.chance(unsortedShare) ? undefined : sortTimes[writer]
+      return { ...toRecord(timestamp, 2 * offset), sortTime }
+    })
+    const byWriter = (offsets: number[]) => offsets.toSorted((a, b) => writers[a / 2] - writers[b / 2])
     const taken: number[] = []
     let committed: QueueProgress | undefined
 
     for (let isLast = false, clock = 40; !isLast; isLast = random.chance(0.1)) runOwner(random.below(60), clock++)
     runOwner(Number.POSITIVE_INFINITY, 40)
-    assert.deepEqual(
-      taken.sort((a, b) => a - b),
-      log.map(({ offset }) => offset),
-      `seed ${seed}`
-    )
+    assert.deepEqual(byWriter(taken), byWriter(log.map(({ offset }) => offset)), `seed ${seed}`)
 
     function runOwner(steps: number, startMs: number): void {
       let clock = startMs
-      const queues = createQueues(() => clock)
+      const aheadMs = random.pick([0, 1000, 1000])
+      const queues = createQueues(() => clock + aheadMs)
       const metadata = committed && encodeOffsetMetadata({ ...committed, processors: new Map() })
       const { held } = decodeCommit({ offset: committed?.offset ?? 0, metadata: metadata ?? '' })
       queues.open('link', 0, -1, held)
@@ -61,7 +67,7 @@ test('each record of a sorted link is taken once, wherever its owners commit and
 })
 
 test('a held range does not apply to an offset that something else has moved', () => {
-  const held = { from: 5, to: 9, time: 100, offset: 6, passedTime: -1 }
+  const held = { from: 5, to: 9, time: 100, offset: 6 }
   const metadata = encodeOffsetMetadata({ partitionTime: 1, processors: new Map(), held })
   assert.deepEqual(decodeCommit({ offset: 5, metadata }), { partitionTime: 1, processors: new Map(), held })
   assert.equal(decodeCommit({ offset: 7, metadata }).held, undefined)
@@ -144,7 +150,7 @@ test('the next owner holds a record that is older than the held range, unless a 
 test('a link does not overtake the held range of another that is still being read', () => {
   const queues = createQueues(() => 100)
   // A transaction marker follows the range's record.
-  queues.open('link', 0, -1, { from: 0, to: 2, time: 10, offset: 0, passedTime: -1 })
+  queues.open('link', 0, -1, { from: 0, to: 2, time: 10, offset: 0 })
   queues.sortLinks(['link', 'other'], -1)
   queues.add(toRecord(10, 0))
   queues.add(toRecord(20, 0, 'other'))

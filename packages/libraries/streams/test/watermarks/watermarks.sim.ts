@@ -1,27 +1,14 @@
 // Event time behind a repartition: what it waits for, and what it costs.
 import assert from 'node:assert/strict'
-import { mock, test } from 'node:test'
-import { simulate } from '@odradek/testkit'
+import { mock } from 'node:test'
 import { CALM } from '@odradek/testkit/cluster'
 import type { KStream } from '../../src/dsl/k-stream.ts'
 import { TimeWindows } from '../../src/dsl/windows.ts'
 import type { StreamRecord } from '../../src/processor/record.ts'
 import type { ProcessorContext } from '../../src/processor/types.ts'
 import { LEAD_MAX } from '../../src/watermarks/lead.ts'
-import { exactlyOnce, type Program, SimulatedCluster, text } from '../simulated.ts'
-
-function scenario(
-  name: string,
-  run: (cluster: SimulatedCluster) => Promise<void>,
-  options: Parameters<typeof simulate>[0] = { seed: 1 }
-): void {
-  test(name, async () => {
-    await simulate(options, async (sim) => {
-      const cluster = await SimulatedCluster.start(sim, { in: 2 }, 1, { 'log.retention.ms': '-1' })
-      await sim.complete(run(cluster))
-    })
-  })
-}
+import { exactlyOnce, type Program, type SimulatedCluster, text } from '../simulated.ts'
+import { openTransaction, scenario, write } from './support.ts'
 
 function countWindows(
   stream: KStream<string, string>,
@@ -35,22 +22,6 @@ function countWindows(
     .count()
     .toStream()
     .foreach(({ window }, count) => onFinal(window.end, Number(count)))
-}
-
-async function write({ kafka }: SimulatedCluster, topic: string, partition: number, timestamps: readonly number[]) {
-  await using producer = kafka.producer()
-  await producer.sendBatch(
-    topic,
-    timestamps.map((timestamp) => ({ partition, key: 'k', value: 'v', timestamp }))
-  )
-}
-
-async function openTransaction({ kafka }: SimulatedCluster, partition: number) {
-  const producer = kafka.producer({ transactionalId: 'other' })
-  await producer.initTransactions()
-  producer.beginTransaction()
-  await producer.send('in', { partition, key: 'k', value: 'v', timestamp: 500 })
-  return producer
 }
 
 /** Starts two instances, and returns the time of each window's last final result. */
