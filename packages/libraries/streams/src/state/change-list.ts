@@ -87,6 +87,8 @@ export class ChangeList {
   #chunks: Chunk[] = []
   /** The chunks of the last commit, kept for reuse because V8 frees an old buffer only in a full garbage collection. */
   #spare: Chunk[] = []
+  /** The number of changes that were added since the list was last emptied. */
+  addedCount = 0
 
   /** A view of the entries in `buffer`. */
   static of(buffer: Buffer): ChangeList {
@@ -139,6 +141,7 @@ export class ChangeList {
     if (typeof value === 'string') buffer.write(value, at, 'latin1')
     else if (value !== null) buffer.set(value, at)
     chunk.end = at + (value?.length ?? 0)
+    this.addedCount++
   }
 
   /** If `timestamp` is given, it is prepended to the value. Returns the total size of the key and value. */
@@ -151,6 +154,7 @@ export class ChangeList {
     if (timestamp !== undefined) writeLong(buffer, timestamp, at + key.length)
     chunk.end = at + key.length + valueLength
     copy(value, buffer, chunk.end - value.length)
+    this.addedCount++
     return key.length + valueLength
   }
 
@@ -188,6 +192,7 @@ export class ChangeList {
   rewind(): void {
     this.#spare = this.#chunks.filter(({ buffer }) => buffer.length === CHUNK_BYTES)
     this.#chunks = []
+    this.addedCount = 0
   }
 
   /** Empties a list that is not used again, and offers its buffers to other lists. */
@@ -200,6 +205,7 @@ export class ChangeList {
   clear(): void {
     this.#spare = []
     this.#chunks = []
+    this.addedCount = 0
   }
 
   #chunkFor(bytes: number): Chunk {

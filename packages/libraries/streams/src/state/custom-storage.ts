@@ -47,6 +47,12 @@ export class CustomStorage implements TaskStorage {
     return bytes
   }
 
+  get unwrittenCount(): number {
+    let count = this.#builtIn.unwrittenCount
+    for (const { map, index } of this.#opened.values()) count += map.unwrittenCount + (index?.unwrittenCount ?? 0)
+    return count
+  }
+
   get memory(): MemoryStorage {
     return this.#builtIn.memory
   }

@@ -382,6 +382,12 @@ export class Segments implements OuterChanges {
     return bytes
   }
 
+  get unwrittenCount(): number {
+    let count = 0
+    for (const copy of this.#cachedSegments.values()) count += copy.unwritten.size
+    return count
+  }
+
   *release(order: ChangeOrder): Generator<[string, Stored]> {
     for (const [segment, copy] of this.#cachedSegments) yield* this.#release(segment, copy, order)
   }

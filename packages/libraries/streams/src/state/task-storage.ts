@@ -14,6 +14,8 @@ export interface TaskStorage {
   readonly offsetSum?: number
   /** The memory that the next commit frees. */
   readonly unwrittenBytes: number
+  /** The number of puts and removals that the next commit makes in one turn. */
+  readonly unwrittenCount: number
   /** `part`: one of several maps of the store. `isRestorable`: a changelog or a source topic has its content. */
   open(store: StoreBuilder, part: string | undefined, isRestorable: boolean): SortedBytes
   isOnDisk(store: string): boolean
@@ -101,6 +103,7 @@ export interface MemoryStore {
 /** State in memory is lost with the process and restored from changelogs. */
 export class MemoryStorage implements TaskStorage {
   readonly unwrittenBytes = 0
+  readonly unwrittenCount = 0
   readonly memory: MemoryStorage = this
   readonly #stores = new Map<string, MemoryStore>()
 

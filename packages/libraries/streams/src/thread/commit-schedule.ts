@@ -26,6 +26,18 @@ const RETRY_MS = 100
 /** Draining leaves call slots unused, so a task first works this many times as long as it last drained. */
 const WORK_TO_DRAIN_RATIO = 9
 const WORK_MS_MAX = 1000
+/** For all tasks of a thread. Changes to stores on disk stay in memory until they are written. */
+const UNWRITTEN_BYTES_MAX = 32_000_000
+/** For each task. LMDB takes all changes of a transaction in one turn, at about half a microsecond for each. */
+const UNWRITTEN_COUNT_MAX = 60_000
+
+/** True if the thread must commit early, and write the changes of its stores. */
+export function mustWriteStores(slots: readonly Pick<TaskSlot, 'storage'>[]): boolean {
+  return (
+    slots.reduce((bytes, { storage }) => bytes + storage.unwrittenBytes, 0) > UNWRITTEN_BYTES_MAX ||
+    slots.some(({ storage }) => storage.unwrittenCount > UNWRITTEN_COUNT_MAX)
+  )
+}
 
 /** How long a draining task has waited without any of its calls finishing. */
 export function measureStallMs({ task, drainingSinceMs, advancedAtMs }: TaskSlot, nowMs: number): number {

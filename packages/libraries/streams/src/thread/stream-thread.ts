@@ -28,7 +28,7 @@ import { MissedTombstones } from '../repair/missed-tombstones.ts'
 import { listDeclaredOutputs } from '../runtime/output-topics.ts'
 import { RECENT_MS } from '../upgrade/missing-offsets.ts'
 import { Watermarks } from '../watermarks/watermarks.ts'
-import { CommitSchedule, measureStallMs } from './commit-schedule.ts'
+import { CommitSchedule, measureStallMs, mustWriteStores } from './commit-schedule.ts'
 import { DeletedTopicsWatch } from './deleted-topics.ts'
 import { decodeCommit, decodeOffsetMetadata, encodeOffsetMetadata } from './offset-metadata.ts'
 import {
@@ -76,8 +76,6 @@ interface Commit {
 const COMMIT_POLL_MS = 1000
 /** The commit before tasks close waits this long for the end offsets of their changelogs. */
 const LAST_RENEWAL_MS = 1000
-/** Changes to stores on disk stay in memory until the commit. The thread commits early when they exceed this size. */
-const UNWRITTEN_BYTES_MAX = 32_000_000
 const RETRY_MS = 100
 /** An application that never runs for an hour must renew its offsets too. */
 const FIRST_RENEWAL_MS = 60_000
@@ -519,7 +517,7 @@ export class StreamThread {
     const isHung = running.some((slot) => measureStallMs(slot, this.#slices.monotonicMs()) > this.#work.warnAfterMs)
     if (isHung) this.#consumer[MEMBERSHIP]?.onPollTimeout()
 
-    const isFull = running.reduce((bytes, { storage }) => bytes + storage.unwrittenBytes, 0) > UNWRITTEN_BYTES_MAX
+    const isFull = mustWriteStores(running)
     if (isHung || isFull || this.#collector.wantsCommit || this.#tasks.maintenance.wantsCommit)
       return this.#commit({ isRoutine: !isFull, canPoll: true })
 

@@ -160,6 +160,32 @@ test('a write in slices stores exactly the state at its start, whatever is read,
   await storage.close()
 })
 
+test('a storage counts the changes that its next write passes to LMDB', async (t) => {
+  const storage = await DiskStorage.open(world, join(folder, '0_5'))
+  const [map, windows] = ['s', 'w'].map((name) => storage.open(keyValueStore(name), undefined))
+  const time = new StoreTime(partial({ inputTime: undefined }))
+  const segments = new Segments(windows, partial({ time, retentionMs: 120_000, schema: {} }))
+  const keys = Array.from({ length: 4200 }, (_, at) => `${1000 + at}`)
+  const [few, value] = [keys.slice(0, 10), Buffer.from('v')]
+  const cases: [title: string, keys: string[], change: (key: string) => unknown, count: number][] = [
+    ['puts', keys, (key) => map.set(key, value), 4200],
+    ['restored entries', few, (key) => map.restore?.(Buffer.from(key), value, undefined), 10],
+    ['repeated puts without a read', few, () => map.set(keys[0], value), 10],
+    ['repeated puts and a read', few, () => [map.set(keys[0], value), map.get(keys[0])], 1],
+    ['deletes, most of them at the front', keys, (key) => [map.get(key), map.delete(key)], 4200],
+    ['puts into a segment in memory', few, (key) => segments.put(0, key, value), 10]
+  ]
+  const mocks = [t.mock.method(LmdbMap.prototype, 'put'), t.mock.method(LmdbMap.prototype, 'remove')]
+  for (const [title, changed, change, count] of cases) {
+    for (const key of changed) change(key)
+    assert.equal(storage.unwrittenCount, count, title)
+    for (const { mock } of mocks) mock.resetCalls()
+    await storage.commitInBackground(new Map())
+    assert.deepEqual([mocks[0].mock.callCount() + mocks[1].mock.callCount(), storage.unwrittenCount], [count, 0], title)
+  }
+  await storage.close()
+})
+
 test('a write finishes under fake timers', async (t) => {
   const storage = await DiskStorage.open(world, join(folder, '0_3'))
   const map = storage.open(keyValueStore('s'), undefined)

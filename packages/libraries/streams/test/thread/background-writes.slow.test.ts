@@ -6,8 +6,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, type TestContext, test } from 'node:test'
-import { Kafka } from '@odradek/client'
-import type { KafkaStreams } from '@odradek/streams'
+import { Kafka, string } from '@odradek/client'
+import { KafkaStreams, type KeyValueStore, keyValueStore, StreamsBuilder } from '@odradek/streams'
 import { eventually } from '@odradek/testkit'
 import { startKafka } from 'odradek'
 import { DiskBytes } from '../../src/state/disk/disk-bytes.ts'
@@ -143,6 +143,54 @@ test('a close waits for a write, so that a restart restores nothing', async (t) 
   await again.start()
   await eventually(() => assertCounts([again], 1))
   assert.equal(onRestoreStart.mock.callCount(), 0)
+})
+
+test('no turn passes much more than 60,000 changes to LMDB, however small they are', async (t) => {
+  const applicationId = 'many-changes'
+  await kafka.admin().createTopics([{ name: applicationId, numPartitions: 1 }])
+  const records = Array.from({ length: 65 }, (_, at) => ({ key: `${at}`, value: 'v' }))
+  await kafka.producer().sendBatch(applicationId, records)
+
+  // A mock would record every call, which is slow.
+  const turns = [0]
+  const { put } = LmdbMap.prototype
+  t.after(() => Object.assign(LmdbMap.prototype, { put }))
+  LmdbMap.prototype.put = function (key, value) {
+    if (turns[0]++ === 0) setImmediate(() => turns.unshift(0))
+    put.call(this, key, value)
+  }
+
+  const text = { key: string(), value: string() }
+  const builder = new StreamsBuilder()
+  builder.addStateStore(keyValueStore('rows', text))
+  let rows: KeyValueStore<string, string>
+  let seen = 0
+  builder.stream(applicationId, text).process(
+    () => ({
+      init(context) {
+        rows = context.getStateStore('rows')
+      },
+      process({ key }) {
+        for (const row of KEYS) rows.put(`${key} ${row}`, 'v')
+        seen++
+      }
+    }),
+    'rows'
+  )
+  await using streams = new KafkaStreams(builder.build(), {
+    applicationId,
+    brokers,
+    stateDir: join(folder, 'a'),
+    processingGuarantee: 'at_least_once',
+    consumer: { maxPollRecords: 1 }
+  })
+  await streams.start()
+  await eventually(() => assert.equal(seen, records.length))
+  await streams.close()
+
+  const total = turns.reduce((sum, count) => sum + count)
+  assert.equal(total, 65_000)
+  assert.ok(Math.max(...turns) <= 61_000, `changes in each turn: ${turns}`)
 })
 
 test('a failed write stops the application, and the changelog restores its entries', async (t) => {

@@ -29,6 +29,7 @@ export type ChangeOrder = 'key' | 'arrival'
 /** Changes that the map's user (segments.ts) buffers until the commit. They are newer than the map's own changes. */
 export interface OuterChanges {
   readonly unwrittenBytes: number
+  readonly unwrittenCount: number
   /** The entries stay readable, and no longer count as changes. */
   release(order: ChangeOrder): Iterable<readonly [key: string, value: Stored]>
   /** The released entries have left the memory of the map. */
@@ -115,6 +116,12 @@ export class DiskBytes implements SortedBytes {
   /** The approximate memory of the changes. */
   get unwrittenBytes(): number {
     return this.#ownBytes + (this.outer?.unwrittenBytes ?? 0)
+  }
+
+  /** The number of puts and removals that the next commit passes to the embedded store. */
+  get unwrittenCount(): number {
+    const readable = this.#front.count + this.#deleted.size + this.#written.size
+    return this.#unread.addedCount + readable + (this.outer?.unwrittenCount ?? 0)
   }
 
   get isChanged(): boolean {

@@ -140,6 +140,14 @@ export class DiskStorage implements TaskStorage {
     return bytes
   }
 
+  get unwrittenCount(): number {
+    let count = 0
+    for (const maps of this.#maps.values()) {
+      for (const map of maps) count += map.unwrittenCount
+    }
+    return count
+  }
+
   /** The sum of the changelog offsets on disk. */
   get offsetSum(): number {
     return [...this.#positions.getRange({})].reduce((sum, { value }) => sum + (Number(value) || 0), 0)
