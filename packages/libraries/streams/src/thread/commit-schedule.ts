@@ -28,7 +28,7 @@ const WORK_TO_DRAIN_RATIO = 9
 const WORK_MS_MAX = 1000
 /** For all tasks of a thread. Changes to stores on disk stay in memory until they are written. */
 const UNWRITTEN_BYTES_MAX = 32_000_000
-/** For each task. LMDB takes all changes of a transaction in one turn, at about half a microsecond for each. */
+/** For each task. LMDB takes all changes of a transaction in one turn, at up to a microsecond for each. */
 const UNWRITTEN_COUNT_MAX = 60_000
 
 /** True if the thread must commit early, and write the changes of its stores. */
