@@ -76,19 +76,28 @@ function readUsage(pids: readonly number[]) {
   const threads = new Map<string, { seconds: number; isCompiler: boolean }>()
   let ticks = 0
   for (const pid of pids) {
-    for (const id of readdirSync(`/proc/${pid}/task`)) {
+    for (const id of unlessExited(() => readdirSync(`/proc/${pid}/task`)) ?? []) {
       const read = (file: string) => readFileSync(`/proc/${pid}/task/${id}/${file}`, 'utf8')
-      try {
+      unlessExited(() => {
         const seconds = Number.parseInt(read('schedstat'), 10) / 1e9
         threads.set(id, { seconds, isCompiler: /^C[12] Compiler/.test(read('comm')) })
-      } catch {} // the thread has just exited
+      })
     }
-    const fields = readFileSync(`/proc/${pid}/stat`, 'utf8')
-      .replace(/^.*\) /s, '')
-      .split(' ')
-    ticks += Number(fields[11]) + Number(fields[12])
+    // The ticks of the process, and of its children that have exited, such as Redis's rewrite of its log.
+    const stat = unlessExited(() => readFileSync(`/proc/${pid}/stat`, 'utf8')) ?? ''
+    const fields = stat.replace(/^.*\) /s, '').split(' ')
+    ticks += sum(fields.slice(11, 15).map(Number))
   }
   return { threads, ticks }
+}
+
+function unlessExited<T>(read: () => T): T | undefined {
+  try {
+    return read()
+  } catch (error) {
+    if (['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined
+    throw error
+  }
 }
 
 /**
