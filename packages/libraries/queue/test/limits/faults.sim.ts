@@ -185,3 +185,27 @@ test('a rate is fully usable and never exceeded, through restarts, long pauses a
     await simulateKafka(options, (cluster) => new Scenario(cluster).runQuota())
   }
 })
+
+test('a leader that has stalled spends no start on a fetch that has timed out meanwhile', () => {
+  return simulateKafka({ config, seeds, brokers: 1 }, async ({ brokers: [broker], kafka, skip, sleep }) => {
+    const queue = kafka({ logger: {} }).queue<number>('sms')
+    await queue.setLimits({ rate: { jobs: 1, perMs: HOUR_MS } })
+    await queue.addMany(Array.from({ length: 10 }, (_, value) => ({ value })))
+    let started = 0
+    for (let worker = 0; worker < 6; worker++) void queue.work(() => void started++)
+    await sleep(2000)
+
+    // After a restart, the jobs are read from the disk. One fetch can then get the start that another has stored.
+    broker.kill()
+    broker.start()
+    await sleep(20_000)
+    for (let hour = 1; hour <= 4; hour++) {
+      // The broker runs again before it learns that the workers have closed their connections.
+      broker.cutOff()
+      await skip(2 * HOUR_MS)
+      broker.rejoin()
+      await sleep(10_000)
+      assert.equal(started, 1 + hour)
+    }
+  })
+})

@@ -80,6 +80,8 @@ const OPEN_BATCH_BYTES_MIN = 1024
 const ERROR_WAIT_MS_MAX = 500
 /** However short its own wait is, a standard consumer's fetch waits this long for the write of a queue's rate. */
 const RATE_WAIT_MS = 500
+/** A wait that ends later than this after its time shows that the broker has stalled. */
+const WAIT_DELAY_MS_MAX = 1000
 
 export class ShareFetch {
   /** True if the fetch has found its queue paused or limited. */
@@ -97,6 +99,7 @@ export class ShareFetch {
   #turnEndMs: number | undefined
   #readBytesMin: number
   #parked: DelayedFetch | undefined
+  #hasStalled = false
   /** The partitions that count this fetch in `fetchingWorkers`. */
   readonly #counted = new Set<SharePartition>()
   readonly #loading = new Map<SharedTopicPartition, SharePartition>()
@@ -171,6 +174,9 @@ export class ShareFetch {
   async #acquire(): Promise<SharedRead[]> {
     while (this.#isWanted) {
       const { readable, waiting, errors } = this.#open()
+      // The client may have timed out before its disconnection is noticed here, and a rate would count the lost jobs.
+      if (this.#hasStalled && this.isLimited) return this.#withAdded(errors, readable)
+
       const turn = this.#waitForTurn(readable)
       if (turn !== undefined) {
         await turn
@@ -486,6 +492,7 @@ export class ShareFetch {
         atMs,
         isShared: true,
         onDone: () => {
+          this.#hasStalled = this.#broker.world.clock.monotonicMs() > atMs + WAIT_DELAY_MS_MAX
           endDemand?.()
           resolve()
         }
