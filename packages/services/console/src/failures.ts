@@ -1,5 +1,5 @@
 // Converts an error to an HTTP status and message for the API, and to an error page for the browser.
-import { OdradekError } from '@odradek/base'
+import { hasReason, OdradekError } from '@odradek/base'
 import { firstCause, ImportError, Refusal, type RefusalCode, type RoutePermission } from '@odradek/operations'
 import { HttpError } from './http.ts'
 import { html, ROOT } from './pages/html.ts'
@@ -57,7 +57,11 @@ export function describeFailure(error: unknown, permission?: RoutePermission): F
 }
 
 /** A broker reports only the type of the resource for which it denied a request. */
-function withPermission({ code, message }: OdradekError, permission = ''): string {
+function withPermission(error: OdradekError, permission = ''): string {
+  // The client's explanation of a denial has the broker's error as its cause. The error of an item has none.
+  const { code, message, cause } = error
+  if (hasReason(error, 'PERMISSION_MISSING') && cause !== undefined) return message
+
   const [, operation, resource] = /^broker: (\w+) (.+)$/.exec(permission) ?? []
   if (code !== `${resource?.toUpperCase().replace(' ', '_')}_AUTHORIZATION_FAILED`) return message
   return `${message} (This needs at least the ${operation} permission on the ${resource}.)`

@@ -280,7 +280,7 @@ test('a page that needs a permission on the cluster names it', async () => {
       (text) => `${pages[at].path}: ${text}`
     )
   )
-  assert.ok(denials.some((text) => text.includes('the Describe permission on the cluster')))
+  assert.ok(denials.some((text) => text.includes('the permission Describe on the cluster')))
   assert.deepEqual(
     denials.filter((text) => text.match(/permission/g)?.length !== 1),
     []
