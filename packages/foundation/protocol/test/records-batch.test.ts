@@ -227,7 +227,9 @@ test('control batches are written and read', () => {
 
 test('a string is written as its UTF-8 bytes, even if their length needs more bytes than that of its characters', () => {
   const counts = [0, 1, 15, 16, 17, 21, 22, 31, 32, 63, 64, 2730, 2731, 4096, 8191, 8192]
-  for (const text of ['a', 'é', '€', '😀', '\ud800'].flatMap((each) => counts.map((count) => each.repeat(count)))) {
+  for (const text of ['a', '\x80', 'é', '€', '😀', '\ud800'].flatMap((each) =>
+    counts.map((count) => each.repeat(count))
+  )) {
     const build = (part: string | Buffer): Buffer => {
       const builder = new RecordBatchBuilder({}, 0)
       builder.append(1, part, null)
