@@ -58,6 +58,7 @@ const withoutFrames = /^(.*: )?(.*)\n(?:[\w$]+\.)+[\w$]+: \2\n\n*/gm
 const withoutAdditions = (text: string): string =>
   text
     .replace(/^4\.4\.0$/m, '4.3.1')
+    .replace(/^4\.4\.0 \(Commit:odradek\)$/m, '4.3.1 (Commit:26b251a451ce941d)')
     .replace(', 4.4-IV0, 4.4-IV1, 4.4-IV2, 4.5-IV0', ', 4.4-IV0')
     .replace(/(?<=or equal to group\.\S+) \((?:minimum|maximum) \d.*\)/g, '')
     .replace(
