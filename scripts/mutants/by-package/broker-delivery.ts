@@ -141,7 +141,7 @@ export const brokerDeliveryMutants: readonly Mutant[] = [
     name: 'applications: a new leader accepts job commands before it has loaded the ids',
     breaks: 'a held job is released, replaced or cancelled exactly once',
     file: 'packages/node/broker/src/queue/delivery/partition-delivery.ts',
-    edits: [["this.#held.state === 'loaded' ? this.#held.jobs : undefined", 'this.#held.jobs']],
+    edits: [["(held.state === 'loaded' ? held : undefined)", 'held']],
     killedBy: {
       file: 'packages/node/broker/test/queue/delivery/job-races.test.ts',
       title: 'a new leader refuses commands until it knows the pending job'
