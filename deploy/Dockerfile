@@ -31,7 +31,7 @@ ENV PATH=/opt/kafka/bin:/usr/local/bin:/usr/bin:/bin
 ENV LANG=C.UTF-8
 ENV MALLOC_ARENA_MAX=1
 LABEL org.opencontainers.image.title=odradek
-LABEL org.opencontainers.image.version=0.12.0
+LABEL org.opencontainers.image.version=0.13.0
 LABEL org.opencontainers.image.licenses=Apache-2.0
 EXPOSE 9092 8081
 VOLUME /var/lib/kafka/data
