@@ -65,7 +65,7 @@ scenario('plans that cannot work are refused', { ...DOUBLE, brokers: 3 }, async 
     [() => planRemoval(clients, { id: 1, successor: 3 }), /another running node/],
     [() => site.run(Promise.resolve(endless)), /keeps changing alone-0/],
     [() => setPassword(clients, '', 'secret'), /no name/],
-    [() => parseAcl(() => 'User:'), /written User:alice/],
+    [() => parseAcl(() => 'User:'), /written alice or User:alice/],
     [() => growTopic(clients, TOPIC, ''), /new number of partitions/],
     [() => listPartitions(clients.openConsumer({}), { topic: TOPIC, partition: 2 }), /partition 2/],
     [() => parseCursor('0:1,x'), /not the id/],
