@@ -518,7 +518,7 @@ test('beyond their memory the oldest held records are written at once, and a rep
   )
 })
 
-test("a record that loses against the user's own version or an unknown one is never forced", async () => {
+test("a record that loses against the user's own version is never forced", async () => {
   const versioned = (...values: string[]) => ({
     key: 'a',
     value: {},
@@ -535,11 +535,20 @@ test("a record that loses against the user's own version or an unknown one is ne
     ['"version":7']
   )
   assert.deepEqual(run.rejected, [1, 2, 3])
-  const unknown = await open({}, results({ status: 409 }, { status: 409 }))
-  await unknown.write(keyed('a', 'b'))
-  assert.equal(unknown.requests.length, 1)
-  assert.equal(unknown.warnings.length, 1)
-  assert.equal(unknown.sink.heldFrom?.(PARTITION), undefined)
+})
+
+test('a record that conflicts with an unknown version is rejected, even when it is forced', async () => {
+  const unknown = { status: 409 }
+  for (const items of [[unknown], [conflictWith(2 ** 60)], [conflictWith(9), { status: 201 }, unknown]]) {
+    const run = await open({ 'errors.tolerance': 'all' }, results(...items))
+    run.endOffset = 2
+    await run.write(keyed('a', 'b'))
+    assert.deepEqual(run.rejected, [0])
+    assert.equal(run.sink.heldFrom?.(PARTITION), undefined)
+  }
+
+  const strict = await open({ 'behavior.on.malformed.documents': 'ignore' }, results(unknown))
+  await assert.rejects(strict.write(keyed('a')), /cannot be compared/)
 })
 
 test('a duplicate in a data stream is renamed once and not lost to a busy server, unless its id is its key', async () => {

@@ -195,7 +195,7 @@ export const sinkClasses: readonly SinkClass[] = [
       ...openSearch.descriptions,
       'topic.to.existing.resource.mapping': confluent['topic.to.external.resource.mapping']
     },
-    // The sink resolves version conflicts itself, so a conflict never fails the task or loses a record.
+    // The sink resolves version conflicts itself, and rejects a record whose conflict it cannot resolve.
     withoutEffect: [...TUNING, 'behavior.on.version.conflict'],
     unsupported: { 'routing.type': 'none' },
     families,

@@ -286,8 +286,8 @@ class ElasticsearchSink implements Sink {
     if (this.#options.versionHeader !== undefined) return this.#settle(operation)
     const version = parseCurrentVersion(item)
     if (version === undefined) {
-      this.#warnOfVersions(`a record is skipped for a document of unknown version: ${describeError(item.error)}`)
-      return this.#settle(operation)
+      const reason = `the version of its document in ${operation.index} cannot be compared with its offset: ${describeError(item.error)}. Write to a new index, or skip the record with errors.tolerance=all`
+      return await this.#rejectOperation(operation, reason, false)
     }
     const partition = originalPartition(operation.record)
     const key = topicPartitionKey(partition)
