@@ -12,6 +12,7 @@ import type {
   StreamsGroupDescription,
   TopicPartition
 } from '@odradek/client'
+import { parseStartNote } from '@odradek/client/internal'
 import { BRIEFLY } from '../briefly.ts'
 import { readUnread } from '../checkup/unread.ts'
 import { checkShareMove, describeSkippedJobs, type Move } from '../queues/guards.ts'
@@ -25,6 +26,8 @@ export interface GroupMember {
 
 export interface PartitionOffset extends TopicPartition {
   readonly offset: number
+  /** Share groups have none. */
+  readonly metadata?: string | undefined
   /** The broker reports the lag of share groups; for other groups it is computed here. */
   readonly lag?: number
   /** Reported by Odradek's coordinators, for groups other than share groups. */
@@ -386,26 +389,34 @@ export async function resetTargets(
   })
 }
 
+const findGroup = (admin: Admin, groupId: string): Promise<Group | undefined> =>
+  describeGroup(admin, groupId).catch((error) => {
+    if (!isOtherKind(firstCause(error))) throw error
+    return undefined
+  })
+
 /** Call this before `alterOffsets`. For a share group, it throws or returns a warning (see `checkShareMove`). */
 export async function checkMove(admin: Admin, move: Move): Promise<string | undefined> {
-  const group = await describeGroup(admin, move.groupId).catch((error) => {
-    if (!isOtherKind(firstCause(error))) throw error
-  })
+  const group = await findGroup(admin, move.groupId)
   if (group?.type !== 'share') return undefined
   return (await checkShareMove(admin, move)) ?? (await describeSkippedJobs(admin, move, group.offsets))
 }
 
-/** Sets the offsets of a group of any type. A missing group is created as a consumer group. */
+/**
+ * Sets the offsets of a group of any type. A missing group is created as a consumer group. Of an offset's metadata, only
+ * the consumer's start note is kept. Any other metadata describes the old position, as the guards of Streams do.
+ */
 export async function alterOffsets(
   admin: Admin,
   groupId: string,
   offsets: readonly (TopicPartition & { readonly offset: number })[]
 ): Promise<void> {
-  const type = await describeGroup(admin, groupId).then(
-    (group) => group.type,
-    () => 'consumer'
-  )
-  if (type === 'share') await admin.alterShareGroupOffsets(groupId, offsets)
-  else if (type === 'streams') await admin.alterStreamsGroupOffsets(groupId, offsets)
-  else await admin.alterConsumerGroupOffsets(groupId, offsets)
+  const group = await findGroup(admin, groupId)
+  const noted = group?.offsets.filter(({ metadata }) => parseStartNote(metadata) !== undefined)
+  const notes = new Map(noted?.map((one) => [topicPartitionKey(one), one.metadata]))
+  const withNotes = offsets.map((one) => ({ ...one, metadata: notes.get(topicPartitionKey(one)) ?? '' }))
+
+  if (group?.type === 'share') await admin.alterShareGroupOffsets(groupId, offsets)
+  else if (group?.type === 'streams') await admin.alterStreamsGroupOffsets(groupId, withNotes)
+  else await admin.alterConsumerGroupOffsets(groupId, withNotes)
 }
