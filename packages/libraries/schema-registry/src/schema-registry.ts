@@ -3,6 +3,7 @@
 
 import { Lru } from '@odradek/base'
 import { rejectUnknownNames, unlessAborted } from '@odradek/world'
+import { listChangedMeanings } from './avro/changed-meanings.ts'
 import { configInvalid, isAbsence, RegistryError, schemaInvalid } from './errors.ts'
 import { type ConnectionOptions, RegistryConnection } from './registry-connection.ts'
 import type {
@@ -189,9 +190,7 @@ export class SchemaRegistry {
   }
 
   #getUnlessAbsent(path: string, options?: RequestOptions): Promise<unknown> {
-    return this.#connection.request('GET', path, undefined, options).catch((error) => {
-      if (!(error instanceof RegistryError && isAbsence(error.errorCode))) throw error
-    })
+    return this.#connection.request('GET', path, undefined, options).catch(ignoreAbsence)
   }
 
   /** Finds the version of the subject with this schema. REGISTRY_REFUSED with errorCode 40403 when there is none. */
@@ -253,6 +252,29 @@ export class SchemaRegistry {
     > | null
     const messages = Array.isArray(response?.messages) ? response.messages.map(String) : []
     return { isCompatible: response?.is_compatible === true, messages }
+  }
+
+  /**
+   * Describes each Avro decimal or time of the latest version whose bytes mean something else in this schema, which
+   * registries do not check. Empty if the subject already has the schema, or if its compatibility level is NONE.
+   */
+  async listChangedMeanings(subject: string, next: SchemaToRegister, options: RegisterOptions = {}): Promise<string[]> {
+    const { schemaType = 'AVRO', schema, references = [] } = next
+    const latest = schemaType === 'AVRO' ? await this.getLatest(subject, options).catch(ignoreAbsence) : undefined
+    if (latest?.schemaType !== 'AVRO') return []
+
+    const resolve = (each: Schema) => this.resolve(each, { subject, signal: options.signal })
+    const old = await resolve(latest)
+    const resolved = await resolve({ schemaType, schema, references }).catch(ignoreAbsence)
+    let changes: string[] = []
+    try {
+      if (resolved !== undefined) changes = listChangedMeanings(old, resolved)
+    } catch {
+      // The registry reports an invalid schema or a missing reference, with a better message.
+    }
+
+    if (changes.length === 0 || (await this.compatibilityLevel(subject, options)) === 'NONE') return []
+    return (await this.lookup(subject, next, options).catch(ignoreAbsence)) === undefined ? changes : []
   }
 
   /**
@@ -320,6 +342,10 @@ export class SchemaRegistry {
     }
     return unlessAborted(found, signal)
   }
+}
+
+function ignoreAbsence(error: unknown): undefined {
+  if (!(error instanceof RegistryError && isAbsence(error.errorCode))) throw error
 }
 
 /** `:.staging:`, or nothing for a subject of the default context. */

@@ -132,3 +132,55 @@ test("a renamed enum or fixed is found by the reader's alias, and not by the wri
     assert.match(String(await brought(after, before, { a })), /Renamed cannot be read/)
   }
 })
+
+const decimal = (scale: number, rest: object = {}) => ({
+  type: 'bytes',
+  logicalType: 'decimal',
+  precision: 6,
+  scale,
+  ...rest
+})
+const fixedDecimal = (scale: number) => decimal(scale, { type: 'fixed', name: 'Amount', size: 3 })
+const time = (logicalType: string) => ({ type: /^(date|time-millis)$/.test(logicalType) ? 'int' : 'long', logicalType })
+const hex = (digits: string) => Buffer.from(digits, 'hex')
+
+test("a decimal or a time is converted to the reader's scale or unit", async () => {
+  const cases: [written: unknown, own: unknown, value: unknown, expected: unknown, longs?: 'bigint'][] = [
+    // 12.50 is 1250 with scale 2, 12500 with scale 3, and 125 with scale 1.
+    [decimal(2), decimal(3), hex('04e2'), hex('30d4')],
+    [decimal(2), decimal(1), hex('04e2'), hex('7d')],
+    [decimal(2), decimal(2, { precision: 3 }), hex('0004e2'), hex('0004e2')],
+    [decimal(2), 'bytes', hex('04e2'), hex('04e2')],
+    [fixedDecimal(2), fixedDecimal(3), hex('fffb1e'), hex('ffcf2c')],
+    [['null', decimal(2)], ['null', decimal(3)], hex('04e2'), hex('30d4')],
+    [decimal(0, { precision: 30 }), decimal(1, { precision: 30 }), hex('1000000000000001'), hex('00a00000000000000a')],
+    [time('timestamp-millis'), time('timestamp-micros'), 1_728_036_000_123, 1_728_036_000_123_000],
+    [time('timestamp-micros'), time('timestamp-millis'), -5000, -5],
+    [time('timestamp-millis'), time('timestamp-nanos'), 1_728_036_000_123, 1_728_036_000_123_000_000n, 'bigint'],
+    [time('local-timestamp-millis'), time('local-timestamp-micros'), 5, 5000, 'bigint'],
+    [time('time-millis'), time('time-micros'), 5, 5000],
+    [time('timestamp-millis'), time('local-timestamp-millis'), 5, 5],
+    [time('timestamp-millis'), 'long', 5, 5],
+    ['long', time('timestamp-micros'), 5, 5]
+  ]
+  for (const [written, own, a, expected, longs] of cases) {
+    const title = JSON.stringify([written, own])
+    assert.deepEqual(await brought(record(written), record(own), { a }, longs), { a: expected }, title)
+  }
+  assert.deepEqual(await brought(decimal(2), decimal(3), hex('04e2')), hex('30d4'))
+})
+
+test("a decimal or a time that the reader's type cannot hold exactly is refused", async () => {
+  const cases: [written: object, own: object, value: unknown, reason: RegExp][] = [
+    [decimal(2), decimal(1), hex('04e3'), /12\.51 does not fit a decimal\(6,1\)/],
+    [decimal(2), decimal(5), hex('04e2'), /12\.50 does not fit/],
+    [fixedDecimal(2), { ...fixedDecimal(6), precision: 9 }, hex('0004e2'), /12\.50 does not fit/],
+    [time('timestamp-micros'), time('timestamp-millis'), 5001, /5001 does not fit a timestamp-millis/],
+    [time('timestamp-millis'), time('timestamp-nanos'), 1e13, /does not fit a timestamp-nanos/],
+    [time('timestamp-millis'), time('timestamp-nanos'), 1e12, /needs longs: 'bigint'/],
+    [time('date'), time('timestamp-millis'), 5, /date cannot be read as timestamp-millis/],
+    [time('time-micros'), time('timestamp-micros'), 5, /time-micros cannot be read as timestamp-micros/]
+  ]
+  for (const [written, own, a, reason] of cases)
+    assert.match(String(await brought(record(written, 'old.Order'), record(own), { a })), reason)
+})

@@ -101,3 +101,77 @@ test('an incompatible schema fails its check, and a record that does not fit sto
 
 test('a flow that no MirrorMaker serves fails its status', () =>
   assertFails('mirror status mirror.properties', /problem/))
+
+function writeBill(file: string, scale: number, ...fields: object[]): void {
+  const total = { name: 'total', type: { type: 'bytes', logicalType: 'decimal', precision: 10, scale } }
+  writeFileSync(join(cwd, file), JSON.stringify({ type: 'record', name: 'Bill', fields: [total, ...fields] }))
+}
+
+function declareSubject(name: string, spec: object): string {
+  const kind = { apiVersion: 'schemaregistry.jikkou.io/v1', kind: 'SchemaRegistrySubject' }
+  return JSON.stringify({ ...kind, metadata: { name }, spec: { schemaType: 'AVRO', ...spec } })
+}
+
+const MISREAD = /total: 12\.50 will be read as 1\.250/
+
+for (const way of ['schema check', 'schema register', 'apply']) {
+  test(`${way} refuses a new scale, unless the level is NONE or the version is registered`, async () => {
+    const subject = way.replace(' ', '-')
+    const line = (scale: number): string => {
+      writeBill('bill.avsc', scale)
+      writeFileSync(join(cwd, 'bill.yaml'), declareSubject(subject, { schema: { $ref: 'bill.avsc' } }))
+      return `${way} ${way === 'apply' ? 'bill.yaml' : `${subject} bill.avsc`} ${REGISTRY}`
+    }
+    await succeed(line(2))
+    await succeed(`schema register ${subject} bill.avsc ${REGISTRY}`)
+    await assertFails(line(3), MISREAD)
+    assert.match(await succeed(`schema show ${subject} ${REGISTRY}`), /"scale":2/)
+
+    await succeed(`schema level ${subject} NONE ${REGISTRY}`)
+    await succeed(line(3))
+    await succeed(`schema register ${subject} bill.avsc ${REGISTRY}`)
+    await succeed(`schema level ${subject} BACKWARD ${REGISTRY}`)
+    await succeed(line(2))
+  })
+}
+
+test('apply refuses a new scale in a schema whose reference it registers first, unless it sets the level NONE', async () => {
+  writeBill('bill.avsc', 2)
+  await succeed(`schema register referring bill.avsc ${REGISTRY}`)
+
+  writeBill('bill.avsc', 3, { name: 'state', type: 'State', default: 'NEW' })
+  const state = declareSubject('state', { schema: { type: 'enum', name: 'State', symbols: ['NEW'] } })
+  const spec = { schema: { $ref: 'bill.avsc' }, references: [{ name: 'State', subject: 'state', version: 1 }] }
+  const line = (rest: object): string => {
+    writeFileSync(join(cwd, 'bill.yaml'), `${state}\n---\n${declareSubject('referring', { ...spec, ...rest })}`)
+    return `apply bill.yaml ${REGISTRY}`
+  }
+  await assertFails(line({}), MISREAD)
+  await succeed(line({ compatibilityLevel: 'NONE' }))
+})
+
+test('a group with latest reads a partition that is added after a reset, which erases all other metadata', async () => {
+  await succeed('topic create growing')
+  await succeed('produce growing', 'history\n')
+  const options = { groupId: 'live', autoOffsetReset: 'latest' } as const
+  {
+    await using first = kafka.consumer(options)
+    first.subscribe(['growing'])
+    await first.ready()
+  }
+  await admin.alterConsumerGroupOffsets('live', [{ topic: 'logs', partition: 0, offset: 0, metadata: 'guard' }])
+
+  await succeed('group reset live -t growing -t logs --to start')
+  const offsets = (await admin.listConsumerGroupOffsets(['live'])).get('live')?.offsets
+  assert.deepEqual(
+    ['growing-0', 'logs-0'].map((key) => offsets?.get(key)?.metadata),
+    ['odradek.first.partitions=1', '']
+  )
+
+  await admin.createPartitions({ growing: 2 })
+  await succeed('produce growing -p 1', 'added\n')
+  await using second = kafka.consumer(options)
+  second.subscribe(['growing'])
+  await second.ready()
+  assert.equal(await second.position({ topic: 'growing', partition: 1 }), 0)
+})

@@ -84,3 +84,7 @@ export const COMPATIBILITY_LEVELS: Readonly<Record<string, string>> = {
   FULL_TRANSITIVE: 'both, with all versions',
   NONE: 'nothing is checked'
 }
+
+/** Why a schema is refused for the results of `listChangedMeanings`, and what to do. */
+export const explainChangedMeanings = (changes: readonly string[]): string =>
+  `${changes.join('; ')} by clients that do not convert Avro's logical types. Add a new field instead, or set the subject's compatibility level to NONE`

@@ -10,6 +10,13 @@ export interface Meaning<Raw> {
   read(json: unknown): Raw | undefined
 }
 
+interface Decimal {
+  readonly precision: number
+  readonly scale: number
+  /** Only for a fixed. */
+  readonly size: number | undefined
+}
+
 const PRECISION_MAX = 1000
 /** A double holds every decimal of 15 digits. */
 const EXACT_LIMIT = 10n ** 15n
@@ -25,21 +32,35 @@ const FORMS: Readonly<Record<string, readonly [string, string, string]>> = {
   'local-timestamp': ['', 'Z', '2024-08-13T09:42:00']
 }
 
+/** `digits` is the number of decimal places of a second. Undefined for a type that is not a date or a time. */
+export function parseTime({ kind, properties }: AvroType): { form: string; digits: number } | undefined {
+  const [, ofInt, form = ofInt, unit] = TEMPORAL.exec(`${kind} ${properties.logicalType}`) ?? []
+  return form === undefined ? undefined : { form, digits: 3 * [undefined, 'millis', 'micros', 'nanos'].indexOf(unit) }
+}
+
+/** Undefined for a type that is not a valid decimal. */
+export function parseDecimal({ kind, properties }: AvroType): Decimal | undefined {
+  if (properties.logicalType !== 'decimal' || (kind !== 'bytes' && kind !== 'fixed')) return undefined
+  const size = kind === 'fixed' ? Number(properties.size) : undefined
+  const [precision, scale] = [properties.precision ?? PRECISION_MAX, properties.scale ?? 0].map((each) =>
+    Number(readScaled(each))
+  )
+  return precision > 0 && Math.abs(scale) <= PRECISION_MAX ? { precision, scale, size } : undefined
+}
+
 /** For an int or a long. A JSON number is the raw count of days or ticks, also used for unformattable times. */
-export function integerMeaning(
-  { kind, properties: { logicalType } }: AvroType,
-  jsonForm: JsonForm = 'logical'
-): Meaning<bigint> {
+export function integerMeaning(type: AvroType, jsonForm: JsonForm = 'logical'): Meaning<bigint> {
+  const { kind, properties } = type
   const readPlain = (json: unknown) => (kind === 'int' && typeof json === 'string' ? undefined : readScaled(json))
-  const [, ofInt, form = ofInt, unit] = TEMPORAL.exec(`${kind} ${logicalType}`) ?? []
+  const time = parseTime(type)
   if (jsonForm === 'java') return { name: kind, show: (whole) => rawJson(String(whole)), read: readPlain }
-  if (form === undefined || jsonForm === 'raw') return { name: kind, show: showScalar, read: readPlain }
+  if (time === undefined || jsonForm === 'raw') return { name: kind, show: showScalar, read: readPlain }
+  const { form, digits } = time
   const [before, after, example] = FORMS[form]
-  const digits = 3 * [undefined, 'millis', 'micros', 'nanos'].indexOf(unit)
   const perSecond = 10n ** BigInt(digits)
   const step = form === 'date' ? DAY_SECONDS : 1n
   return {
-    name: `${logicalType}, such as "${example}"`,
+    name: `${properties.logicalType}, such as "${example}"`,
     show(ticks) {
       const fraction = ((ticks % perSecond) + perSecond) % perSecond
       const second: string | null = new Date(Number(((ticks - fraction) / perSecond) * step) * 1000).toJSON()
@@ -63,7 +84,8 @@ export function integerMeaning(
 }
 
 /** For bytes or a fixed. The specification ignores an invalid logical type. */
-export function bytesMeaning({ kind, fullName, properties }: AvroType, form: JsonForm = 'logical'): Meaning<Buffer> {
+export function bytesMeaning(type: AvroType, form: JsonForm = 'logical'): Meaning<Buffer> {
+  const { kind, fullName, properties } = type
   const plain = { name: fullName ?? kind, show: showScalar, read: readBase64 }
   if (form === 'raw') return plain
   if (form === 'java')
@@ -73,13 +95,9 @@ export function bytesMeaning({ kind, fullName, properties }: AvroType, form: Jso
       read: (json) =>
         typeof json === 'string' && !/[\u0100-\uffff]/.test(json) ? Buffer.from(json, 'latin1') : undefined
     }
-  const size = kind === 'fixed' ? Number(properties.size) : undefined
-  const [precision, scale] = [properties.precision ?? PRECISION_MAX, properties.scale ?? 0].map((each) =>
-    Number(readScaled(each))
-  )
-  if (properties.logicalType === 'decimal' && precision > 0 && Math.abs(scale) <= PRECISION_MAX)
-    return decimalMeaning({ precision, scale, size })
-  if (properties.logicalType !== 'uuid' || size !== 16) return plain
+  const decimal = parseDecimal(type)
+  if (decimal !== undefined) return decimalMeaning(decimal)
+  if (properties.logicalType !== 'uuid' || kind !== 'fixed' || Number(properties.size) !== 16) return plain
   return {
     name: 'uuid',
     show: (bytes) => bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-'),
@@ -90,15 +108,7 @@ export function bytesMeaning({ kind, fullName, properties }: AvroType, form: Jso
   }
 }
 
-function decimalMeaning({
-  precision,
-  scale,
-  size
-}: {
-  precision: number
-  scale: number
-  size?: number
-}): Meaning<Buffer> {
+function decimalMeaning({ precision, scale, size }: Decimal): Meaning<Buffer> {
   return {
     name: `decimal(${precision},${scale})`,
     show(bytes) {

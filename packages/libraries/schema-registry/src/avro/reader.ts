@@ -4,19 +4,12 @@
 // A record's function is generated source, as in writer.ts.
 import type { JsonObject } from '@odradek/base'
 import { AvroInput } from './binary.ts'
+import { findDecimalConversion, findTimeConversion, Irreconcilable, type Pair } from './conversions.ts'
 import { type AvroField, type AvroType, aliases, shortName, strings } from './model.ts'
 import { branchKey, isWrapped, type Longs, valueType } from './value-types.ts'
 import { encodeDefault } from './writer.ts'
 
 type Read = (input: AvroInput) => unknown
-
-interface Pair {
-  readonly written: AvroType
-  readonly wanted: AvroType
-}
-
-/** No value of the writer's type can be read. */
-class Irreconcilable extends Error {}
 
 /** Each type is promoted to the later ones. */
 const NUMBERS = ['int', 'long', 'float', 'double']
@@ -65,6 +58,16 @@ function failing(error: unknown): Read {
   }
 }
 
+function requireNumber(value: number | bigint): number {
+  if (typeof value === 'number') return value
+  throw new Error(`potential precision loss: the long ${value} needs longs: 'bigint'`)
+}
+
+function rescaling(pair: Pair, read: Read): Read {
+  const convert = findDecimalConversion(pair)
+  return convert ? (input) => convert(read(input) as Buffer) : read
+}
+
 class ReaderCompiler {
   readonly #longs: Longs
   readonly #records = new Map<AvroType, Map<AvroType, Read>>()
@@ -86,7 +89,7 @@ class ReaderCompiler {
     switch (written.kind) {
       case 'int':
       case 'long':
-        return this.#integer(wanted)
+        return this.#integer(pair)
       case 'float':
         return PRIMITIVES.float
       case 'record':
@@ -100,11 +103,11 @@ class ReaderCompiler {
       case 'fixed': {
         const size = Number(written.properties.size)
         return hasName(pair) && size === wanted.properties.size
-          ? (input) => Buffer.from(input.take(size))
+          ? rescaling(pair, (input) => Buffer.from(input.take(size)))
           : refuse(pair)
       }
       default:
-        return PRIMITIVES[wanted.kind]
+        return rescaling(pair, PRIMITIVES[wanted.kind])
     }
   }
 
@@ -117,15 +120,14 @@ class ReaderCompiler {
     }
   }
 
-  #integer(wanted: AvroType): Read {
+  #integer(pair: Pair): Read {
+    const { wanted } = pair
     if (wanted.kind === 'float' || wanted.kind === 'double') return (input) => Number(input.long())
     if (valueType(wanted, this.#longs) === 'bigint') return (input) => BigInt(input.long())
-    if (this.#longs === 'bigint') return (input) => input.long()
-    return (input) => {
-      const value = input.long()
-      if (typeof value === 'number') return value
-      throw new Error(`potential precision loss: the long ${value} needs longs: 'bigint'`)
-    }
+
+    const convert = findTimeConversion(pair)
+    if (this.#longs === 'bigint') return convert ? (input) => convert(input.long()) : (input) => input.long()
+    return convert ? (input) => requireNumber(convert(input.long())) : (input) => requireNumber(input.long())
   }
 
   /** Prefers the writer's own type to a promotion. A union's only record reads a record of any name. */

@@ -2,6 +2,7 @@ import { configInvalid, messageOf, parsing, schemaInvalid } from '../errors.ts'
 import { isBytes } from '../fields.ts'
 import { createSerde, type SchemaFormat, type SchemaSerde, type SerdeOptions } from '../schema-serde.ts'
 import type { ResolvedSchema } from '../types.ts'
+import { findDecimalConversion } from './conversions.ts'
 import { AvroModel, type AvroType } from './model.ts'
 import { compileReader } from './reader.ts'
 import { validateAvro } from './validation.ts'
@@ -48,8 +49,14 @@ export class AvroFormat<T, In> implements SchemaFormat<T, In> {
 
   createReader(schema: ResolvedSchema, own: ResolvedSchema | undefined): (payload: Buffer) => T {
     const written = parseAvro(schema)
-    if (written.kind === 'bytes') return (payload) => payload as T
     const wanted = own === undefined ? written : parseAvro(own)
+    if (written.kind === 'bytes') {
+      const convert = findDecimalConversion({
+        written,
+        wanted: wanted.inner.find(({ kind }) => kind === 'bytes') ?? wanted
+      })
+      return (payload) => (convert?.(payload) ?? payload) as T
+    }
     try {
       return compileReader({ written, wanted }, this.#longs) as (payload: Buffer) => T
     } catch (error) {

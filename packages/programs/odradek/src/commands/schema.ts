@@ -1,8 +1,13 @@
 // odradek schema: manages the subjects of Odradek's schema registry or a compatible one.
 
 import { extname } from 'node:path'
-import { fileText } from '@odradek/base'
-import { COMPATIBILITY_LEVELS, differenceLines, schemaLines } from '@odradek/operations/schema-difference'
+import { fileText, OdradekError } from '@odradek/base'
+import {
+  COMPATIBILITY_LEVELS,
+  differenceLines,
+  explainChangedMeanings,
+  schemaLines
+} from '@odradek/operations/schema-difference'
 import type { Schema, SchemaType } from '@odradek/schema-registry'
 import { type Arguments, outputOption, runVerb, usageError, type Verb } from './support/arguments.ts'
 import { readBytes } from './support/connect.ts'
@@ -107,7 +112,14 @@ export const verbs: Readonly<Record<string, Verb>> = {
     async run(args, io) {
       const schema = readSchema(args, io)
       const registry = await open(args, io)
-      io.out(`${await registry.register(args.rest[0], schema, { normalize: args.has('normalize') })}\n`)
+      const [[subject], options] = [args.rest, { normalize: args.has('normalize') }]
+      const changes = await registry.listChangedMeanings(subject, schema, options)
+      if (changes.length > 0)
+        throw new OdradekError(
+          'SCHEMA_INVALID',
+          `The schema of ${subject} is not compatible: ${explainChangedMeanings(changes)}`
+        )
+      io.out(`${await registry.register(subject, schema, options)}\n`)
       return 0
     }
   },
@@ -124,7 +136,10 @@ export const verbs: Readonly<Record<string, Verb>> = {
       const schema = readSchema(args, io)
       const registry = await open(args, io)
       const options = { version: 'all', normalize: args.has('normalize') } as const
-      const { isCompatible, messages } = await registry.checkCompatibility(args.rest[0], schema, options)
+      const verdict = await registry.checkCompatibility(args.rest[0], schema, options)
+      const changes = verdict.isCompatible ? await registry.listChangedMeanings(args.rest[0], schema, options) : []
+      const { isCompatible, messages } =
+        changes.length === 0 ? verdict : { isCompatible: false, messages: [explainChangedMeanings(changes)] }
       io.out(`${[isCompatible ? 'compatible' : 'incompatible', ...messages].join('\n')}\n`)
       if (args.has('diff')) io.out(difference(await registry.getLatest(args.rest[0]), schema))
       return isCompatible ? 0 : 1

@@ -20,6 +20,7 @@ export interface Registry extends ProbedRegistry {
     schema: Partial<ShownSchema>,
     options: Normalizing & { version: 'all' }
   ): Promise<{ isCompatible: boolean; messages: readonly string[] }>
+  listChangedMeanings(subject: string, schema: Partial<ShownSchema>, options: Normalizing): Promise<string[]>
   compatibilityLevel(subject: string, options?: { readonly defaultToGlobal?: boolean }): Promise<string | undefined>
   setCompatibilityLevel(subject: string, options: { level: string }): Promise<void>
   deleteConfig(subject: string): Promise<void>

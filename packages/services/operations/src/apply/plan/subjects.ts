@@ -1,7 +1,7 @@
 // Plans the schemas. The registry decides whether a schema exists and is compatible, so formatting is ignored.
-import { counted } from '@odradek/base'
+import { counted, OdradekError } from '@odradek/base'
 import { findSubjectGap } from '../../cluster/whole-lists.ts'
-import { differenceLines, schemaLines } from '../../schema-difference.ts'
+import { differenceLines, explainChangedMeanings, schemaLines } from '../../schema-difference.ts'
 import { type DeclaredSubject, fieldPlace } from '../declarations.ts'
 import { type Draft, operational, type Registry } from './draft.ts'
 
@@ -115,9 +115,11 @@ async function planSubject(draft: Draft, subject: DeclaredSubject, planning: Pla
       await report.attempt(subject, what, () => registry.setCompatibilityLevel(name, { level: newLevel }))
     }
     if (known === undefined && report.failures.length === 0) {
-      await report.attempt(subject, `register the schema of ${name}`, () =>
-        registry.register(name, schema, { normalize })
-      )
+      await report.attempt(subject, `register the schema of ${name}`, async () => {
+        const changes = awaited === undefined ? [] : await registry.listChangedMeanings(name, schema, { normalize })
+        if (changes.length > 0) throw new OdradekError('SCHEMA_INVALID', explainChangedMeanings(changes))
+        await registry.register(name, schema, { normalize })
+      })
     }
   })
 }
@@ -163,6 +165,10 @@ async function checkSchema(
     // Foreign text: Confluent's API mixes the old schema and its options into the list of messages.
     const reasons = result.messages.filter((message) => !/^\{(oldSchema|validateFields)/.test(message))
     draft.refuse(subject, `the schema of ${name} is not compatible: ${reasons.join('; ')}`, 'schema')
+  } else {
+    const changes = await registry.listChangedMeanings(name, schema, { normalize })
+    if (changes.length > 0)
+      draft.refuse(subject, `the schema of ${name} is not compatible: ${explainChangedMeanings(changes)}`, 'schema')
   }
 }
 
