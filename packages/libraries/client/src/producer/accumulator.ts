@@ -164,7 +164,8 @@ export class Accumulator {
     queue.compressionRatio = 1
     queue.wasTooLarge = true
 
-    const bytesMax = Math.max(1, Math.min(this.#options.batchBytes, Math.floor(batch.sizeInBytes / 2)))
+    // Parts are filled before compression, so half of the compressed size would leave only a few records in each.
+    const bytesMax = Math.max(1, Math.min(this.#options.batchBytes, Math.floor(batch.uncompressedBytes / 2)))
     const parts: ProducerBatch[] = []
     for (const { timestamp, key, value, headers } of batch.decode()) {
       const sizeMax = MAX_RECORD_OVERHEAD + (key?.length ?? 0) + (value?.length ?? 0) + headersSize(headers)

@@ -59,6 +59,8 @@ export class ProducerBatch {
   readonly settings: BatchSettings
   /** The part of buffer.memory that this batch uses. */
   reservedBytes = 0
+  /** The size before compression. Set when the batch is sealed. */
+  uncompressedBytes = 0
   attempts = 0
   /** The requests that may have stored this batch: all that were sent, except those that the leader refused. */
   attemptsInDoubt = 0
@@ -147,6 +149,7 @@ export class ProducerBatch {
   seal(): void {
     const builder = this.#builder
     if (builder === undefined) return
+    this.uncompressedBytes = builder.sizeInBytes
     const bytes = builder.close()
     this.#builder = undefined
     this.#header = bytes.subarray(0, RECORD_BATCH_OVERHEAD)

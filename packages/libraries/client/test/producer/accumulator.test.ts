@@ -146,6 +146,19 @@ test('a split keeps keys, headers and timestamps, and each record gets its own o
   assert.deepEqual(offsets, [10, 20, 30, 31, 32, 33])
 })
 
+for (const compressionType of ['none', 'gzip', 'zstd'] as const)
+  test(`a rejected batch is split in halves, however well it compresses: ${compressionType}`, async (t) => {
+    const { brokers, producer, respond } = await start(t, { compressionType, maxInFlightRequestsPerConnection: 1 })
+    const sent = watch(producer.sendBatch('a', Array(41).fill({ partition: 0, value: 'v'.repeat(300) })))
+    await respond('MESSAGE_TOO_LARGE')
+    const counts = []
+    while (sent.state === 'pending') {
+      counts.push(producedBatch(brokers.last('Produce')).count)
+      await respond()
+    }
+    assert.deepEqual(counts, [20, 20, 1])
+  })
+
 for (const enableIdempotence of [true, false])
   test(`batches that fail in reverse order are repeated in their first order, with idempotence ${enableIdempotence}`, async (t) => {
     const { brokers, send, respond, results } = await start(t, { enableIdempotence })
