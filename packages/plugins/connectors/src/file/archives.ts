@@ -1,8 +1,8 @@
-// Streaming decoders for compressed log files. Node provides gzip and zstd. The xz and bzip2 libraries are loaded
-// for the first such file.
+// Streaming decoders for compressed log files. Node provides gzip, zstd and zip. The xz and bzip2 libraries are
+// loaded for the first such file.
 import { createRequire } from 'node:module'
 import { pipeline, type Transform } from 'node:stream'
-import { createGunzip, createZstdDecompress } from 'node:zlib'
+import zlib, { createGunzip, createZstdDecompress } from 'node:zlib'
 import { decodeWithSha256 } from './xz-sha256.ts'
 
 export interface ArchiveFormat {
@@ -31,6 +31,7 @@ const BZIP2_BLOCK_BYTES_MAX = 900_000
 /** Enough input for any block: a Huffman code has at most 20 bits. */
 const BZIP2_LOOKAHEAD_BYTES = 3 * BZIP2_BLOCK_BYTES_MAX
 const OUTPUT_CHUNK_BYTES = 64 * 1024
+const ZIP_MIB_MAX = 256
 
 function load<Module>(name: string, file = ''): Module {
   try {
@@ -103,9 +104,27 @@ async function* decompressBzip2(chunks: AsyncIterable<Buffer>): AsyncGenerator<B
   while (crc !== null || bits.bytesRead < inputBytes) yield* decodeBlock()
 }
 
+/** A zip archive ends with its directory, so the compressed bytes are held in memory. The text is streamed. */
+async function* decompressZip(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  if (zlib.ZipEntry === undefined) throw new Error('zip archives require Node 26.8 or later')
+
+  const input: Buffer[] = []
+  let inputBytes = 0
+  for await (const chunk of chunks) {
+    input.push(chunk)
+    inputBytes += chunk.length
+    if (inputBytes > ZIP_MIB_MAX << 20) throw new Error(`a zip archive may have at most ${ZIP_MIB_MAX} MiB`)
+  }
+
+  const files = [...zlib.ZipEntry.read(Buffer.concat(input.splice(0)))].filter(({ isDirectory }) => !isDirectory)
+  if (files.length !== 1) throw new Error(`a zip archive must contain one file, but this one has ${files.length}`)
+  yield* files[0].contentIterator()
+}
+
 export const ARCHIVE_FORMATS: Readonly<Record<string, ArchiveFormat | undefined>> = {
   '.gz': zlibFormat(createGunzip),
   '.zst': zlibFormat(createZstdDecompress),
   '.xz': { decompress: decompressXz },
-  '.bz2': { decompress: decompressBzip2, isVerifiedFirst: true }
+  '.bz2': { decompress: decompressBzip2, isVerifiedFirst: true },
+  '.zip': { decompress: decompressZip }
 }

@@ -1,4 +1,4 @@
-// Reads archives that liblzma and libbzip2 wrote, through Python's bindings.
+// Reads archives that Python wrote, with zipfile and its bindings of liblzma and libbzip2.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { Module } from 'node:module'
@@ -23,12 +23,17 @@ const WRITERS = [
     'b"".join(lzma.compress(text[at:end], check=check) for at, end, check in [(0, 5, 4), (5, 9, 10), (9, 9, 10), (9, -2, 10), (max(9, len(text) - 2), None, 1)])'
   ],
   ['bz2', 'bz2.compress(text)'],
+  // In a pipe, the sizes follow the data, as with Java's ZipOutputStream.
+  [
+    'zip',
+    '(lambda text: (z := zipfile.ZipFile(sys.stdout.buffer, "w", 8)).writestr("log", text) or z.close() or b"")(text)'
+  ],
   ['xz', 'lzma.compress(text[:9], check=lzma.CHECK_CRC32) + bytes(4) + lzma.compress(text[9:], preset=0)'],
   ['bz2', 'bz2.compress(text[:9]) + bz2.compress(text[9:], 1)']
 ]
 
 function compress(text: Buffer, expression: string): Buffer {
-  const program = `import bz2, lzma, sys; text = sys.stdin.buffer.read(); sys.stdout.buffer.write(${expression})`
+  const program = `import bz2, lzma, sys, zipfile; text = sys.stdin.buffer.read(); sys.stdout.buffer.write(${expression})`
   return execFileSync('python3', ['-c', program], { input: text })
 }
 
@@ -97,7 +102,7 @@ test('a missing library is reported with its installation command', async (t) =>
 })
 
 test('a disk error is not mistaken for a damaged archive', async (t) => {
-  for (const suffix of ['gz', 'xz', 'bz2']) {
+  for (const suffix of ['gz', 'xz', 'bz2', 'zip']) {
     const disk = createMemoryDisk()
     const file = await disk.open(`/log.${suffix}`, 'create')
     t.mock.method(file, 'read', () => Promise.reject(createDiskError('EIO', 'input/output error')))

@@ -1,7 +1,7 @@
 // Cases that the model-based test does not generate: old offsets, identical files, unusual names and warnings.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { gzipSync, zstdCompressSync } from 'node:zlib'
+import { createZipArchive, gzipSync, ZipEntry, zstdCompressSync } from 'node:zlib'
 import { createDiskError } from '@odradek/world'
 import { createMemoryDisk } from '@odradek/world/node'
 import { Collector } from './collector.ts'
@@ -19,6 +19,11 @@ async function createLogs(files: Record<string, string>, file = '/log', settings
   const append = (path: string, text: string) => change(path, text, true)
   for (const [path, text] of Object.entries(files)) await write(path, text)
   return { disk, time, write, append, source: new Collector(disk, { file, ...settings }, time) }
+}
+
+async function zip(...texts: string[]): Promise<Buffer> {
+  const entries = texts.map((text, at) => ZipEntry.createSync(`log${at}`, Buffer.from(text), { method: 'store' }))
+  return Buffer.concat(await Array.fromAsync(createZipArchive(entries)))
 }
 
 const TOLERANT = { 'errors.tolerance': 'all' }
@@ -289,6 +294,9 @@ test('a file that cannot be read stops the source, and each advice lets it conti
     ['/log.1.gz', gzipSync(text, { level: 0 }).subarray(0, -12)],
     ['/log.1.gz', Buffer.concat([gzipSync(text).subarray(0, -8), Buffer.alloc(8)])],
     ['/log.1.zst', zstdCompressSync(text).subarray(0, -3)],
+    ['/log.1.zip', (await zip(text)).subarray(0, -3)],
+    ['/log.1.zip', Buffer.from((await zip(text)).toString('latin1').replace('mid', 'bad'), 'latin1')],
+    ['/log.1.zip', await zip('mid\n', 'last\n')],
     ['/log.1', 'forbidden\n']
   ]
   for (const [path, content] of forms) {
@@ -332,6 +340,23 @@ test('the source waits for an archive that is still being written', async () => 
     () => write('/log.1.gz', archive)
   )
   assert.deepEqual([source.lines, source.warnings], [['one', 'mid', 'last', 'new'], []])
+})
+
+test('a log that is rotated to zip archives is read once, whether the source runs or not', async () => {
+  for (const texts of [['one\n'], ['one\nlate\n'], ['one\n', 'unseen\n']]) {
+    for (const isRunning of [true, false]) {
+      const { source, disk, write, append } = await createLogs({ '/app.log': 'one\n' }, '/app.log')
+      const rotate = async () => {
+        await append('/app.log', texts[0].slice('one\n'.length))
+        for (const [at, text] of texts.entries()) await write(`/app.2026-01-0${at + 1}.log.zip`, await zip(text))
+        await disk.unlink('/app.log')
+        await write('/app.log', 'new\n')
+      }
+      await (isRunning ? source.runThrough(rotate, ...idle) : source.runThrough().then(rotate))
+      await source.runThrough(...idle)
+      assert.deepEqual([source.lines, source.warnings], [`${texts.join('')}new`.split('\n'), []])
+    }
+  }
 })
 
 test('an unreadable archive of a file that has been read stops nothing', async () => {
