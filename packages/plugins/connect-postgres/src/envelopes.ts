@@ -6,6 +6,7 @@ import {
   type ConnectValue,
   columnsHeader,
   DataError,
+  emptySnapshotHeader,
   encodeInitialValue,
   generationHeader,
   isObject,
@@ -148,6 +149,7 @@ export class Envelopes {
     this.#headers = [
       ...this.#source.headers,
       ...(state?.generation ? [generationHeader(state.generation)] : []),
+      ...(state?.generation?.hasEmptySnapshot ? [emptySnapshotHeader()] : []),
       ...(state?.describesColumns ? [this.#describeColumns(state)] : []),
       ...(state?.isRequested && state.generation?.isComplete === false ? [requestedHeader()] : [])
     ]

@@ -1,6 +1,7 @@
 // Rejects two tables that map to the same topic name, because their rows would overwrite each other under equal keys.
 
 import type { Relation } from './pgoutput.ts'
+import type { SnapshotRequest } from './position.ts'
 import type { Source } from './session.ts'
 
 const TOPICS_MAX = 100_000
@@ -13,19 +14,35 @@ export const findTopic = (settings: Source['settings'], table: Pick<Relation, 's
  * A compacted topic would reject a truncate record, which has no key, and ExtractNewRecordState would drop it. Then only
  * a new generation removes rows.
  */
-export async function omitsTruncate(
-  { settings, context, warn }: Source,
+async function needsGenerationToTruncate(
+  { settings, context }: Source,
   table: Pick<Relation, 'schema' | 'name'>
 ): Promise<boolean> {
-  const topic = findTopic(settings, table)
   if (!settings.resnapshots || settings.skipped.has('t')) return false
-  if (!settings.dropsTruncates && !(await context.isCompacted?.(topic))) return false
+  return settings.dropsTruncates || (await context.isCompacted?.(findTopic(settings, table))) === true
+}
 
+/** Call it for a snapshot without rows. The first snapshot of a table replaces nothing. */
+export async function needsEmptyHeader(
+  source: Source,
+  table: Pick<Relation, 'schema' | 'name'>,
+  request: SnapshotRequest | undefined
+): Promise<boolean> {
+  const replacesRows = request?.reload === 'automatic' || request?.reload === 'manual'
+  return replacesRows && (await needsGenerationToTruncate(source, table))
+}
+
+/** Warns if the result is true. */
+export async function omitsTruncate(source: Source, table: Pick<Relation, 'schema' | 'name'>): Promise<boolean> {
+  if (!(await needsGenerationToTruncate(source, table))) return false
+
+  const { settings, warn } = source
+  const topic = findTopic(settings, table)
   const [cause, remedy] = settings.dropsTruncates
     ? ['has no envelopes', 'remove the transform ExtractNewRecordState']
     : ['is compacted', 'set cleanup.policy=delete']
   warn(
-    `the topic ${topic} ${cause}, so it gets a new generation instead of a truncate record. Sinks remove the old rows once ${table.schema}.${table.name} has a row, and consumers that ignore the headers keep them. To send truncates, ${remedy}`
+    `the topic ${topic} ${cause}, so it gets a new generation instead of a truncate record. Sinks that swap generations remove the old rows once ${table.schema}.${table.name} has a row, and other consumers keep them. To send truncates, ${remedy}`
   )
   return true
 }

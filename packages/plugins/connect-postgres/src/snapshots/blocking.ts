@@ -33,6 +33,7 @@ import {
   withPublished,
   withState
 } from '../tables/transitions.ts'
+import { needsEmptyHeader } from '../topics.ts'
 import {
   checkReadable,
   createEnvelopes,
@@ -253,14 +254,16 @@ export class Snapshot {
   }
 
   /** Returns the record that completes the generation, after Kafka has acknowledged all earlier ones. */
-  *#complete(table: SortedTable, envelopes: Envelopes, tail: Batch): Generator<Batch, Batch> {
+  async *#complete(table: SortedTable, envelopes: Envelopes, tail: Batch): AsyncGenerator<Batch, Batch> {
     const { settings } = this.#session
     const state = findState(tail.position, table)
     if (state?.generation?.isComplete !== false)
       return { ...tail, position: withPublished(settings, tail.position, table) }
 
     yield { records: tail.records.slice(0, -1), position: tail.position, isBarrier: true }
-    const position = completeGeneration(tail.position, table)
+    const isEmpty = tail.records.length === 0 && tail.position.partial === undefined
+    const hasEmptyHeader = isEmpty && (await needsEmptyHeader(this.#session, table, table.request))
+    const position = completeGeneration(tail.position, table, hasEmptyHeader)
     envelopes.setState(findState(position, table))
     const last = tail.records.at(-1)
     if (last !== undefined) return { records: [{ ...last, headers: envelopes.headers }], position }

@@ -26,7 +26,7 @@ import {
   withCarrier,
   withPublished
 } from '../tables/transitions.ts'
-import { omitsTruncate } from '../topics.ts'
+import { needsEmptyHeader, omitsTruncate } from '../topics.ts'
 import { describeLock, EarlierWriters, reportWait, WAIT_REPORT_MS } from './blockers.ts'
 import { type Chunk, patchChunk, readChunk } from './chunk.ts'
 import { isDenied } from './unreadable.ts'
@@ -247,7 +247,8 @@ export class IncrementalSnapshots {
       const cursor = lastKey && chunk.bounds ? { ...chunk.bounds, last: JSON.parse(lastKey) } : request.cursor
       const beforeLast = this.#replace(start, request, { ...request, cursor })
       yield { records: isOnlyRecord ? records : records.slice(0, -1), position: beforeLast, isBarrier: true }
-      position = completeGeneration(position, table)
+      const isEmpty = isFirst && rows.size === 0
+      position = completeGeneration(position, table, isEmpty && (await needsEmptyHeader(this.#session, table, request)))
       envelopes.setState(findState(position, table))
       if (isOnlyRecord) envelopes.setRepeat({ publishedIn: state.generation.id, replacesTable: false })
       records = records.slice(-1).map((record) => ({ ...record, headers: envelopes.headers }))

@@ -11,6 +11,13 @@ const STATE_BYTES_MAX = 256 << 20
 /** Ends a token of `resnapshot.tables` that requests a truncate before the rows. */
 export const TRUNCATE_SUFFIX = '.truncate'
 
+interface TableGeneration {
+  readonly id: number
+  readonly isComplete: boolean
+  /** The snapshot had no rows, and the topic cannot have a truncate, so only a header can tell sinks about it. */
+  readonly hasEmptySnapshot?: true
+}
+
 export interface TableState {
   readonly topic: string
   readonly topicId?: string | undefined
@@ -21,7 +28,7 @@ export interface TableState {
   /** Grows with each in-place change. */
   readonly version: number
   /** Absent while records have no generation header. */
-  readonly generation?: { readonly id: number; readonly isComplete: boolean } | undefined
+  readonly generation?: TableGeneration | undefined
   /** Whether a user has requested the loading generation, and no truncate record precedes its rows. */
   readonly isRequested?: boolean | undefined
   /**

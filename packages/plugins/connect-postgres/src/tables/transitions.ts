@@ -63,7 +63,11 @@ export function startGeneration(state: TableState, nowMs: number): TableState {
   return { ...state, shape: withoutInitials(state.shape), generation: { id, isComplete: false } }
 }
 
-export function completeGeneration(position: Position, table: { schema: string; name: string }): Position {
+export function completeGeneration(
+  position: Position,
+  table: { schema: string; name: string },
+  hasEmptySnapshot = false
+): Position {
   const state = findState(position, table)
   if (state?.generation === undefined) return position
   return withState(position, qualifiedName(table), {
@@ -72,7 +76,7 @@ export function completeGeneration(position: Position, table: { schema: string; 
     isRequested: undefined,
     // After a rollback, an earlier release would keep it even when the table gains rows without the log.
     publishedIn: state.owed === Drift.NONE ? undefined : state.publishedIn,
-    generation: { ...state.generation, isComplete: true }
+    generation: { ...state.generation, isComplete: true, ...(hasEmptySnapshot && { hasEmptySnapshot }) }
   })
 }
 

@@ -6,6 +6,7 @@ import { createNodeWorld } from '@odradek/world/node'
 import { postgresTest, type TestDatabase } from '../../../../../test/support/postgres/server.ts'
 import { eventually, TestWorker } from '../../../../services/connect/test/support/test-worker.ts'
 import { guideSettings } from '../../../iceberg/test/integration/model/guide.ts'
+import { decodeRegistry, listTables } from '../../src/tables/state.ts'
 
 const TIMEOUT_MS = 30_000
 const LINKS = 'CREATE TABLE links (a int NOT NULL, b int NOT NULL, UNIQUE (a, b)); INSERT INTO links VALUES (1, 2)'
@@ -61,6 +62,14 @@ async function startCopy(
     },
     has: (table: string, rows: string[]) =>
       eventually(async () => assert.deepEqual(await database.sql(`TABLE copy.${table} ORDER BY 1`), rows), TIMEOUT_MS),
+    /** Waits until the source's offset has a later complete generation of its only table, and returns its id. */
+    awaitGenerationAfter: (id: number): Promise<number> =>
+      eventually(async () => {
+        const [{ offset }] = (await request('GET', '/source/offsets')).offsets
+        const [[, { generation }]] = listTables(decodeRegistry(offset.registry))
+        assert.ok(generation?.isComplete && generation.id > id)
+        return generation.id
+      }, TIMEOUT_MS),
     /** Waits for a row that the source has sent again. */
     async hasRepeated(table: string): Promise<void> {
       await using consumer = worker.kafka.consumer({ 'auto.offset.reset': 'earliest' })
@@ -209,6 +218,27 @@ postgresTest('a truncate removes the rows of a copy, although the source sends o
   await database.sql('TRUNCATE a; INSERT INTO a VALUES (2)')
   await copy.has('a', ['2'])
 })
+
+for (const [form, key] of Object.entries({ 'a primary key': 'PRIMARY KEY', 'no index': 'NOT NULL' }))
+  postgresTest(`a truncate without a record removes rows if the snapshot is empty: ${form}`, async (database) => {
+    await using stack = new AsyncDisposableStack()
+    await database.sql(`CREATE TABLE a (id int ${key}); ALTER TABLE a REPLICA IDENTITY FULL; INSERT INTO a VALUES (1)`)
+    const source = {
+      'message.key.columns': 'public.a:id',
+      transforms: 'unwrap',
+      'transforms.unwrap.type': 'io.debezium.transforms.ExtractNewRecordState'
+    }
+    const copy = await startCopy(database, stack, source, { 'table.name.format': 'copy.a' })
+    await copy.has('a', ['1'])
+    const first = await copy.awaitGenerationAfter(0)
+    await database.sql('TRUNCATE a')
+    await copy.awaitGenerationAfter(first)
+
+    await database.sql('INSERT INTO a VALUES (2)')
+    await copy.has('a', ['2'])
+    await database.sql('INSERT INTO a VALUES (3)')
+    await copy.has('a', ['2', '3'])
+  })
 
 postgresTest('a source stops for a foreign partition, whose changes are not logged', async (database) => {
   await using stack = new AsyncDisposableStack()

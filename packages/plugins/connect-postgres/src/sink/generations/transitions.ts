@@ -10,6 +10,7 @@ import {
   type Generation,
   type GenerationDecision,
   type GenerationState,
+  hasEmptySnapshot,
   isRequested,
   passLostStaging,
   type Shape,
@@ -118,8 +119,9 @@ export function nextGenerations(
   const decision = decideGeneration(state, generation, { topicId, partition, offset, isTruncate, ...skips })
   if (decision.action !== 'restage' || state.staged !== undefined) return decision
 
-  // Records arrive in time order, so a generation that starts complete has delivered no snapshot.
-  const hasSnapshot = !generation.isComplete || sharesTopics
+  // Records arrive in time order, so a generation that starts complete has delivered no snapshot, unless the source
+  // states that the snapshot had no rows.
+  const hasSnapshot = !generation.isComplete || sharesTopics || hasEmptySnapshot(record)
   const replacesRows = isTruncate || (canTruncate && canDelete && hasSnapshot && state.visible !== undefined)
   return replacesRows ? decision : { action: 'apply', state: { ...state, topicId, visible: generation.id } }
 }

@@ -15,6 +15,7 @@ import type { ConnectHeader } from '../../record.ts'
 export const GENERATION_HEADER = 'odradek.generation'
 export const COLUMNS_HEADER = 'odradek.columns'
 const ABANDONED_HEADER = 'odradek.abandoned'
+const EMPTY_HEADER = 'odradek.empty'
 const REQUESTED_HEADER = 'odradek.requested'
 const REPEATED_HEADER = 'odradek.repeated'
 const CACHED_SHAPES_MAX = 1000
@@ -75,6 +76,16 @@ export const abandonedHeader = (): ConnectHeader => ({
 
 export const isAbandoned = ({ headers = [] }: WithHeaders): boolean =>
   headers.some((header) => (header.name ?? header.key) === ABANDONED_HEADER)
+
+/** Marks every complete record of a generation whose snapshot had no rows, in a topic that cannot have a truncate. */
+export const emptySnapshotHeader = (): ConnectHeader => ({
+  name: EMPTY_HEADER,
+  schema: { type: 'STRING' },
+  value: 'true'
+})
+
+export const hasEmptySnapshot = ({ headers = [] }: WithHeaders): boolean =>
+  headers.some((header) => (header.name ?? header.key) === EMPTY_HEADER)
 
 /** Marks the truncate of a snapshot that a user has requested or, if it has none, its loading records. */
 export const requestedHeader = (): ConnectHeader => ({
