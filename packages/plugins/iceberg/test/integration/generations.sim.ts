@@ -238,6 +238,16 @@ test('an empty generation empties the table, and its first row brings the new ty
   assert.deepEqual((await run(lake, topic.records)).map(({ code }) => code).sort(), ['a', 'b'])
 })
 
+test('an empty generation without a truncate record replaces the rows at its first change', async () => {
+  const [lake, topic] = [new VirtualLake(), loaded({ id: 1 })]
+  assert.deepEqual(await run(lake, topic.records), [{ id: 1 }])
+
+  const earlier = [...topic.records]
+  topic.load([]).complete().put({ id: 2 })
+  const change = { ...(topic.records.at(-1) ?? assert.fail()), offset: earlier.length }
+  assert.deepEqual(await run(lake, [...earlier, change]), [{ id: 2 }])
+})
+
 test('a TRUNCATE between the end of a snapshot and its swap empties the staged rows', async () => {
   const topic = loaded({ id: 1 })
     .load([{ id: 2 }])
