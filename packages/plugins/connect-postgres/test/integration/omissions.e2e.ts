@@ -219,15 +219,21 @@ postgresTest('a truncate removes the rows of a copy, although the source sends o
   await copy.has('a', ['2'])
 })
 
-for (const [form, key] of Object.entries({ 'a primary key': 'PRIMARY KEY', 'no index': 'NOT NULL' }))
+const FLATTENED = { transforms: 'unwrap', 'transforms.unwrap.type': 'io.debezium.transforms.ExtractNewRecordState' }
+const COMPACTED = {
+  'topic.creation.default.cleanup.policy': 'compact',
+  'topic.creation.default.partitions': '3',
+  'topic.creation.default.replication.factor': '1'
+}
+
+for (const [form, key, source] of [
+  ['flattened', 'PRIMARY KEY', FLATTENED],
+  ['flattened, with a blocking snapshot', 'NOT NULL', { ...FLATTENED, 'message.key.columns': 'public.a:id' }],
+  ['compacted', 'PRIMARY KEY', COMPACTED]
+] as const)
   postgresTest(`a truncate without a record removes rows if the snapshot is empty: ${form}`, async (database) => {
     await using stack = new AsyncDisposableStack()
     await database.sql(`CREATE TABLE a (id int ${key}); ALTER TABLE a REPLICA IDENTITY FULL; INSERT INTO a VALUES (1)`)
-    const source = {
-      'message.key.columns': 'public.a:id',
-      transforms: 'unwrap',
-      'transforms.unwrap.type': 'io.debezium.transforms.ExtractNewRecordState'
-    }
     const copy = await startCopy(database, stack, source, { 'table.name.format': 'copy.a' })
     await copy.has('a', ['1'])
     const first = await copy.awaitGenerationAfter(0)
