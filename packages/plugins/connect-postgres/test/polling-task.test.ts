@@ -180,7 +180,7 @@ test('a source that starts now keeps that time, for a restart before its first r
   const settings = { ...TIMES, 'timestamp.initial': '-1' }
   server.tables = { a: [] }
   const task = await server.start(settings)
-  task.store()
+  for (const record of task.batches.flat()) task.store(record)
   Object.assign(server, { now: second(9), tables: { a: [], b: [] } })
   await task.pass(5000)
   await task.stop()
@@ -202,9 +202,42 @@ test('the bounds of the first poll come from the offset, and otherwise from the 
   for (const [settings, offset, bounds] of cases) {
     const server = new FakeTables(t)
     server.offsets.set(PARTITION, offset)
-    assert.deepEqual((await server.start(settings)).batches, [])
+    assert.deepEqual((await server.start(settings)).records(), [])
     assert.deepEqual(server.bounds, [bounds])
   }
+})
+
+test('a task stores whether its source sweeps, from the setting, an earlier decision or the offsets', async (t) => {
+  const decision = '{"sweep":"tables"}'
+  const position = { [PARTITION]: { timestamp: 3000 } }
+  const cases: [Settings, Record<string, ConnectObject>, written: boolean[]][] = [
+    [{}, {}, [true]],
+    [{}, position, [false]],
+    [{}, { ...position, [decision]: { isSwept: true } }, []],
+    [{}, { [decision]: { isSwept: false } }, []],
+    [{ 'timestamp.sweep': 'true' }, { [decision]: { isSwept: false } }, [true]],
+    [{ 'timestamp.sweep': 'false' }, {}, [false]],
+    [{ mode: 'incrementing' }, {}, []]
+  ]
+  for (const [settings, offsets, written] of cases) {
+    const server = Object.assign(new FakeTables(t), { tables: { a: [] }, offsets: new Map(Object.entries(offsets)) })
+    const { batches } = await server.start({ ...TIMES, ...settings })
+    assert.deepEqual(
+      batches.flat().map(({ partition, offset, storesOffsets }) => [JSON.stringify(partition), offset, storesOffsets]),
+      written.map((isSwept) => [decision, { isSwept }, true])
+    )
+  }
+})
+
+test('an offset that another task of a new source has just stored does not count as inherited', async (t) => {
+  const server = Object.assign(new FakeTables(t), { tables: { a: [] } })
+  const get = server.offsets.get.bind(server.offsets)
+  server.offsets.get = (partition) => {
+    const offset = get(partition)
+    server.offsets.set('{"sweep":"tables"}', { isSwept: true }).set(PARTITION, { timestamp: 3000 })
+    return offset
+  }
+  assert.deepEqual((await server.start(TIMES)).batches, [])
 })
 
 test('the mode bulk reads all rows each time, with the columns that the table has then', async (t) => {
@@ -252,6 +285,7 @@ test('only a mode with ids promises each row once, and foreign offsets are refus
     [true, true, false, false]
   )
   checkOffsets?.({}, [{ partition: {}, offset: null }])
+  checkOffsets?.({}, [{ partition: { sweep: 'tables' }, offset: { isSwept: true } }])
   assert.throws(() => checkOffsets?.({}, [{ partition: {}, offset: { incrementing: 1.5 } }]), /whole numbers/)
   for (const name of ['column.exclude.list', 'column.mask.with.3.chars'])
     assert.throws(() => check?.({ ...SETTINGS, [name]: 's.a.at' }, {}), /would publish the columns/)

@@ -144,7 +144,7 @@ test('each chosen table has one task, and a name that matches nothing is reporte
   }))
   const warnings = new Set<string>()
   const topics = (given: Given, tables = found): string[] =>
-    chooseTables(tables, read(given), (message) => warnings.add(message)).map(({ topic }) => topic)
+    chooseTables(tables, read(given), (message) => warnings.add(message)).own.map(({ topic }) => topic)
   const shares = (given: Given): string[][] =>
     taskConfigs({ ...BASE, ...given }, 2).map((task) => topics({ ...given, ...task }))
   assert.deepEqual(shares({ tables: 'a' }), [['b'], ['a', 'C"']])

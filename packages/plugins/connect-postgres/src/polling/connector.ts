@@ -26,7 +26,7 @@ export function postgresPollingSource(world: World, version: string): SourceConn
     checkOffsets: (_, offsets) => {
       for (const { partition, offset } of offsets) {
         const parse = 'lookback' in partition ? parseCheckpoint : parsePosition
-        if (offset !== null && !('exclusions' in partition)) parse(offset)
+        if (offset !== null && !('exclusions' in partition || 'sweep' in partition)) parse(offset)
       }
     },
     isExactlyOnce: (settings) => readPollingSettings(settings).hasIds,

@@ -3,6 +3,7 @@
 // poll. docs/internals/connect.md has the invariants.
 // All times are those of the timestamp column.
 
+import { hash } from 'node:crypto'
 import { ConfigError, type ConnectObject } from '@odradek/connect'
 import type { Database } from '../database.ts'
 import { listOpenTransactions, type OpenTransaction, stillOpen } from './open-transactions.ts'
@@ -13,6 +14,9 @@ const LOOKBACK_US = 300_000_000n
 const RUNNING_MAX = 10_000
 const COHORTS_MAX = 100
 export const REMEMBERED_MAX = 200_000
+/** An offset has the digests of this many remembered rows, with 60 bits each. */
+const STORED_ROWS_MAX = 5000
+const DIGEST_LENGTH = 10
 
 /** `txid_status` also knows subtransactions, and those of a standby's primary. A snapshot lists neither. */
 const PROGRESS = `
@@ -54,7 +58,7 @@ export interface Sweep extends Coverage {
   readonly rewrites: readonly string[]
 }
 
-/** What a poll has covered. It is stored before the poll's new rows. */
+/** What a poll has covered. It is stored before the poll's new rows, and again with the last of them. */
 export interface Checkpoint extends Coverage {
   /** Absent for a table that is not swept. */
   readonly sweep?: Sweep | undefined
@@ -62,6 +66,8 @@ export interface Checkpoint extends Coverage {
   readonly floor: Floor
   /** The poll reads no row after this time. */
   readonly endUs: bigint
+  /** The digests of the last rows that were sent, since an update erases the `xmin` that proves it. Empty with a sweep. */
+  readonly delivered: readonly string[]
 }
 
 /** The transactions that one poll was the first to see. Their rows are above `floor`. */
@@ -85,6 +91,7 @@ const pick = (floors: readonly Floor[], index: number): Floor => ({
 })
 const lowest = (floors: readonly Floor[]): Floor => pick(floors, 0)
 const highest = (floors: readonly Floor[]): Floor => pick(floors, floors.length - 1)
+const digest = (identity: string): string => hash('sha256', identity, 'base64url').slice(0, DIGEST_LENGTH)
 const transactionKey = (one: OpenTransaction): string => `${one.kind} ${one.id} ${'end' in one ? one.end : ''}`
 
 /** A row has only the low 32 bits of its transaction's id. */
@@ -109,7 +116,7 @@ export class Lookback {
   /** The floor for transactions that no poll has seen open. */
   #recent: Floor
   #cohorts: readonly Cohort[] = []
-  /** The delivered rows, by their identity. A new `xmin` alone must not repeat a row. */
+  /** The delivered rows, by the digest of their identity. A new `xmin` alone must not repeat a row. */
   readonly #delivered = new Map<string, Floor>()
 
   /** A position beyond the checkpoint was set by a user or another program, and the rows before it are not owed. */
@@ -155,27 +162,43 @@ export class Lookback {
     const { progress, floor, endUs, seenFloor } = plan
     this.#recent = plan.recent
     this.#cohorts = plan.cohorts
-    this.#checkpoint = { ...progress, seen, seenFloor, floor, endUs, sweep }
+    this.#checkpoint = { ...progress, seen, seenFloor, floor, endUs, sweep, delivered: [] }
     for (const [identity, { timeUs, serial }] of this.#delivered) {
       if (timeUs > floor.timeUs || serial > floor.serial) break
       this.#delivered.delete(identity)
     }
+    return this.recordDelivered(this.#checkpoint)
+  }
+
+  /** Adds the rows that have been sent to the current checkpoint. */
+  recordDelivered(checkpoint: Checkpoint): Checkpoint {
+    const delivered = checkpoint.sweep === undefined ? [...this.#delivered.keys()].slice(-STORED_ROWS_MAX) : []
+    this.#checkpoint = { ...checkpoint, delivered }
     return this.#checkpoint
   }
 
-  isDelivered(identity: string): boolean {
-    return this.#delivered.has(identity)
+  /** Remembers the rows of a stored checkpoint as the newest. Their own floors are unknown, but not above this one. */
+  recall({ delivered, endUs }: Checkpoint, serial: bigint): void {
+    for (const row of delivered) {
+      this.#delivered.delete(row)
+      this.#delivered.set(row, { timeUs: endUs, serial })
+    }
   }
 
-  remember(identity: string, row: Floor): void {
-    this.#delivered.set(identity, row)
+  isDelivered(identity: string | undefined): boolean {
+    return identity !== undefined && this.#delivered.has(digest(identity))
+  }
+
+  remember(identity: string | undefined, row: Floor): void {
+    if (identity === undefined) return
+    this.#delivered.set(digest(identity), row)
     if (this.#delivered.size <= REMEMBERED_MAX) return
     for (const oldest of this.#delivered.keys().take(REMEMBERED_MAX / 10)) this.#delivered.delete(oldest)
   }
 }
 
 /** The entries are flat, because Java workers accept no other offsets. */
-export function formatCheckpoint({ sweep, endUs, ...checkpoint }: Checkpoint): ConnectObject {
+export function formatCheckpoint({ sweep, endUs, delivered, ...checkpoint }: Checkpoint): ConnectObject {
   const formatFloor = ({ timeUs, serial }: Floor): string => `${timeUs},${serial}`
   const format = (prefix: string, { next, running, seen, seenFloor, floor }: Coverage & { floor: Floor }) => ({
     [`${prefix}next`]: next,
@@ -187,6 +210,7 @@ export function formatCheckpoint({ sweep, endUs, ...checkpoint }: Checkpoint): C
   return {
     ...format('', checkpoint),
     endUs: String(endUs),
+    ...(delivered.length > 0 && { delivered: delivered.join('') }),
     ...(sweep && {
       ...format('sweep.', sweep),
       'sweep.files': sweep.files,
@@ -217,6 +241,7 @@ export function parseCheckpoint(offset: ConnectObject): Checkpoint {
     floor: floor(`${prefix}floor`)
   })
   const isSwept = 'sweep.next' in offset
+  const digests = 'delivered' in offset ? read('delivered', /^[\w-]*$/) : ''
   return {
     ...parse(''),
     ...(isSwept && {
@@ -227,6 +252,7 @@ export function parseCheckpoint(offset: ConnectObject): Checkpoint {
         rewrites: ids('sweep.rewrites')
       }
     }),
+    delivered: digests.match(new RegExp(`.{${DIGEST_LENGTH}}`, 'g')) ?? [],
     endUs: BigInt(read('endUs', /^-?\d+$/))
   }
 }

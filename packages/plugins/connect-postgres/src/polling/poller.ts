@@ -3,7 +3,6 @@
 // Transactions commit out of order. A table that is polled by timestamp is therefore searched for late rows. Any other
 // input is read only up to a position that no open transaction can write below.
 
-import { hash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import {
   ConfigError,
@@ -92,20 +91,38 @@ interface Layout {
   readonly fields: readonly (Mapping & { readonly name: string; readonly index: number })[]
 }
 
-interface Reading {
+interface Identity {
+  /** Whether the rows with one time are identified together, by their number. `lookbackQuery` appends it to each row. */
+  readonly countsPeers: boolean
+  /** Undefined if the row cannot be recognized. */
+  identify(row: readonly Text[], peers?: number): string | undefined
+}
+
+interface Reading extends Identity {
   readonly database: Connection
   readonly layout: Layout
   readonly order: Order
-  identify(row: readonly Text[]): string
 }
 
-/** A row is delivered once for each position. Without an id or a primary key, only its values identify it. */
-function identifyRows(columns: readonly Column[], order: Order, table: StoredTable | undefined): Reading['identify'] {
+/** A row is delivered once for each time that it has. */
+function identifyRows(
+  columns: readonly Column[],
+  order: Order,
+  { table, isSwept }: { table: StoredTable | undefined; isSwept: boolean }
+): Identity {
   const key = order.idColumn === undefined ? (table?.primaryKey ?? []) : [order.idColumn]
-  const indexes = [...columns.keys()].filter((i) => key.includes(columns[i].name))
-  return (row) => {
-    const values = indexes.length > 0 ? indexes.map((i) => row[i]) : hash('sha256', JSON.stringify(row), 'base64')
-    return `${order.rowPosition(row).timeUs} ${JSON.stringify(values)}`
+  const indexes = [...columns.keys()].filter((i) => key.length === 0 || key.includes(columns[i].name))
+  const time = (row: readonly Text[]) => order.rowFloor(row).timeUs
+  // With a sweep, only a rewrite must be recognized, and all values can serve as the key.
+  if (key.length > 0 || isSwept)
+    return { countsPeers: false, identify: (row) => `${time(row)} ${JSON.stringify(indexes.map((i) => row[i]))}` }
+
+  // Unrelated rows share a rounded time, so a late row could take the place of one that was deleted or has a new time.
+  if (order.timeDigits < 6) return { countsPeers: false, identify: () => undefined }
+  return {
+    countsPeers: true,
+    identify: (row, peers = Number(row[columns.length])) =>
+      time(row) % 1_000_000n === 0n ? undefined : `${time(row)} ${peers}`
   }
 }
 
@@ -157,7 +174,8 @@ export class Poller {
     } else {
       const { end, late } = range
       const order = new Order(input, columns, settings, late?.table)
-      const reading = { database, layout, order, identify: identifyRows(columns, order, late?.table) }
+      const identity = identifyRows(columns, order, { table: late?.table, isSwept: this.#options.isSwept })
+      const reading = { database, layout, order, ...identity }
       if (late !== undefined) yield* this.#pollLateRows(reading, late)
       if (end !== undefined) yield* this.#pollNewRows(reading, end)
       const times = { endMs: this.#options.clock.monotonicMs(), durationMs: this.#scanMs }
@@ -241,13 +259,17 @@ export class Poller {
     const { next, ...search } = await this.#planSweep(database, late, { end, seen })
 
     let last: Text[][] = []
-    const toRecords = (): SourceRecord[] =>
-      last.map((row) => {
-        this.#remember(reading, row)
+    const toRecords = (following?: readonly Text[]): SourceRecord[] => {
+      // Rows that share an identity count as delivered only with the last of them.
+      const unfinished = following && reading.identify(following)
+      return last.map((row) => {
+        const identity = reading.identify(row)
+        this.#remember(reading, row, identity === unfinished ? undefined : identity)
         return { ...this.#record(layout, row, earlier ?? {}), partition }
       })
+    }
     for await (const rows of this.#findLateRows(reading, late, search)) {
-      if (last.length > 0) yield toRecords()
+      if (last.length > 0) yield toRecords(rows[0])
       last = rows
     }
     this.#isRecalled = true
@@ -288,18 +310,19 @@ export class Poller {
 
   /** Where a new `xmin` does not count as a change, a row is late only if it has not been sent with its timestamp. */
   async *#findLateRows(
-    { database, order, identify }: Reading,
+    { database, order, identify, countsPeers }: Reading,
     { lookback, plan }: LateRange,
     { sweep, ...changed }: Search
   ): AsyncGenerator<Text[][]> {
     const { checkpoint } = lookback
     if (checkpoint === undefined) return
 
-    const range = { floor: plan.searched, end: changed.end, writers: sweep?.rewrites }
+    const range = { floor: plan.searched, end: changed.end, countsPeers, writers: sweep?.rewrites }
     if (!this.#isRecalled) {
       for await (const rows of this.#fetch(database, order.lookbackQuery(checkpoint, { ...range, isLate: false }))) {
         for (const row of rows) lookback.remember(identify(row), order.rowFloor(row))
       }
+      lookback.recall(checkpoint, plan.recent.serial)
     }
     if (sweep?.rewrites.length !== 0) {
       for await (const rows of this.#fetch(database, order.lookbackQuery(checkpoint, { ...range, isLate: true })))
@@ -320,28 +343,31 @@ export class Poller {
   }
 
   /** Call it for each row that is sent. */
-  #remember({ order, identify }: Reading, row: readonly Text[]): void {
+  #remember({ order }: Reading, row: readonly Text[], identity: string | undefined): void {
     this.#schedule.onSent()
-    this.#lookback?.remember(identify(row), order.rowFloor(row))
+    this.#lookback?.remember(identity, order.rowFloor(row))
   }
 
   async *#pollNewRows(reading: Reading, end: Position): AsyncGenerator<SourceRecord[]> {
-    const { database, layout, order } = reading
+    const { database, layout, order, identify, countsPeers } = reading
     this.#position ??= order.fromInstant(this.#options.start)
     let offset = order.toOffset(this.#position)
     // Only the next row tells whether a row is the last of its position.
     let held: { row: Text[]; position: Position } | undefined
+    let peers = 1
     for await (const rows of this.#fetch(database, order.query({ start: this.#position, end }))) {
       const records: SourceRecord[] = []
       for (const row of rows) {
         const position = order.rowPosition(row)
         if (held !== undefined) {
-          if (held.position.timeUs !== position.timeUs || held.position.id !== position.id) {
+          const isLast = held.position.timeUs !== position.timeUs || held.position.id !== position.id
+          if (isLast) {
             this.#position = held.position
             offset = order.toOffset(held.position)
           }
-          this.#remember(reading, held.row)
+          this.#remember(reading, held.row, isLast || !countsPeers ? identify(held.row, peers) : undefined)
           records.push(this.#record(layout, held.row, offset))
+          peers = isLast ? 1 : peers + 1
         }
         held = { row, position }
       }
@@ -349,8 +375,16 @@ export class Poller {
     }
     if (held === undefined) return
     this.#position = held.position
-    this.#remember(reading, held.row)
-    yield [this.#record(layout, held.row, order.toOffset(held.position))]
+    this.#remember(reading, held.row, identify(held.row, peers))
+    yield [this.#record(layout, held.row, order.toOffset(held.position)), ...this.#recordDelivered()]
+  }
+
+  /** A worker may store this before the new rows. That loses none, because the table's offset is then behind them. */
+  #recordDelivered(): SourceRecord[] {
+    const { input, isSwept } = this.#options
+    if (isSwept || this.#lookback?.checkpoint === undefined) return []
+    const offset = formatCheckpoint(this.#lookback.recordDelivered(this.#lookback.checkpoint))
+    return [{ isOffsetOnly: true, value: null, partition: lookbackPartition(input), offset }]
   }
 
   async *#fetch(database: Connection, { text, values }: Query): AsyncGenerator<Text[][]> {

@@ -86,7 +86,7 @@ const pollingSettings = defineSettings(
     },
     'timestamp.sweep': {
       ...setting.hidingDefault(setting.boolean(true)),
-      doc: 'Whether a changed row of a table is sent even if its timestamp is old or unchanged. The default is true, except for a table whose offset was stored without it.'
+      doc: 'Whether a changed row of a table is sent even if its timestamp is old or unchanged. The default is true, except for a source whose offsets were stored without it.'
     },
     'timestamp.granularity': {
       ...setting.oneOf(

@@ -100,11 +100,12 @@ export function checkExcludedTables(
   return { matched: [...names, ...patterns.flatMap(listExactPatterns)].map(digestPattern).join() }
 }
 
+/** Returns the tables of the whole source, and those of this task. */
 export function chooseTables(
   found: readonly FoundTable[],
   settings: PollingSettings,
   warn: (message: string) => void
-): Input[] {
+): Record<'all' | 'own', Input[]> {
   const { whitelist, blacklist, included, excluded, kinds, isQualifying, assigned, taskIndex, taskCount } = settings
   const chosen = found.filter((table) => {
     const isNamed = (text: string): boolean => hasName(table, text)
@@ -129,7 +130,9 @@ export function chooseTables(
     const index = whitelist.findIndex((text) => hasName(table, text))
     return (index >= 0 ? index : Buffer.from(table.name).reduce((sum, byte) => sum + byte, 0)) % taskCount === taskIndex
   }
-  return [...byName.values()].filter(isOwn).map((table) => tableInput(table, settings))
+  const tables = [...byName.values()]
+  const toInput = (table: FoundTable): Input => tableInput(table, settings)
+  return { all: tables.map(toInput), own: tables.filter(isOwn).map(toInput) }
 }
 
 function tableInput(table: FoundTable, { topicPrefix, isQualifying, hasIds, hasTimes }: PollingSettings): Input {

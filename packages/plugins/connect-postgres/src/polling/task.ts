@@ -1,7 +1,7 @@
 // A task of the polling source. It discovers its tables, and polls each when it is due, over one connection. Positions
 // stay in memory across lost connections. A failed table is retried later, while the others continue.
 
-import { RetriableError, type SourceContext, type SourceRecord, sleep } from '@odradek/connect'
+import { type ConnectObject, RetriableError, type SourceContext, type SourceRecord, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { type Database, loadDriver, SqlError } from '../database.ts'
 import { connect, SOURCE_SETTINGS } from '../session.ts'
@@ -26,6 +26,8 @@ const RECHECK_MS = 1000
 const SLEEP_MS_MAX = 2 ** 31 - 1
 const SYNTAX_ERROR = '42601'
 const UNDEFINED_TABLE = '42P01'
+/** The source partition that records whether the source sweeps. */
+const SWEEP_PARTITION = { sweep: 'tables' }
 
 /** The polls of an input, or the search for tables. */
 interface Job {
@@ -50,6 +52,7 @@ export class PollingTask {
   readonly #unswept = new Set<string>()
   #database: Database | undefined
   #initialTimeUs: bigint | undefined
+  #isSwept = false
   #hasStarted = false
 
   constructor(world: World, context: SourceContext) {
@@ -126,22 +129,43 @@ export class PollingTask {
       if (offset.matched !== stored?.matched)
         yield [{ isOffsetOnly: true, storesOffsets: true, value: null, partition: EXCLUSIONS_PARTITION, offset }]
     }
+    const { all, own } = chooseTables(found, settings, this.#warn)
+    if (!this.#hasStarted && settings.hasTimes) yield* this.#decideSweep(all)
     this.#hasStarted = true
-    return chooseTables(found, settings, this.#warn)
+    return own
+  }
+
+  /** A source that has offsets but no decision is inherited, and its readers may take each record for a new row. */
+  async *#decideSweep(inputs: readonly Input[]): AsyncGenerator<SourceRecord[]> {
+    const readDecision = async () => (await this.#context.offsetOf(SWEEP_PARTITION))?.isSwept
+    let stored = await readDecision()
+    let isInherited = false
+    if (stored === undefined) {
+      for (const input of inputs) isInherited ||= (await this.#readPosition(input)).stored !== undefined
+      // The offset may be from another task of a new source, which has then stored its decision first.
+      stored = await readDecision()
+    }
+    const isSwept = this.#settings.isSwept ?? (stored === undefined ? !isInherited : stored === true)
+    this.#isSwept = isSwept
+    if (isSwept !== stored)
+      yield [{ isOffsetOnly: true, storesOffsets: true, value: null, partition: SWEEP_PARTITION, offset: { isSwept } }]
+  }
+
+  /** Returns the stored position, and the partition to which later ones are written. */
+  async #readPosition({ partitions }: Input): Promise<{ partition: ConnectObject; stored?: Position }> {
+    const { hasIds, hasTimes } = this.#settings
+    for (const candidate of hasIds || hasTimes ? partitions : []) {
+      const offset = await this.#context.offsetOf(candidate)
+      if (offset === undefined || Object.keys(offset).length === 0) continue
+      return { partition: 'protocol' in candidate ? candidate : partitions[0], stored: parsePosition(offset) }
+    }
+    return { partition: partitions[0] }
   }
 
   async *#add(input: Input): AsyncGenerator<SourceRecord[]> {
     const settings = this.#settings
     const { hasIds, hasTimes } = settings
-    let [partition] = input.partitions
-    let stored: Position | undefined
-    for (const candidate of hasIds || hasTimes ? input.partitions : []) {
-      const offset = await this.#context.offsetOf(candidate)
-      if (offset === undefined || Object.keys(offset).length === 0) continue
-      stored = parsePosition(offset)
-      if ('protocol' in candidate) partition = candidate
-      break
-    }
+    const { partition, stored } = await this.#readPosition(input)
     const initialTimeUs = stored !== undefined && !settings.isAiven ? 0n : this.#initialTimeUs
     const start = {
       timeUs: hasTimes ? (stored?.timeUs ?? initialTimeUs) : undefined,
@@ -153,10 +177,8 @@ export class PollingTask {
     const covered = hasTimes ? await this.#context.offsetOf(lookbackPartition(input)) : undefined
     const checkpoint = covered && parseCheckpoint(covered)
     const { clock } = this.#world
-    // Readers of an earlier source's topic may take each record for a new row.
-    const isInherited = stored !== undefined && checkpoint?.sweep === undefined
-    const isSwept = settings.isSwept ?? !isInherited
-    const onUpdated = isInherited && settings.isSwept === undefined ? () => this.#reportUnswept(input) : undefined
+    const isSwept = this.#isSwept
+    const onUpdated = !isSwept && settings.isSwept === undefined ? () => this.#reportUnswept(input) : undefined
     const options = { input, settings, partition, start, checkpoint, isSwept, onUpdated }
     const poller = new Poller({ ...options, clock, countTables: () => this.#polls.size, warn: this.#warn })
     this.#polls.set(input.select, {

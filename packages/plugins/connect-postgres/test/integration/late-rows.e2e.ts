@@ -74,7 +74,13 @@ class Polling implements AsyncDisposable {
 
   /** Leaves the offsets that the JDBC sources and earlier releases store. */
   async forgetCheckpoint(): Promise<void> {
-    assert.ok(this.#offsets.delete(formatOffset({ lookback: 'public.orders' })))
+    for (const partition of this.#offsets.keys()) {
+      if (!partition.includes('protocol')) this.#offsets.delete(partition)
+    }
+  }
+
+  get offsetLengthMax(): number {
+    return Math.max(...this.#offsets.values().map(({ length }) => length))
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -133,6 +139,86 @@ postgresTest(
   },
   [{ isRestricted: true }]
 )
+
+const UNSWEPT = { mode: 'timestamp', 'timestamp.sweep': 'false' }
+const KEYLESS = 'CREATE TABLE orders (id int, at timestamptz NOT NULL, note text)'
+const insertAt = (id: number, minute: string, second = '00.123456'): string =>
+  `INSERT INTO orders VALUES (${id}, '2020-01-01 12:${minute}:${second}Z')`
+const pay = (id: number): string => `UPDATE orders SET note = concat(note, 'paid') WHERE id = ${id}`
+
+postgresTest('without a sweep, a row is sent once for each of its timestamps', async (database) => {
+  const changes: [statement: string, ids: number[]][] = [
+    [`${pay(1)}; ${pay(3)}; ${insertAt(4, '04')}`, [4]],
+    [`${pay(1)}; ${pay(4)}; ${insertAt(5, '02')}`, [5]],
+    [`${pay(5)}; ${[6, 7, 8, 9, 10].map((id) => insertAt(id, '01')).join(';')}`, [10, 6, 7, 8, 9]],
+    [`${pay(1)}; ${pay(7)}; UPDATE orders SET at = at - interval '1 s' WHERE id = 5`, [5]],
+    [`ALTER TABLE orders ALTER note TYPE text USING concat(note, '!'); ${insertAt(0, '05')}`, [0]]
+  ]
+  for (const [key, mode] of [
+    [', PRIMARY KEY (id)', 'timestamp'],
+    ['', 'timestamp+incrementing'],
+    ['', 'timestamp']
+  ]) {
+    for (const restarts of [false, true]) {
+      await database.sql(`DROP TABLE IF EXISTS orders; ${KEYLESS.replace(/\)$/, `${key})`)};
+        ${insertAt(1, '01')}; ${insertAt(2, '03')}; ${insertAt(3, '03')}`)
+      const ids = { 'incrementing.column.name': 'id', 'validate.non.null': 'false' }
+      await using source = new Polling(database, { ...UNSWEPT, ...ids, mode })
+      await source.receives(1, 2, 3)
+      for (const [statement, ids] of changes) {
+        const change = () => database.sql(statement)
+        await (restarts ? source.restart(change) : change())
+        await source.receives(...ids)
+      }
+    }
+  }
+})
+
+postgresTest('without a key, a late row is sent even if it could be an update of another row', async (database) => {
+  for (const [type, second, before, late, ids] of [
+    ['timestamptz', '00.123456', '', 1, [1]],
+    ['timestamptz', '00.123456', pay(1), 3, [1, 3]],
+    ['timestamptz(3)', '00.123', 'DELETE FROM orders WHERE id = 1', 3, [3]],
+    ['timestamptz', '00', 'DELETE FROM orders WHERE id = 1', 3, [3]]
+  ] as const) {
+    for (const restarts of [false, true]) {
+      await database.sql(`DROP TABLE IF EXISTS orders; ${KEYLESS.replace('timestamptz', type)};
+        ${insertAt(1, '01', second)}; ${insertAt(2, '01', second)}`)
+      await using source = new Polling(database, UNSWEPT)
+      await source.receives(1, 2)
+      const change = () => database.sql(`${before}; ${insertAt(late, '01', second)}`)
+      await (restarts ? source.restart(change) : change())
+      await source.receives(...ids)
+    }
+  }
+})
+
+postgresTest('an offset has a bounded size, and keeps the newest rows across restarts', async (database) => {
+  await database.sql(`${ORDERS}; INSERT INTO orders (at)
+    SELECT now() - interval '1 minute' + n * interval '1 ms' FROM generate_series(1, 8000) n`)
+  await using source = new Polling(database, { ...UNSWEPT, 'batch.max.rows': '1000' })
+  await source.has(8000)
+  for (const id of [8001, 8002]) {
+    await source.restart(() => database.sql(`UPDATE orders SET note = 'paid' WHERE id > 3002; ${insert(id)}`))
+    await source.has(id)
+    assert.ok(source.offsetLengthMax < 51_000, `${source.offsetLengthMax}`)
+  }
+})
+
+postgresTest('whether a source sweeps is decided once for all of its tables and tasks', async (database) => {
+  for (const isInherited of [true, false]) {
+    await database.sql(`DROP TABLE IF EXISTS orders, other, old; ${ORDERS}; CREATE TABLE old (LIKE orders);
+      INSERT INTO old VALUES (9, now())`)
+    await using source = new Polling(database, { mode: 'timestamp', 'table.whitelist': 'old,orders' })
+    await source.receives(9)
+    // This task has only the table that was empty. Later, the table with the inherited offset is gone.
+    await source.restart(async () => isInherited && source.forgetCheckpoint(), { 'task.share': '1/2' })
+    await database.sql(insert(1))
+    await source.receives(1)
+    await source.restart(() => database.sql(`DROP TABLE old; ${pay(1)}; ${insert(2)}`))
+    await source.receives(...(isInherited ? [2] : [1, 2]))
+  }
+})
 
 const FLUSH = 'SELECT pg_stat_force_next_flush()'
 
