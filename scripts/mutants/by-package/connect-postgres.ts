@@ -80,6 +80,26 @@ export const connectPostgresMutants: readonly Mutant[] = [
     }
   },
   {
+    name: 'the polling source forgets its delivered rows at a restart',
+    breaks: 'without a sweep, a row is sent once for each timestamp',
+    file: 'packages/plugins/connect-postgres/src/polling/poller.ts',
+    edits: [['lookback.recall(checkpoint, plan.recent.serial)', '']],
+    killedBy: {
+      file: 'packages/plugins/connect-postgres/test/integration/late-rows.e2e.ts',
+      title: 'without a sweep, a row is sent once for each of its timestamps'
+    }
+  },
+  {
+    name: 'the polling source takes late rows without a key for delivered after their first batch',
+    breaks: 'polling misses no committed row',
+    file: 'packages/plugins/connect-postgres/src/polling/poller.ts',
+    edits: [['identity === unfinished ? undefined : identity', 'identity']],
+    killedBy: {
+      file: 'packages/plugins/connect-postgres/test/integration/late-rows.e2e.ts',
+      title: 'without a sweep, a row is sent once for each of its timestamps'
+    }
+  },
+  {
     name: 'a misspelled exclusion hides nothing and stops nothing',
     breaks: 'an excluded column is never published',
     file: 'packages/plugins/connect-postgres/src/exclusions.ts',

@@ -1,5 +1,5 @@
 // The checkpoint by which the polling source finds the rows of a table that were committed behind its offset, with
-// its last sweep, and the record of the exclusions that have matched.
+// its last sweep or its delivered rows, and the records of whether it sweeps and of the exclusions that have matched.
 import { postgresPrograms, toolchain } from '../../../support/toolchains.ts'
 import { archived } from '../archive.ts'
 import { startPostgres } from '../repeatable-postgres.ts'
@@ -17,9 +17,9 @@ export const lookbacks = archived({
 
   async record() {
     using database = await startPostgres()
-    await using node = await startNode({ dataDir: 'data', topics: ['polled.orders'] })
+    await using node = await startNode({ dataDir: 'data', topics: ['polled.orders', 'unswept.orders'] })
     database.sql(SCHEMA)
-    await assertPolled(node, database.port, ['1', '2'])
+    await assertPolled(node, database.port, { polled: ['1', '2'], unswept: ['1', '2'] })
   },
 
   async verify(_, t) {
@@ -28,12 +28,13 @@ export const lookbacks = archived({
     using database = await startPostgres()
     database.sql(SCHEMA)
     database.sql("INSERT INTO orders VALUES (3, '2020-01-01 12:01Z'), (4, '2019-01-01 12:00Z'); DROP TABLE drafts")
+    database.sql('UPDATE orders SET at = at WHERE id = 2')
     await using node = await startNode({ dataDir: 'data' })
-    await assertPolled(node, database.port, ['1', '2', '4', '3'])
+    await assertPolled(node, database.port, { polled: ['1', '2', '4', '3', '2'], unswept: ['1', '2', '3'] })
   }
 })
 
-function assertPolled(node: TestNode, port: number, ids: readonly string[]): Promise<void> {
+function assertPolled(node: TestNode, port: number, ids: Record<'polled' | 'unswept', string[]>): Promise<void> {
   const polled = {
     'connector.class': 'PostgresPollingSource',
     'connection.url': `jdbc:postgresql://127.0.0.1:${port}/postgres`,
@@ -44,7 +45,9 @@ function assertPolled(node: TestNode, port: number, ids: readonly string[]): Pro
     'poll.interval.ms': '200',
     'topic.prefix': 'polled.'
   }
-  return withSources(node, { polled }, () =>
-    assertTopic(node, 'polled.orders', ids, ({ id }: { id: number }) => `${id}`)
-  )
+  const unswept = { ...polled, 'timestamp.sweep': 'false', 'topic.prefix': 'unswept.' }
+  return withSources(node, { polled, unswept }, async () => {
+    for (const [name, expected] of Object.entries(ids))
+      await assertTopic(node, `${name}.orders`, expected, ({ id }: { id: number }) => `${id}`)
+  })
 }
