@@ -90,13 +90,13 @@ export const connectPostgresMutants: readonly Mutant[] = [
     }
   },
   {
-    name: 'the polling source takes late rows without a key for delivered after their first batch',
+    name: 'the polling source takes a late row without a key for an equal one that it has sent',
     breaks: 'polling misses no committed row',
     file: 'packages/plugins/connect-postgres/src/polling/poller.ts',
-    edits: [['identity === unfinished ? undefined : identity', 'identity']],
+    edits: [['if (key.length === 0 && !isSwept) return () => undefined', '']],
     killedBy: {
       file: 'packages/plugins/connect-postgres/test/integration/late-rows.e2e.ts',
-      title: 'without a sweep, a row is sent once for each of its timestamps'
+      title: 'without a key, a late row is sent even if it could be an update of another row'
     }
   },
   {

@@ -91,34 +91,21 @@ export class Order {
     return { text: `${this.#select(conditions)} ORDER BY ${keys} ${this.#settings.suffix}`, values }
   }
 
-  /**
-   * Selects the rows up to `end` that the checkpoint's poll did not see, or else the newest that it saw. With
-   * `countsPeers`, a further column has the number of rows with the same time: all of them, or else those that it saw.
-   */
+  /** Selects the rows up to `end` that the checkpoint's poll did not see, or else the newest that it saw. */
   lookbackQuery(
     checkpoint: Checkpoint,
-    range: {
-      floor: Floor
-      end: Position
-      isLate: boolean
-      countsPeers: boolean
-      writers?: readonly string[] | undefined
-    }
+    range: { floor: Floor; end: Position; isLate: boolean; writers?: readonly string[] | undefined }
   ): Query {
     const values: Text[] = []
     const isWanted = range.writers === undefined ? 'true' : isWrittenBy(range.writers)
     const isLate = isUnseen(checkpoint, (floor) => this.#isAbove(floor, values))
     const keys = this.#keys()
-    const rows = `FROM ${this.#input.table} WHERE ${this.#isAbove(range.floor, values)} AND (${keys}) <= (${this.#bind(range.end, values)})`
-    const columns = range.countsPeers ? `*, count(*) OVER (PARTITION BY ${keys[0]}) AS "odradek peers"` : '*'
-    if (!range.isLate) {
-      const newest = `SELECT ${columns} ${rows} AND NOT ${isLate} ORDER BY ${keys.map((key) => `${key} DESC`)} LIMIT ${REMEMBERED_MAX}`
-      return { text: `SELECT * FROM (${newest}) newest ORDER BY ${keys}`, values }
+    const rows = `${this.#input.select} WHERE ${this.#isAbove(range.floor, values)} AND (${keys}) <= (${this.#bind(range.end, values)})`
+    const newest = `${rows} AND NOT ${isLate} ORDER BY ${keys.map((key) => `${key} DESC`)} LIMIT ${REMEMBERED_MAX}`
+    return {
+      text: `${range.isLate ? `${rows} AND ${isLate} AND ${isWanted}` : `SELECT * FROM (${newest}) newest`} ORDER BY ${keys}`,
+      values
     }
-    const late = range.countsPeers
-      ? `SELECT * FROM (SELECT ${columns}, ${isLate} AS "odradek late" ${rows}) counted WHERE "odradek late"`
-      : `SELECT * ${rows} AND ${isLate}`
-    return { text: `${late} AND ${isWanted} ORDER BY ${keys}`, values }
   }
 
   /**
@@ -156,11 +143,6 @@ export class Order {
 
   get idColumn(): string | undefined {
     return this.#id === undefined ? undefined : this.#columns[this.#id].name
-  }
-
-  /** The fractional digits of a second that the timestamp columns keep. */
-  get timeDigits(): number {
-    return Math.min(...this.#times.map((index) => this.#columns[index].modifier).filter((n) => n >= 0), 6)
   }
 
   /** Selects the highest serial, if the table has one. */
@@ -228,7 +210,8 @@ export class Order {
    * times, and for clocks that go back.
    */
   #completeBefore(endUs: bigint): bigint {
-    const instantUs = endUs - (10n ** BigInt(6 - this.timeDigits) - 1n)
+    const digits = Math.min(...this.#times.map((index) => this.#columns[index].modifier).filter((n) => n >= 0), 6)
+    const instantUs = endUs - (10n ** BigInt(6 - digits) - 1n)
     const localUs = toLocalUs(this.#zone, instantUs)
     return localUs - (toInstantUs(this.#zone, localUs) - instantUs)
   }

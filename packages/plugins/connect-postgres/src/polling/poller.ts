@@ -91,17 +91,12 @@ interface Layout {
   readonly fields: readonly (Mapping & { readonly name: string; readonly index: number })[]
 }
 
-interface Identity {
-  /** Whether the rows with one time are identified together, by their number. `lookbackQuery` appends it to each row. */
-  readonly countsPeers: boolean
-  /** Undefined if the row cannot be recognized. */
-  identify(row: readonly Text[], peers?: number): string | undefined
-}
-
-interface Reading extends Identity {
+interface Reading {
   readonly database: Connection
   readonly layout: Layout
   readonly order: Order
+  /** Undefined if the row cannot be recognized. */
+  identify(row: readonly Text[]): string | undefined
 }
 
 /** A row is delivered once for each time that it has. */
@@ -109,21 +104,13 @@ function identifyRows(
   columns: readonly Column[],
   order: Order,
   { table, isSwept }: { table: StoredTable | undefined; isSwept: boolean }
-): Identity {
+): Reading['identify'] {
   const key = order.idColumn === undefined ? (table?.primaryKey ?? []) : [order.idColumn]
-  const indexes = [...columns.keys()].filter((i) => key.length === 0 || key.includes(columns[i].name))
-  const time = (row: readonly Text[]) => order.rowFloor(row).timeUs
-  // With a sweep, only a rewrite must be recognized, and all values can serve as the key.
-  if (key.length > 0 || isSwept)
-    return { countsPeers: false, identify: (row) => `${time(row)} ${JSON.stringify(indexes.map((i) => row[i]))}` }
+  // Without a key, an updated row looks like a late one. With a sweep, only a rewrite must be recognized, by all values.
+  if (key.length === 0 && !isSwept) return () => undefined
 
-  // Unrelated rows share a rounded time, so a late row could take the place of one that was deleted or has a new time.
-  if (order.timeDigits < 6) return { countsPeers: false, identify: () => undefined }
-  return {
-    countsPeers: true,
-    identify: (row, peers = Number(row[columns.length])) =>
-      time(row) % 1_000_000n === 0n ? undefined : `${time(row)} ${peers}`
-  }
+  const indexes = [...columns.keys()].filter((i) => key.length === 0 || key.includes(columns[i].name))
+  return (row) => `${order.rowPosition(row).timeUs} ${JSON.stringify(indexes.map((i) => row[i]))}`
 }
 
 export async function databaseTimeUs(database: Connection): Promise<bigint> {
@@ -174,8 +161,8 @@ export class Poller {
     } else {
       const { end, late } = range
       const order = new Order(input, columns, settings, late?.table)
-      const identity = identifyRows(columns, order, { table: late?.table, isSwept: this.#options.isSwept })
-      const reading = { database, layout, order, ...identity }
+      const identify = identifyRows(columns, order, { table: late?.table, isSwept: this.#options.isSwept })
+      const reading = { database, layout, order, identify }
       if (late !== undefined) yield* this.#pollLateRows(reading, late)
       if (end !== undefined) yield* this.#pollNewRows(reading, end)
       const times = { endMs: this.#options.clock.monotonicMs(), durationMs: this.#scanMs }
@@ -259,17 +246,13 @@ export class Poller {
     const { next, ...search } = await this.#planSweep(database, late, { end, seen })
 
     let last: Text[][] = []
-    const toRecords = (following?: readonly Text[]): SourceRecord[] => {
-      // Rows that share an identity count as delivered only with the last of them.
-      const unfinished = following && reading.identify(following)
-      return last.map((row) => {
-        const identity = reading.identify(row)
-        this.#remember(reading, row, identity === unfinished ? undefined : identity)
+    const toRecords = (): SourceRecord[] =>
+      last.map((row) => {
+        this.#remember(reading, row)
         return { ...this.#record(layout, row, earlier ?? {}), partition }
       })
-    }
     for await (const rows of this.#findLateRows(reading, late, search)) {
-      if (last.length > 0) yield toRecords(rows[0])
+      if (last.length > 0) yield toRecords()
       last = rows
     }
     this.#isRecalled = true
@@ -310,14 +293,14 @@ export class Poller {
 
   /** Where a new `xmin` does not count as a change, a row is late only if it has not been sent with its timestamp. */
   async *#findLateRows(
-    { database, order, identify, countsPeers }: Reading,
+    { database, order, identify }: Reading,
     { lookback, plan }: LateRange,
     { sweep, ...changed }: Search
   ): AsyncGenerator<Text[][]> {
     const { checkpoint } = lookback
     if (checkpoint === undefined) return
 
-    const range = { floor: plan.searched, end: changed.end, countsPeers, writers: sweep?.rewrites }
+    const range = { floor: plan.searched, end: changed.end, writers: sweep?.rewrites }
     if (!this.#isRecalled) {
       for await (const rows of this.#fetch(database, order.lookbackQuery(checkpoint, { ...range, isLate: false }))) {
         for (const row of rows) lookback.remember(identify(row), order.rowFloor(row))
@@ -343,31 +326,28 @@ export class Poller {
   }
 
   /** Call it for each row that is sent. */
-  #remember({ order }: Reading, row: readonly Text[], identity: string | undefined): void {
+  #remember({ order, identify }: Reading, row: readonly Text[]): void {
     this.#schedule.onSent()
-    this.#lookback?.remember(identity, order.rowFloor(row))
+    this.#lookback?.remember(identify(row), order.rowFloor(row))
   }
 
   async *#pollNewRows(reading: Reading, end: Position): AsyncGenerator<SourceRecord[]> {
-    const { database, layout, order, identify, countsPeers } = reading
+    const { database, layout, order } = reading
     this.#position ??= order.fromInstant(this.#options.start)
     let offset = order.toOffset(this.#position)
     // Only the next row tells whether a row is the last of its position.
     let held: { row: Text[]; position: Position } | undefined
-    let peers = 1
     for await (const rows of this.#fetch(database, order.query({ start: this.#position, end }))) {
       const records: SourceRecord[] = []
       for (const row of rows) {
         const position = order.rowPosition(row)
         if (held !== undefined) {
-          const isLast = held.position.timeUs !== position.timeUs || held.position.id !== position.id
-          if (isLast) {
+          if (held.position.timeUs !== position.timeUs || held.position.id !== position.id) {
             this.#position = held.position
             offset = order.toOffset(held.position)
           }
-          this.#remember(reading, held.row, isLast || !countsPeers ? identify(held.row, peers) : undefined)
+          this.#remember(reading, held.row)
           records.push(this.#record(layout, held.row, offset))
-          peers = isLast ? 1 : peers + 1
         }
         held = { row, position }
       }
@@ -375,7 +355,7 @@ export class Poller {
     }
     if (held === undefined) return
     this.#position = held.position
-    this.#remember(reading, held.row, identify(held.row, peers))
+    this.#remember(reading, held.row)
     yield [this.#record(layout, held.row, order.toOffset(held.position)), ...this.#recordDelivered()]
   }
 

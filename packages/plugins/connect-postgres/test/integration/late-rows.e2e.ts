@@ -156,8 +156,7 @@ postgresTest('without a sweep, a row is sent once for each of its timestamps', a
   ]
   for (const [key, mode] of [
     [', PRIMARY KEY (id)', 'timestamp'],
-    ['', 'timestamp+incrementing'],
-    ['', 'timestamp']
+    ['', 'timestamp+incrementing']
   ]) {
     for (const restarts of [false, true]) {
       await database.sql(`DROP TABLE IF EXISTS orders; ${KEYLESS.replace(/\)$/, `${key})`)};
@@ -178,8 +177,8 @@ postgresTest('without a key, a late row is sent even if it could be an update of
   for (const [type, second, before, late, ids] of [
     ['timestamptz', '00.123456', '', 1, [1]],
     ['timestamptz', '00.123456', pay(1), 3, [1, 3]],
-    ['timestamptz(3)', '00.123', 'DELETE FROM orders WHERE id = 1', 3, [3]],
-    ['timestamptz', '00', 'DELETE FROM orders WHERE id = 1', 3, [3]]
+    ['timestamptz', '00.123456', 'DELETE FROM orders WHERE id = 1', 3, [3]],
+    ['timestamptz(3)', '00.123', 'DELETE FROM orders WHERE id = 1', 3, [3]]
   ] as const) {
     for (const restarts of [false, true]) {
       await database.sql(`DROP TABLE IF EXISTS orders; ${KEYLESS.replace('timestamptz', type)};
