@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { AvroFormat } from '../src/avro/serde.ts'
 import { startFakeRegistry } from './fake-registry.ts'
 import { avro, SchemaRegistry } from './prepared.ts'
 
@@ -183,4 +184,102 @@ test("a decimal or a time that the reader's type cannot hold exactly is refused"
   ]
   for (const [written, own, a, reason] of cases)
     assert.match(String(await brought(record(written, 'old.Order'), record(own), { a })), reason)
+})
+
+/** Returns a function that writes with one schema and reads with another, without a registry. */
+function converter(written: object, own: object) {
+  const format = new AvroFormat('number')
+  const [from, to] = [written, own].map((type) => ({
+    schemaType: format.schemaType,
+    schema: JSON.stringify(type),
+    imports: []
+  }))
+  const [write, read] = [format.createWriter(from), format.createReader(from, to)]
+  return (value: unknown) => Object(read(Buffer.concat(write(value))))
+}
+
+const withFields = (name: string, ...fields: object[]) => ({ type: 'record', name, fields })
+const last = { name: 'last', type: 'string' }
+const point = withFields('Point', { name: 'x', type: 'int' }, { name: 'y', type: 'int', default: 7 })
+const pair = { type: 'fixed', name: 'Pair', size: 2 }
+/** A value of each type, and its JSON form as a default where that differs. */
+const SAMPLES: [type: unknown, value: unknown, json?: unknown][] = [
+  ['boolean', true],
+  ['float', 1.5],
+  ['double', 0.1],
+  ['double', -Infinity, '-Infinity'],
+  ['long', -(2 ** 40)],
+  ['bytes', Buffer.of(255, 0), '\u00ff\u0000'],
+  [pair, Buffer.of(255, 1), '\u00ff\u0001'],
+  [state(three), 'PAID'],
+  [['null', 'string'], 'é'],
+  [point, { x: 1, y: 7 }, { x: 1 }],
+  [point, { x: 1, y: 2 }],
+  [{ type: 'array', items: 'string' }, ['a', 'bc']],
+  [{ type: 'array', items: 'string' }, []],
+  [
+    { type: 'map', values: { type: 'array', items: 'int' } },
+    { k: [1, 2], other: [] }
+  ]
+]
+
+test('a default of any type is written for a missing value, and read for a missing field', () => {
+  for (const [type, a, json = a] of SAMPLES) {
+    const own = withFields('R', { name: 'a', type, default: json }, last)
+    for (const written of [own, withFields('R', last)])
+      assert.deepEqual(converter(written, own)({ last: 'z' }), { a, last: 'z' }, JSON.stringify(type))
+  }
+})
+
+test('a default that is not a value of its type is ignored', () => {
+  const rows: [type: unknown, json: unknown][] = [
+    [pair, 'a'],
+    [pair, 'abc'],
+    [state(two), 'SENT'],
+    [{ type: 'array', items: state(two) }, ['NEW', 'SENT']],
+    [{ type: 'map', values: 'int' }, { '\ud800': 1 }],
+    [point, { y: 1 }]
+  ]
+  for (const [type, json] of rows) {
+    const own = withFields('R', { name: 'a', type, default: json })
+    assert.throws(() => converter(withFields('R'), own), /field a of record R has no default/, JSON.stringify(json))
+  }
+})
+
+test('records do not share the object of a default', () => {
+  const tags = { name: 'tags', type: { type: 'array', items: 'string' }, default: ['new'] }
+  const convert = converter(withFields('R'), withFields('R', tags))
+  convert({}).tags.push('changed')
+  assert.deepEqual(convert({}), { tags: ['new'] })
+})
+
+test('a removed field of any type is skipped', () => {
+  for (const [type, a] of SAMPLES) {
+    const convert = converter(withFields('R', { name: 'a', type }, last), withFields('R', last))
+    assert.deepEqual(convert({ a, last: 'z' }), { last: 'z' }, JSON.stringify(type))
+  }
+})
+
+test('several fields read the same written field through their aliases', () => {
+  const [first, a] = ['first', 'a'].map((name) => ({ name, type: 'string' }))
+  const own = withFields('R', first, a, { name: 'b', aliases: ['a'], type: 'bytes' }, last)
+  const read = converter(withFields('R', first, a, last), own)({ first: 'f', a: 'text', last: 'z' })
+  assert.deepEqual(read, { first: 'f', a: 'text', b: Buffer.from('text'), last: 'z' })
+})
+
+test("a union's branch is chosen by the full name, then the short name or an alias, and then as the only record", () => {
+  const branch = (name: string, rest = {}) => ({ ...record('int', name), ...rest })
+  const rows: [branches: unknown[], expected: unknown][] = [
+    [[branch('other.A'), branch('old.A')], { 'old.A': { a: 1 } }],
+    [[branch('old.B'), branch('next.A')], { 'next.A': { a: 1 } }],
+    [[branch('old.B'), branch('old.C', { aliases: ['A'] })], { 'old.C': { a: 1 } }],
+    [['null', branch('old.B')], { a: 1 }]
+  ]
+  const convert = (branches: unknown[]) => converter(record(branch('old.A')), record(branches))({ a: { a: 1 } }).a
+  for (const [branches, expected] of rows) assert.deepEqual(convert(branches), expected)
+  assert.throws(() => convert([branch('old.B'), branch('old.C')]), /old\.A cannot be read/)
+})
+
+test('bytes are read as a string', () => {
+  assert.deepEqual(converter(record('bytes'), record('string'))({ a: Buffer.from('é') }), { a: 'é' })
 })

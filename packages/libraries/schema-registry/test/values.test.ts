@@ -121,10 +121,59 @@ test('Avro: a value that its type would change is refused with its path', () => 
   ])
 })
 
+test('Avro: a value of another type is refused, and not converted', () => {
+  const pair = { type: 'fixed', name: 'Pair', size: 2 }
+  const symbols = (length: number) => ({ type: 'enum', name: 'E', symbols: [...'ABCDEFGHIJK'].slice(0, length) })
+  assertAvro('number', [
+    ['string', 5, /value\.a: expected a string, but got 5$/],
+    ['null', 0, /expected null, but got 0$/],
+    ['boolean', 'false', /expected a boolean, but got a value of the type string$/],
+    [pair, Buffer.of(1), /expected a Uint8Array of 2 bytes/],
+    [pair, Buffer.of(1, 2)],
+    [pair, Buffer.of(1, 2, 3), /expected a Uint8Array of 2 bytes/],
+    [pair, 'ab', /expected a Uint8Array of 2 bytes/],
+    [{ type: 'array', items: 'string' }, 'ab', /expected an array/],
+    [symbols(10), 'Z', /I, J, but got/],
+    [symbols(11), 'Z', /I, J…, but got/]
+  ])
+})
+
+test("Avro: a value selects a union's branch by its type, or by its only key if two branches have one type", () => {
+  const plain = [
+    'null',
+    'boolean',
+    'string',
+    'int',
+    'bytes',
+    { type: 'array', items: 'int' },
+    record('P', { n: 'int' })
+  ]
+  const wrapped = ['null', 'int', 'double']
+  const forms = /expected null or \{ "int": … \} or \{ "double": … \}, but got/
+  assertAvro('number', [
+    ...[null, false, true, '', 0, Buffer.of(1), [1, 2], { n: 1 }].map((value): Row<unknown> => [plain, value]),
+    [plain, undefined, /value\.a: expected null or boolean or string or int or bytes or array or P, but got undefined/],
+    [['null', 'int'], 'text', /expected null or int, but got/],
+    ...[null, { int: 0 }, { double: 0.5 }].map((value): Row<unknown> => [wrapped, value]),
+    ...[1, {}, { int: 1, double: 2 }].map((value): Row<unknown> => [wrapped, value, forms]),
+    [wrapped, { long: 1 }, /"long" is not a branch/],
+    [['int', 'double'], null, /but got null/],
+    [[record('my-db.1st', { n: 'int' }), record('Q', {})], { 'my_db._1st': { n: 1 } }]
+  ])
+})
+
+test('Avro: a value that outgrows the shared buffer arrives complete, and so does the next', () => {
+  const type = record('Large', { before: 'string', text: 'string', numbers: { type: 'array', items: 'double' } })
+  const numbers = Array.from({ length: 2000 }, (_, at) => at / 3)
+  for (const length of [100_000, 400_000, 1])
+    assertAvro('number', [[type, { before: 'kept', text: '€'.repeat(length), numbers }]])
+})
+
 test('Avro: a time type accepts the Temporal value that it names', () => {
   assertAvro('number', [
     [['null', long('timestamp-micros')], instant, -999_999],
     [long('timestamp-millis'), instant, /too precise.*round\('millisecond'\)/],
+    [long('timestamp-micros'), instant.add({ nanoseconds: 1 }), /too precise.*round\('microsecond'\)/],
     [long('timestamp-millis'), instant.round('millisecond'), -1000],
     [long('timestamp-millis'), day.toZonedDateTime('UTC'), /Temporal\.ZonedDateTime/],
     [long('timestamp-nanos'), new Date('2027-01-01'), /needs longs: 'bigint'/],
@@ -185,6 +234,62 @@ test('Protobuf: a value arrives in the type of its field, or is refused', () => 
       ['map<string, double>', value, /must be an object/],
       ['Span', value, /must be an object/]
     ])
+  ])
+})
+
+test('Protobuf: a map may be a list of entries, and undefined is a missing field', () => {
+  const [first, second] = [
+    { key: 'k', value: 1 },
+    { key: 'l', value: 2 }
+  ]
+  const inheriting = Object.assign(Object.create({ cents: 5 }), { id: 'p' })
+  assertProtobuf([
+    ['map<string, int32>', [first, second], { k: 1, l: 2 }],
+    ['map<string, int32>', [first, { ...second, other: 3 }], /must be an object with the entries/],
+    ['map<string, int32>', [first, { key: 'l', other: 3 }], /must be an object with the entries/],
+    ['Payment', { id: undefined, other: undefined, cents: 5 }, { id: '', cents: 5 }],
+    ['Payment', { cents: 5, other: null }, /a\.other is not a field of Payment/],
+    ['Payment', inheriting, { id: 'p', cents: 0 }],
+    ['double', '1', /not a valid double/],
+    ['google.protobuf.Timestamp', new Date(2000), { seconds: 2n, nanos: 0 }],
+    ['google.protobuf.Timestamp', new Date(2), { seconds: 0n, nanos: 2_000_000 }]
+  ])
+})
+
+test('an instance without fields of its own is written if the schema names its getter', () => {
+  class Price {
+    readonly #cents = 250
+    get cents(): number {
+      return this.#cents
+    }
+  }
+  assertAvro('number', [
+    [record('P', { cents: 'int' }), new Price(), { cents: 250 }],
+    [record('P', { toString: 'int' }, { default: 0 }), new Price(), /expected an object/]
+  ])
+  assertProtobuf([
+    ['Payment', new Price(), { id: '', cents: 250 }],
+    ['Span', new Price(), /must be an object/]
+  ])
+  assertJsonSchema([[{ properties: { cents: {} } }, new Price(), { cents: 250 }]])
+})
+
+test('JSON Schema: conditional branches, errors and bytes keep the types of their parts', () => {
+  const [nanos, number] = [1.8e18 + 256, { type: 'number' }]
+  const conditional = `{ "if": { "required": ["a"] },
+    "then": { "properties": { "a": { "type": "number" } } }, "else": { "properties": { "b": { "type": "number" } } } }`
+  const failure = Object.assign(new RangeError('no'), { payment: new Payment() })
+  assertJsonSchema([
+    [JSON.parse(conditional), { a: nanos }],
+    [JSON.parse(conditional), { b: nanos }],
+    [{ items: { properties: { at: number, id: {} } } }, [1, 2].map(() => ({ at: nanos, id: 2n ** 60n }))],
+    [{ properties: { at: number, raw: {} } }, { at: nanos, raw: Buffer.of(1, 2) }],
+    [
+      { properties: { payment: { properties: { cents: {} } } } },
+      failure,
+      { name: 'RangeError', message: 'no', payment: { id: 'p', cents: 250 } }
+    ],
+    [{ properties: { size: {} } }, new Set([1]), /is a Set/]
   ])
 })
 
