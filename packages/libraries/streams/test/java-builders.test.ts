@@ -31,6 +31,7 @@ import {
   Topology,
   TopologyTestDriver,
   UnlimitedWindows,
+  VersionedKeyQuery,
   WindowRangeQuery
 } from '../src/index.ts'
 
@@ -202,4 +203,53 @@ test('a table names its store, and a store can be connected to its processor lat
   using driver = new TopologyTestDriver(topology)
   driver.createInputTopic('in', text).pipeInput('k', 'v')
   assert.equal(driver.getKeyValueStore('s').get('k'), 'v')
+})
+
+test('queries of versions include both bounds, and a delete returns the version that it ends', () => {
+  const versions = new MockProcessorContext().addStateStore(
+    Stores.versionedKeyValueStoreBuilder(Stores.persistentVersionedKeyValueStore('v', 100), strings, strings)
+  )
+  for (const time of [10, 20, 30]) for (const key of 'kl') versions.put(key, `${key}${time}`, time)
+  const all = MultiVersionedKeyQuery.withKey('k').withAscendingTimestamps()
+  const values = (query: typeof all) =>
+    [...(query.run(versions) as Iterable<{ value: string }>)].map(({ value }) => value).join()
+  const asOf = (time: number) => Object(VersionedKeyQuery.withKey('k').asOf(time).run(versions)).value
+
+  const ranges = [all.fromTime(19).toTime(29), all.toTime(30).fromTime(20), all.toTime(9)]
+  assert.deepEqual(ranges.map(values), ['k10,k20', 'k20,k30', ''])
+  assert.deepEqual([9, 10, 19, 20].map(asOf), [undefined, 'k10', 'k10', 'k20'])
+
+  assert.equal(versions.delete('k', 20)?.value, 'k20')
+  assert.equal(versions.delete('k', 15)?.value, 'k10')
+  assert.deepEqual([14, 15, 29, 30].map(asOf), ['k10', undefined, undefined, 'k30'])
+  assert.equal(versions.get('l', 20)?.value, 'l20')
+})
+
+test('backwardFetchAll returns the windows of fetchAll in reverse', () => {
+  const windows = new MockProcessorContext().addStateStore(
+    Stores.windowStoreBuilder(Stores.inMemoryWindowStore('w', 100, 1, false), strings, strings)
+  )
+  for (const time of [1, 2, 3, 4]) for (const key of 'kl') windows.put(key, `${key}${time}`, time)
+  const [forward, backward] = [windows.fetchAll(2, 3), windows.backwardFetchAll(2, 3)].map((found) =>
+    Array.from(found, ([, value]) => value)
+  )
+  assert.deepEqual(forward.toSorted(), ['k2', 'k3', 'l2', 'l3'])
+  assert.deepEqual(backward, forward.toReversed())
+})
+
+test('the records of a test topic get the times of their list, or the advanced time of the topic', () => {
+  const builder = new StreamsBuilder()
+  builder.stream('in').to('out')
+  using driver = new TopologyTestDriver(builder.build())
+  const input = driver.createInputTopic('in')
+  input.pipeValueList(['a', 'b', 'c'], 100, 5)
+  input.pipeInput('d')
+  for (const ms of [3, 4]) input.advanceTime(ms)
+  input.pipeInput('e')
+
+  const times = driver
+    .createOutputTopic('out')
+    .readRecordsToList()
+    .map(({ timestamp }) => timestamp)
+  assert.deepEqual([...times.slice(0, 3), times[4] - times[3]], [100, 105, 110, 7])
 })

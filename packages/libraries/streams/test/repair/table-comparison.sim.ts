@@ -34,7 +34,7 @@ const storeOf = (texts: readonly string[]): StoredKeys => ({
   write: String
 })
 
-async function findMissing(cluster: SimulatedCluster, store: StoredKeys, options: Partial<ComparisonOptions> = {}) {
+async function compare(cluster: SimulatedCluster, store: StoredKeys, options: Partial<ComparisonOptions> = {}) {
   const comparison = new TableComparison({
     topic: 'users',
     partition: 0,
@@ -48,8 +48,10 @@ async function findMissing(cluster: SimulatedCluster, store: StoredKeys, options
   })
   const passes: unknown[][] = []
   for await (const rows of comparison.passes(store)) passes.push(await Array.fromAsync(rows, ({ key }) => key?.value))
-  return passes
+  return { passes, comparison }
 }
+
+const findMissing = async (...args: Parameters<typeof compare>) => (await compare(...args)).passes
 
 scenario('a table with more keys than one pass holds is compared in several', async (cluster) => {
   await send(cluster, ['b', 'c', 'e', 'x'])
@@ -71,4 +73,51 @@ scenario('a key that an earlier schema has stored is found, but cannot be delete
     write: (key: unknown) => `2${key}`
   }
   assert.deepEqual((await findMissing(cluster, store)).flat(), [undefined, 'c'])
+})
+
+/** A key with a minus sign gets a tombstone. */
+async function sendBatch(cluster: SimulatedCluster, keys: readonly string[]): Promise<void> {
+  await using producer = cluster.kafka.producer()
+  const records = keys.map((key) => (key.startsWith('-') ? { key: key.slice(1), value: null } : { key, value: 'user' }))
+  await producer.sendBatch('users', records)
+}
+
+scenario('a row of which only a tombstone is left is not missing, and the table must read it', async (cluster) => {
+  await sendBatch(cluster, ['a', '-b', '-c', '-a', '-b', '-x'])
+  const rows: [keys: string, missing: string[], awaitedOffset: number][] = [
+    ['ad', ['d'], 0],
+    ['abd', ['d'], 2],
+    ['abc', [], 3]
+  ]
+  for (const [keys, missing, awaitedOffset] of rows) {
+    const { passes, comparison } = await compare(cluster, storeOf([...keys]))
+    assert.deepEqual([passes, comparison.awaitedOffset, comparison.endOffset], [[missing], awaitedOffset, 6], keys)
+  }
+
+  const inPasses = await compare(cluster, storeOf([...'cb']), { passKeysMax: 2 })
+  assert.deepEqual([inPasses.passes.flat(), inPasses.comparison.awaitedOffset], [[], 3])
+})
+
+scenario('a key that cannot be read is reported, and one that is read as null belongs to no row', async (cluster) => {
+  await sendBatch(cluster, ['a', 'b', 'c'])
+  const readings = { isNull: () => null, isUnreadable: () => assert.fail('not a key') }
+  for (const [name, read] of Object.entries(readings)) {
+    const keySerde = { ...string(), deserialize: (bytes: Buffer) => (String(bytes) === 'b' ? read() : String(bytes)) }
+    const store = storeOf(['a', 'c', 'null'])
+    const { passes, comparison } = await compare(cluster, store, { keySerde: keySerde as Serde<unknown> })
+    assert.deepEqual([passes, comparison.hasUnreadableKeys], [[['null']], name === 'isUnreadable'])
+  }
+})
+
+scenario(
+  'a stored key that cannot be read is missing only without a record, and cannot be deleted',
+  async (cluster) => {
+    await sendBatch(cluster, ['a'])
+    const store = { ...storeOf([...'ab']), read: () => assert.fail('not a key') }
+    assert.deepEqual(await findMissing(cluster, store), [[undefined]])
+  }
+)
+
+scenario('the partition of an empty store is not read', async (cluster) => {
+  assert.deepEqual(await findMissing(cluster, storeOf([]), { createConsumer: () => assert.fail('a reader') }), [[]])
 })
