@@ -1,8 +1,10 @@
 // Counts, lists and lookups on a real broker in virtual time.
 import assert from 'node:assert/strict'
+import { mock } from 'node:test'
 import { createPrng } from '@odradek/base'
+import { BacklogQuery, BacklogReport } from '@odradek/protocol'
 import { parseSeeds } from '@odradek/testkit'
-import type { JobFilter, JobList, ListJobsOptions } from 'odradek'
+import { type JobFilter, type JobList, type ListJobsOptions, PermanentError } from 'odradek'
 import { EMPTY, scenario } from './support/queue-scenario.ts'
 
 async function readAll<Job extends { value: unknown }>(
@@ -143,4 +145,51 @@ scenario('a token continues only the list that it came from', async ({ queue }) 
   for (const after of ['', 'b', `${next}!`, next.slice(0, -8), 7 as never]) {
     await assert.rejects(queue.listWaiting({ after }), { code: 'INVALID_CONFIG' })
   }
+})
+
+/** A leader of release 0.12 skips the tagged fields of a query that it does not know, and reports none of the newer ones. */
+function actAsOlderLeader(): Disposable {
+  const [encode, decode] = [BacklogQuery.encode.bind(BacklogQuery), BacklogReport.decode.bind(BacklogReport)]
+  const unknown = { view: '', jobBatch: '', customId: '', after: [], failedQueries: [] } as const
+  mock.method(BacklogQuery, 'encode', (query: BacklogQuery) => encode({ ...query, ...unknown }, 0))
+  mock.method(BacklogReport, 'decode', (bytes: Buffer) => ({ ...decode(bytes, 0), retrying: -1 }))
+  return { [Symbol.dispose]: () => mock.restoreAll() }
+}
+
+scenario('a leader of release 0.12 gives the same counts, and no filter is ignored', async (scene) => {
+  const { connect, queue, sleep } = scene
+  const jobs = (prefix: string, groups: string, rest = {}) =>
+    [...groups].map((group, at) => ({ value: `${prefix}${at}`, group, ...rest }))
+  await queue.addMany([...jobs('failed', 'aba'), ...jobs('retry', 'b'), ...jobs('later', 'aab', { delayMs: 600_000 })])
+  const worker = connect()
+  const fail = ({ value }: { value: string }) =>
+    Promise.reject(value.startsWith('failed') ? new PermanentError('no') : new Error('not now'))
+  void worker.queue<string>('mail').work(fail, { backoff: { initialMs: 600_000 } })
+  await sleep(8000)
+  await worker.close()
+  await queue.addMany(jobs('waiting', 'abb'))
+
+  const observe = async () => ({
+    all: await queue.counts(),
+    retrying: (await queue.counts({ retrying: true })).retrying,
+    groups: await Array.fromAsync('abc', (group) => queue.counts({ group })),
+    failed: (await queue.listFailed({ group: 'a', order: 'newest' })).map(({ value }) => value),
+    waiting: (await queue.listWaiting()).map(({ value }) => value).sort()
+  })
+  const expected = {
+    all: { ...EMPTY, waiting: 3, delayed: 4, failed: 3 },
+    retrying: 1,
+    groups: [{ ...EMPTY, waiting: 1, delayed: 2, failed: 2 }, { ...EMPTY, waiting: 2, delayed: 2, failed: 1 }, EMPTY],
+    failed: ['failed2', 'failed0'],
+    waiting: ['waiting0', 'waiting1', 'waiting2']
+  }
+  assert.deepEqual(await observe(), expected)
+
+  using _ = actAsOlderLeader()
+  assert.deepEqual(await observe(), expected)
+
+  const refusal = { code: 'UNSUPPORTED_VERSION', message: /needs Odradek 0\.13/ }
+  const { next } = await queue.listWaiting({ limit: 2 })
+  for (const filter of [{ batch: 'x' }, { id: 'p' }]) await assert.rejects(queue.counts(filter), refusal)
+  for (const options of [{ group: 'a' }, { after: next }]) await assert.rejects(queue.listWaiting(options), refusal)
 })

@@ -1,7 +1,8 @@
 // The parked jobs of a queue whose topics or group are deleted.
 import assert from 'node:assert/strict'
+import { formatJobName, JOB_ID_HEADER } from '@odradek/protocol'
 import { writeParkedJobs } from '@odradek/testkit/parked-jobs'
-import { backoff, type Kafka } from 'odradek'
+import { backoff, type Kafka, type ListJobsOptions } from 'odradek'
 import { collect, EMPTY, type Scene, scenario } from './support/queue-scenario.ts'
 
 /** Parks 80 jobs, the oldest last, and starts a worker that claims them and retries them in memory. */
@@ -127,4 +128,37 @@ scenario('a close lets a running transaction finish, and warns of nothing', asyn
   await Promise.all([committing, worker.close({ timeoutMs: 25_000 })])
   assert.deepEqual(warnings.slice(warnedBefore), [])
   assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 81 })
+})
+
+scenario('counts and pages select parked jobs by their group, and list each once', async (scene) => {
+  const { kafka, connect, queue, sleep, now } = scene
+  await queue.setUp()
+  // Three jobs have the same time, so a page ends between them.
+  const parked = Object.entries({ a2: 20, b1: 30, a3: 20, a4: 20, a1: 40, b2: 10 }).map(([id, ageMs]) => ({
+    value: `"${id}"`,
+    timestamp: now() - ageMs,
+    headers: { [JOB_ID_HEADER]: formatJobName({ group: id[0], id }) }
+  }))
+  await writeParkedJobs(kafka, { topic: 'mail.jobs', groupId: 'mail.jobs', jobs: parked })
+  await queue.add('a5', { group: 'a' })
+
+  const readPages = async (options: ListJobsOptions): Promise<string[]> => {
+    const page = await queue.listWaiting(options)
+    const values = page.map(({ value }) => value).join()
+    assert.notEqual(page.next ?? 'the end', options.after)
+    return page.next === undefined ? [values] : [values, ...(await readPages({ ...options, after: page.next }))]
+  }
+  assert.deepEqual(await readPages({ limit: 3 }), ['a1,b1,a2', 'a3,a4,b2', 'a5'])
+  assert.deepEqual(await readPages({ limit: 2, group: 'a' }), ['a1,a2', 'a3,a4', 'a5'])
+  assert.deepEqual(await readPages({ limit: 2, group: 'b' }), ['b1,b2'])
+  assert.deepEqual(await queue.counts({ group: 'a' }), { ...EMPTY, waiting: 5 })
+  assert.deepEqual(await queue.counts({ id: 'b2' }), { ...EMPTY, waiting: 1 })
+
+  const worker = connect()
+  const { promise: mayEnd, resolve: end } = Promise.withResolvers<void>()
+  void worker.queue('mail').work(() => mayEnd, { concurrency: 10 })
+  await sleep(8000)
+  assert.deepEqual(await queue.counts({ group: 'b' }), { ...EMPTY, active: 2 })
+  end()
+  await worker.close()
 })
