@@ -35,3 +35,13 @@ test('settings in a Map are not ignored', () =>
     await cluster.admin.createPartitions(new Map([['a', 2]]) as never)
     assert.equal((await kafka.consumer().partitionsFor('a')).length, 2)
   }))
+
+test('a list of values repeats its header', () => {
+  const values = { a: ['1', '2'], none: [], b: '3' }
+  for (const headers of [values, Object.entries(values)]) {
+    assert.deepEqual(
+      toHeaders(headers as never)?.map(({ key, value }) => `${key}=${value}`),
+      ['a=1', 'a=2', 'b=3']
+    )
+  }
+})

@@ -292,6 +292,16 @@ test('options of TLS override the settings, unless they are undefined', async ()
   assertFields(await tls?.(), { minVersion: 'TLSv1.3', checksHostName: true })
 })
 
+test("options of TLS pass one or several authorities, and Node's own options, to the connection", async () => {
+  const load = (tls: object) => securityOf({}, { tls }).tls?.()
+  assertFields(await load({ ca: 'first' }), { ca: ['first'] })
+
+  const native = { crl: 'revoked', ecdhCurve: 'X25519' }
+  const loaded = await load({ ca: ['first', 'second'], ...native, sigalgs: undefined, minVersion: 'TLSv1.3' })
+  assertFields(loaded, { ca: ['first', 'second'], minVersion: 'TLSv1.3' })
+  assert.deepEqual(loaded?.native, native)
+})
+
 test('each login with a delegation token indicates it, and has a new nonce', async () => {
   const { sasl } = securityOf({
     'security.protocol': 'SASL_SSL',

@@ -221,3 +221,40 @@ test('with longs: number, every integer is read as JSON.parse reads it', () => {
   assert.deepEqual(json({ longs: 'number' }).deserialize(Buffer.from(text), 't'), JSON.parse(text))
   assert.throws(() => json({ longs: 'string' as never }), { code: 'INVALID_CONFIG' })
 })
+
+test('an error comes back with the errors that are its cause or its parts', () => {
+  const schema = z.instanceof(Error)
+  const inner = { name: 'RangeError', message: 'inner' }
+  const readError = (fields: object) => Object(read(schema, JSON.stringify({ message: 'outer', ...fields })))
+
+  const aggregate = readError({ name: 'AggregateError', errors: [inner, 'text'], cause: inner })
+  assert.ok(aggregate instanceof AggregateError)
+  assert.deepEqual([aggregate.errors, aggregate.cause], [[new RangeError('inner'), 'text'], new RangeError('inner')])
+  assert.deepEqual(Object.keys(aggregate), [])
+
+  const other = readError({ name: 'TypeError', errors: [inner], cause: { status: 503 } })
+  assert.deepEqual([{ ...other }, other.cause], [{ errors: [inner] }, { status: 503 }])
+})
+
+test('the keys and values of a Map, and the items of a Set, come back in their types', () => {
+  const [first, second] = [new Date(1), new Date(2)]
+  const rows: [z.ZodType, unknown][] = [
+    [z.map(z.date(), z.bigint()), new Map().set(first, 1n).set(second, 2n)],
+    [z.map(z.object({ at: z.date() }), z.date()), new Map().set({ at: first }, second).set({ at: second }, first)],
+    [z.map(z.bigint(), z.bigint()), new Map().set(1n, 2n).set(3n, 4n)],
+    [z.set(z.object({ at: z.date(), id: z.bigint() })), new Set([first, second].map((at) => ({ at, id: 1n })))]
+  ]
+  for (const [schema, value] of rows) assert.deepEqual(passed(schema, value), value)
+})
+
+test('a schema may give the parts of a path as objects', () => {
+  const { validate, ...rest } = z.object({ list: z.array(z.object({ at: z.date(), id: z.bigint() })) })['~standard']
+  const withObjects = (value: unknown) => {
+    const result = validate(value) as { issues?: { path: PropertyKey[] }[] }
+    const issues = result.issues?.map((issue) => ({ ...issue, path: issue.path.map((key) => ({ key })) }))
+    return issues === undefined ? result : { issues }
+  }
+  const schema = { '~standard': { ...rest, validate: withObjects } } as never
+  const value = { list: [1, 2].map((at) => ({ at: new Date(at), id: BigInt(at) })) }
+  assert.deepEqual(passed(schema, value), value)
+})

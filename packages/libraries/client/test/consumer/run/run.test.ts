@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
+import { RetryLater } from '../../../src/failures/retry-later.ts'
 import { backoff, type ConsumerRecord } from '../../../src/index.ts'
 import { withReader } from '../../support/one-partition.ts'
 
@@ -101,3 +102,18 @@ for (const leavesListeners of [true, false]) {
       assert.ok(signals.values().every(({ reason }) => reason === 'planned'))
     }))
 }
+
+test('backoff() refuses a bare duration and a negative delay, and accepts 0', () => {
+  for (const options of [500, Temporal.Duration.from('PT1S'), { initialMs: -1 }, { maxMs: -1 }])
+    assert.throws(() => backoff(1, options as never), { code: 'INVALID_CONFIG' })
+  assert.equal(backoff(1, { initialMs: 0, maxMs: 0 }).delayMs(2), 0)
+})
+
+test('RetryLater takes a Temporal.Duration, and only a boolean as pauseGroup', () => {
+  const { afterMs, pauseQueue, pauseGroup } = new RetryLater({
+    afterMs: Temporal.Duration.from('PT2S'),
+    pauseGroup: true
+  })
+  assert.deepEqual([afterMs, pauseQueue, pauseGroup], [2000, false, true])
+  assert.throws(() => new RetryLater({ afterMs: 1, pauseGroup: 'false' as never }), { code: 'INVALID_CONFIG' })
+})
