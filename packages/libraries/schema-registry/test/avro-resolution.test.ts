@@ -190,7 +190,7 @@ test("a decimal or a time that the reader's type cannot hold exactly is refused"
 function converter(written: object, own: object) {
   const format = new AvroFormat('number')
   const [from, to] = [written, own].map((type) => ({
-    schemaType: format.schemaType,
+    schemaType: 'AVRO' as const,
     schema: JSON.stringify(type),
     imports: []
   }))
@@ -217,6 +217,10 @@ const SAMPLES: [type: unknown, value: unknown, json?: unknown][] = [
   [point, { x: 1, y: 2 }],
   [{ type: 'array', items: 'string' }, ['a', 'bc']],
   [{ type: 'array', items: 'string' }, []],
+  [
+    { type: 'map', values: 'double' },
+    { k: 0.5, other: 2 }
+  ],
   [
     { type: 'map', values: { type: 'array', items: 'int' } },
     { k: [1, 2], other: [] }

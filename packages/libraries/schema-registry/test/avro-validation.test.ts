@@ -5,7 +5,7 @@ import { AvroModel, validateAvro } from '../src/avro/index.ts'
 
 function validating(type: unknown, isStrict: boolean): () => void {
   const schema = JSON.stringify({ type: 'record', name: 'R', fields: [{ name: 'a', type }] })
-  const { root } = new AvroModel({ schemaType: 'AVRO', schema, imports: [] }, { isLenient: true })
+  const { root } = new AvroModel({ schema, imports: [] }, { isLenient: true })
   return () => validateAvro(root, { isStrict })
 }
 

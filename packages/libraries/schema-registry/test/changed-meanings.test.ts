@@ -79,7 +79,7 @@ const ROWS: Record<string, [old: unknown, next: unknown, changes: string[]]> = {
   ]
 }
 
-const toTexts = (type: unknown) => ({ schemaType: 'AVRO' as const, schema: JSON.stringify(type), imports: [] })
+const toTexts = (type: unknown) => ({ schema: JSON.stringify(type), imports: [] })
 
 for (const [title, [old, next, changes]] of Object.entries(ROWS)) {
   test(title, () => {

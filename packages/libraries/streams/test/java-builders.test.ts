@@ -215,8 +215,8 @@ test('queries of versions include both bounds, and a delete returns the version 
     [...(query.run(versions) as Iterable<{ value: string }>)].map(({ value }) => value).join()
   const asOf = (time: number) => Object(VersionedKeyQuery.withKey('k').asOf(time).run(versions)).value
 
-  const ranges = [all.fromTime(19).toTime(29), all.toTime(30).fromTime(20), all.toTime(9)]
-  assert.deepEqual(ranges.map(values), ['k10,k20', 'k20,k30', ''])
+  const ranges = [all.fromTime(19).toTime(29), all.fromTime(20).toTime(30), all.toTime(29).fromTime(20), all.toTime(9)]
+  assert.deepEqual(ranges.map(values), ['k10,k20', 'k20,k30', 'k20', ''])
   assert.deepEqual([9, 10, 19, 20].map(asOf), [undefined, 'k10', 'k10', 'k20'])
 
   assert.equal(versions.delete('k', 20)?.value, 'k20')
@@ -250,6 +250,6 @@ test('the records of a test topic get the times of their list, or the advanced t
   const times = driver
     .createOutputTopic('out')
     .readRecordsToList()
-    .map(({ timestamp }) => timestamp)
+    .map(({ timestamp }) => Number(timestamp))
   assert.deepEqual([...times.slice(0, 3), times[4] - times[3]], [100, 105, 110, 7])
 })
