@@ -1,10 +1,13 @@
 // Values at the edges of their types, on the way from PostgreSQL and to it.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type ConnectValue, DataError, Decimal, type Schema } from '@odradek/connect'
+import { type ConnectValue, DataError, Decimal, type Schema, type Settings } from '@odradek/connect'
+import { partial } from '@odradek/testkit/partial'
 import { parseDefault } from '../src/columns/column-defaults.ts'
+import { columnField } from '../src/columns/column-fields.ts'
 import { arrayMapping, builtInMapping, type Modes, TEXT } from '../src/columns/source-types.ts'
 import { toSqlText } from '../src/sink/sink-types.ts'
+import { readSourceSettings } from '../src/source-settings.ts'
 
 const NUMERIC_5_2 = (5 << 16) + 2 + 4
 const mapping = (name: string, time: Modes['time'] = 'adaptive', modifier = -1) =>
@@ -62,4 +65,46 @@ test('the precision of a numeric with a negative scale includes the zeros at its
   const parameters = (modifier: number) => mapping('numeric', 'adaptive', modifier).schema.parameters
   assert.deepEqual(parameters((3 << 16) + (-2 & 0x7ff) + 4), { scale: '0', 'connect.decimal.precision': '5' })
   assert.deepEqual(parameters(NUMERIC_5_2), { scale: '2', 'connect.decimal.precision': '5' })
+})
+
+/** The field of a column `public.t.pin` that has a default, and that was once named `old`. */
+function createField(type: 'int4' | 'text', given: Settings) {
+  const warnings: string[] = []
+  const database = { 'database.hostname': '127.0.0.1', 'database.dbname': 'shop', 'database.user': 'u' }
+  const settings = readSourceSettings({ 'topic.prefix': 'shop', ...database, ...given }, 'debezium')
+  const column = { name: 'pin', typeId: 1, modifier: -1 }
+  const field = columnField(
+    { settings, warn: (message) => void warnings.push(message) },
+    partial({ schema: 'public', name: 't' }),
+    column,
+    partial({
+      table: { columns: [{ ...column, isRequired: true, default: type === 'text' ? "'1234'::text" : '1234' }] },
+      types: [{ id: 1, name: type, isBuiltIn: true, kind: 'b', modifier: -1, labels: null }]
+    }),
+    ['public.t.old']
+  )
+  return { schema: field?.schema ?? assert.fail(), warnings }
+}
+
+test('the schema of a masked column does not reveal its default', () => {
+  const rows: [Parameters<typeof createField>, byDefault: unknown, isOptional: boolean][] = [
+    [['text', { 'column.mask.with.3.chars': 'public.t.other' }], '1234', false],
+    [['text', { 'column.mask.with.3.chars': 'public.t.pin' }], '***', false],
+    [['text', { 'column.truncate.to.2.chars': 'public.t.old' }], '12', false],
+    [['int4', {}], 1234, false],
+    [['int4', { 'column.mask.with.3.chars': 'public.t.pin' }], undefined, true]
+  ]
+  for (const [given, ...expected] of rows) {
+    const { schema, warnings } = createField(...given)
+    assert.deepEqual([schema.default, schema.optional, ...warnings], expected, JSON.stringify(given))
+  }
+})
+
+test('a truncation that names a number stops the source, and one that matches it by a wildcard only warns', () => {
+  const truncate = (pattern: string, more: Settings = {}) =>
+    createField('int4', { 'column.truncate.to.2.chars': pattern, ...more }).warnings.length
+  for (const pattern of ['public.t.pin', 'public.t.old', 'public.u.*,public.t.pin', 'public.t.(x.*|pin)'])
+    assert.throws(() => truncate(pattern), /has no effect on the column public\.t\.pin/, pattern)
+  for (const pattern of ['public.t.*', 'public.t.(x|p\\w+)']) assert.equal(truncate(pattern), 1, pattern)
+  assert.equal(truncate('public.t.pin', { 'column.exclude.list': 'public.t.old' }), 0)
 })

@@ -4,8 +4,10 @@ import { type ConnectValue, RetriableError, type Schema, type SinkRecord } from 
 import { partial } from '@odradek/testkit/partial'
 import { createNodeWorld } from '@odradek/world/node'
 import { Database, type Driver } from '../src/database.ts'
+import { postgresSink } from '../src/sink/sink.ts'
+import { type ClearableColumn, findAbsent } from '../src/sink/sink-absent.ts'
 import { SINK_CLASSES } from '../src/sink/sink-dialect.ts'
-import { toRow } from '../src/sink/sink-rows.ts'
+import { type Row, toRow } from '../src/sink/sink-rows.ts'
 import { readSinkSettings } from '../src/sink/sink-settings.ts'
 import { groupIntoRuns } from '../src/sink/sink-statements.ts'
 import { columnDefinition } from '../src/sink/sink-tables.ts'
@@ -161,4 +163,61 @@ test('of several hosts the first with the wanted role is used, and the others ar
   assert.equal(await connected('main,standby', 'preferSecondary'), 'standby')
   assert.equal(await connected('down,main', 'preferSecondary'), 'main')
   await assert.rejects(connected('down,standby', 'primary'), RetriableError)
+})
+
+test('an upsert clears or checks only the absent columns that can hold a value from an earlier record', () => {
+  const definitions: Record<string, Partial<ClearableColumn>> = {
+    id: {},
+    sent: {},
+    plain: {},
+    required: { isRequired: true },
+    generated: { isGenerated: true },
+    excluded: {},
+    number: { hasDefault: true, defaultSql: '1.5', isRequired: true },
+    string: { hasDefault: true, defaultSql: "'it''s'::text" },
+    computed: { hasDefault: true, defaultSql: "nextval('s'::regclass)" },
+    identity: { hasDefault: true, defaultSql: null }
+  }
+  const decide = (given: Record<string, string>, changed: Partial<Row> = {}, names = Object.keys(definitions)) => {
+    const settings = { 'insert.mode': 'upsert', 'pk.mode': 'record_key', 'field.exclude.list': 'excluded', ...given }
+    const columns = new Map(names.map((name) => [name, partial<ClearableColumn>({ name, ...definitions[name] })]))
+    const written = { ...row({ topic: 't', value: { sent: 1 } }, settings), ...changed }
+    const warned: (string | undefined)[] = []
+    const { cleared = [], undecided = [] } = findAbsent(
+      { topic: 't', table: 't', row: written, columns },
+      readSinkSettings({ 'connection.url': 'postgres://u@127.0.0.1/shop', ...settings }),
+      (message) => warned.push(/"(\w+)"/.exec(message)?.[1])
+    )
+    return { cleared, undecided: undecided.map(({ name }) => name), warned }
+  }
+  const none = { cleared: [], undecided: [], warned: [] }
+  const clear = { 'absent.fields': 'clear' }
+
+  assert.deepEqual(decide({}), { ...none, undecided: ['plain', 'number', 'string'] })
+  assert.deepEqual(decide(clear), { ...none, cleared: ['plain', 'required'] })
+  assert.deepEqual(decide({ 'absent.fields': 'warn' }), { ...none, warned: ['plain', 'required'] })
+  assert.deepEqual(decide({ 'absent.fields': 'keep' }), none)
+  assert.deepEqual(decide({}, { isDescribed: true }), none)
+  assert.deepEqual(decide(clear, {}, ['id', 'sent']), none)
+  assert.deepEqual(decide(clear, {}, ['id', 'plain']), { ...none, cleared: ['plain'] })
+  for (const changed of [{ isChange: true }, { action: 'patch' }, { action: 'update' }] as const)
+    assert.deepEqual(decide(clear, changed), none)
+  assert.deepEqual(decide({ ...clear, 'pk.mode': 'kafka' }), none)
+})
+
+test('the sink tells its worker whether it appends rows, and whether it needs truncates', () => {
+  const sink = postgresSink(partial({}), '1')
+  const upsert = { 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
+  const rows: [Record<string, string>, appliesTruncates: boolean | undefined, needsTruncates: boolean][] = [
+    [{ 'insert.mode': 'insert' }, false, false],
+    [{ 'insert.mode': 'insert', 'truncate.enabled': 'true' }, true, true],
+    [{ ...upsert, 'pk.mode': 'kafka' }, false, false],
+    [upsert, undefined, true],
+    [{ ...upsert, 'truncate.enabled': 'false' }, undefined, false]
+  ]
+  for (const [given, ...expected] of rows) {
+    const settings = { 'connection.url': 'postgres://u@127.0.0.1/shop', ...given }
+    const declared = [sink.appending?.(settings, 't')?.appliesTruncates, sink.needsTruncates?.(settings)]
+    assert.deepEqual(declared, expected, JSON.stringify(given))
+  }
 })

@@ -4,10 +4,13 @@ import { test } from 'node:test'
 import { partial } from '@odradek/testkit/partial'
 import type { Text } from '../src/database.ts'
 import type { RowChange } from '../src/pgoutput.ts'
+import type { Position } from '../src/position.ts'
 import { patchChunk } from '../src/snapshots/chunk.ts'
 import type { OpenTable } from '../src/snapshots/table-reading.ts'
 import { parseVisibility } from '../src/snapshots/watermark.ts'
+import { readSourceSettings } from '../src/source-settings.ts'
 import { identifyColumns } from '../src/tables/identify.ts'
+import { listRestrictedNames, toInitial, withRestrictions } from '../src/tables/restrictions.ts'
 import { type ColumnShape, Drift, decideChange, type TableShape } from '../src/tables/shape.ts'
 import type { TableState } from '../src/tables/state.ts'
 import { advanceShape, findRepeat, owe, startGeneration, toShape } from '../src/tables/transitions.ts'
@@ -43,6 +46,8 @@ for (const [change, to, kind] of [
   ['a new exclusion', createShape('id a', { isExcluded: true }), 'in-place'],
   ['a volatile default', createShape('id a b', {}, { file: 2 }), 'generation'],
   ['a large default', createShape('id a b', { initial: 'x'.repeat(1001) }), 'generation'],
+  ['the largest default in a header', createShape('id a b', { initial: 'x'.repeat(1000) }), 'in-place'],
+  ['a masked default', createShape('id a b', { hasMaskedInitial: true }), 'generation'],
   ['a rewrite', createShape('id a', { alteredBy: '2' }, { file: 2 }), 'generation'],
   ['a type change without a rewrite', createShape('id a', { typeId: 1184 }), 'generation'],
   ['a renamed label', createShape('id a', { labels: [[1, 'y']] }), 'generation'],
@@ -185,4 +190,90 @@ test('a snapshot is marked as a repeat only if the topic has had all rows', () =
   assert.equal(findMark(owe(migrate(start), Drift.ROWS, undefined)), undefined, 'a lost slot afterwards')
   assert.equal(findMark(migrate(startGeneration(start, 50))), undefined, 'an interrupted first snapshot')
   assert.equal(findMark(migrate({ ...start, generation: undefined })), undefined, 'no snapshot so far')
+})
+
+test('a change of the key or a reused name owes a snapshot only if the topic would otherwise be wrong', () => {
+  const { NONE, VALUES, ROWS } = Drift
+  const [same, added] = [createShape('id a'), createShape('id a b')]
+  const retyped = createShape('id a', { typeId: 20 })
+  const keyless = createShape('id a', {}, { key: [], unique: [1] })
+  const keyed = createShape('id a', {}, { unique: [1] })
+  const loading = { generation: { id: 7, isComplete: false } }
+  const rows: [string, Partial<TableState>, to: TableShape, resendsRows: boolean, owed: Drift, hasHeaders: boolean][] =
+    [
+      ['a new column', {}, added, true, NONE, true],
+      ['a former name', { formerNames: ['x', 'b'] }, added, true, VALUES, true],
+      ['other former names', { formerNames: ['x', 'y'] }, added, true, NONE, true],
+      ['a type', { shape: same }, retyped, true, VALUES, true],
+      ['a type, with a snapshot owed', { owed: VALUES }, retyped, true, VALUES, true],
+      ['a first key', { shape: keyless }, keyed, true, NONE, false],
+      ['a lost key', { shape: keyed }, keyless, true, NONE, false],
+      ['a first key during a snapshot', { shape: keyless, ...loading }, keyed, true, VALUES, true],
+      ['a first key, with a snapshot owed', { shape: keyless, owed: VALUES }, keyed, true, ROWS, true],
+      ['a first key, for sinks that read headers', { shape: keyless }, keyed, false, ROWS, true],
+      ['a type, for sinks that read headers', {}, retyped, false, VALUES, true]
+    ]
+  for (const [change, given, to, resendsRows, owed, hasHeaders] of rows) {
+    const state = { shape: same, version: 1, formerNames: [], owed: NONE, describesColumns: true }
+    const start = partial<TableState>({ ...state, generation: { id: 7, isComplete: true }, ...given })
+    const next = advanceShape(start, to, partial({ resendsRows }))
+    assert.deepEqual(
+      [next.owed, next.describesColumns, next.generation?.id],
+      [owed, hasHeaders, hasHeaders ? 7 : undefined],
+      change
+    )
+  }
+})
+
+const readHidingSettings = () =>
+  readSourceSettings({
+    'topic.prefix': 'shop',
+    'database.hostname': '127.0.0.1',
+    'database.dbname': 'shop',
+    'database.user': 'u',
+    'column.exclude.list': 'public.parent.secret,public.other.note',
+    'column.mask.with.3.chars': 'public.parent.card,public.child.pin',
+    'column.truncate.to.2.chars': 'public.sibling.card'
+  })
+
+test('an offset stores no default of a column that is hidden under any of its names', () => {
+  const settings = readHidingSettings()
+  const rows: [names: string[], initial: string | undefined, expected: object][] = [
+    [['child.a', 'child.b'], 'x', { initial: 'x' }],
+    [['child.a', 'parent.secret'], 'x', { initial: undefined }],
+    [['child.a', 'parent.card'], 'x', { initial: undefined, hasMaskedInitial: true }],
+    [['sibling.card'], '', { initial: undefined, hasMaskedInitial: true }],
+    [['parent.card', 'parent.secret'], 'x', { initial: undefined }],
+    [['parent.card'], undefined, { initial: undefined }]
+  ]
+  for (const [names, initial, expected] of rows) {
+    const qualified = names.map((name) => `public.${name}`)
+    assert.deepEqual(toInitial(settings, qualified, initial), expected, String(names))
+  }
+})
+
+test('a column is hidden under the names that hide it in its parent or sibling, and keeps them', () => {
+  const settings = readHidingSettings()
+  const restrict = (position: Position, names: string, relatives: string[]) =>
+    withRestrictions(settings, position, [
+      { id: 7, schema: 'public', name: 'child', relatives, columns: createShape(names).columns },
+      { id: 8, schema: 'public', name: 'other', columns: createShape('id secret note').columns }
+    ])
+  const relatives = ['public.parent', 'public.sibling']
+  const first = restrict(partial({}), 'id secret card pin note', relatives)
+  const expected = {
+    '7.2': ['public.parent.secret'],
+    '7.3': ['public.parent.card', 'public.sibling.card'],
+    '7.4': ['public.child.pin'],
+    '8.3': ['public.other.note']
+  }
+  assert.deepEqual(first.registry?.restricted, expected)
+  assert.deepEqual(listRestrictedNames(first), Object.values(expected).flat())
+
+  assert.equal(restrict(first, 'id secret card pin note', relatives), first)
+  assert.equal(restrict(first, 'id a b c d', []), first)
+  assert.deepEqual(restrict(first, 'id pin b c d', []).registry?.restricted, {
+    ...expected,
+    '7.2': ['public.parent.secret', 'public.child.pin']
+  })
 })

@@ -4,13 +4,14 @@ import { partial } from '@odradek/testkit/partial'
 import { type SavedLog, savedLogs } from '../src/archive/manifest.ts'
 import { type Finding, hasSeverity } from '../src/findings/findings.ts'
 import { listSettings } from '../src/findings/restore.ts'
-import type { RestoreOptions } from '../src/restore/options.ts'
-import { Brokers } from '../src/restore/plan/brokers.ts'
+import { checkOptions, checkScopedConfigs, type RestoreOptions } from '../src/restore/options.ts'
+import { Brokers, DEFAULT_FACTOR, GROUPS_FACTOR, MIN_ISR, TOPICS_FACTOR } from '../src/restore/plan/brokers.ts'
 import { type GroupPosition, planPosition } from '../src/restore/plan/groups.ts'
 import { History } from '../src/restore/plan/history.ts'
 import { planRestore } from '../src/restore/plan/plan.ts'
 import { type Copies, type Evidence, rollForward, wholeLog } from '../src/restore/plan/roll-forward.ts'
 import { Selection } from '../src/restore/plan/selection.ts'
+import { planSettings } from '../src/restore/plan/settings.ts'
 import { chooseSources } from '../src/restore/plan/sources.ts'
 import { planLayout } from '../src/restore/plan/targets.ts'
 import { Commits, type CommittedPart, findBoundary } from '../src/restore/plan/transactions.ts'
@@ -230,4 +231,87 @@ test('a share group gets no acknowledgements beyond the end of a partly restored
   )
   assert.equal(position?.offset, log.endOffset)
   assert.deepEqual(position?.deliveries?.stateBatches, [])
+})
+
+interface Defaults {
+  /** The original cluster's settings: from its properties files, and its cluster-wide defaults. */
+  files?: Record<string, string>
+  saved?: Record<string, string>
+  /** The new cluster. */
+  own?: Record<string, string>
+  registeredCount?: number
+  machineCount?: number
+}
+
+function planDefaults(options: RestoreOptions, defaults: Defaults) {
+  const { files = {}, saved = {}, own = {}, registeredCount = 2, machineCount = registeredCount } = defaults
+  const configs = [{ type: 'BROKER', name: '', configs: saved }] as const
+  const settings = { configs, defaults: files, acls: [], quotas: [], secrets: [] }
+  const entries = Object.entries({ [TOPICS_FACTOR]: '1', [GROUPS_FACTOR]: '1', ...own })
+  const brokers = new Brokers([entries.map(([name, value]) => ({ name, value, source: 'STATIC_BROKER_CONFIG' }))])
+  const findings: Finding[] = []
+  const cluster = { brokers, registeredCount, machineCount, topicIds: new Map(), topics: new Map() }
+  const planned = planSettings(
+    { ...partial<Parameters<typeof planSettings>[0]>({ options }), cluster: { ...cluster, nowMs: 9000 }, findings },
+    sketchCatalog([{ settings }]).backups[0].manifest,
+    { use: { kind: 'new', others: [] }, current: { configs: new Map(), quotas: new Map(), acls: [] }, queues: [] }
+  )
+  const written = planned?.configs.at(0)?.configs ?? {}
+  return {
+    factors: [written[DEFAULT_FACTOR], written[MIN_ISR], planned?.internalReplicationFactor].join(),
+    codes: codes(findings)
+  }
+}
+
+test('the restored default replication is as high as the original, and is lowered only on request', () => {
+  const factor = (count: number) => ({ files: { [TOPICS_FACTOR]: String(count) } })
+  const three = { saved: { [DEFAULT_FACTOR]: '3', [MIN_ISR]: '2' } }
+  const growing = { own: { 'odradek.default.growing.settings': TOPICS_FACTOR } }
+  const fewer = { allowsFewerReplicas: true }
+  // The factors are the default replication factor, the minimum ISR, and the factor of the internal topics.
+  const rows: [RestoreOptions, Defaults, factors: string, codes: string][] = [
+    [{}, factor(1), ',,1', ''],
+    [{}, factor(2), '2,,2', ''],
+    [{}, { ...factor(2), own: { [TOPICS_FACTOR]: '2' } }, ',,1', ''],
+    [{}, { ...three, registeredCount: 3 }, '3,2,3', ''],
+    [{}, three, '2,2,2', 'CLUSTER_TOO_SMALL'],
+    [{ replicationFactor: 1 }, three, '1,1,1', 'SETTING_CHOSEN'],
+    [fewer, three, '2,2,2', 'SETTING_CHOSEN'],
+    [fewer, { ...three, machineCount: 1 }, '1,1,1', 'SETTING_CHOSEN'],
+    [{ ...fewer, configs: { [MIN_ISR]: '1' } }, three, '2,1,2', 'SETTING_CHOSEN'],
+    [fewer, { ...three, registeredCount: 3, machineCount: 2 }, '3,2,2', ''],
+    [{}, { ...growing, ...factor(2) }, ',,1', ''],
+    [{}, { ...growing, ...factor(3) }, '2,1,2', 'CLUSTER_TOO_SMALL'],
+    [fewer, { ...growing, ...factor(3) }, ',,1', ''],
+    [{}, { ...growing, ...factor(4), registeredCount: 4 }, '4,,4', ''],
+    [fewer, { ...growing, ...three }, '2,2,2', 'SETTING_CHOSEN']
+  ]
+  for (const [i, [options, defaults, factors, codes]] of rows.entries())
+    assert.deepEqual(planDefaults(options, defaults), { factors, codes }, `row ${i}`)
+})
+
+test('a cluster that would not sync its writes lacks a protection that the original had', () => {
+  const durability = (value: string) => ({ 'odradek.durability': value })
+  const rows: [Defaults, codes: string][] = [
+    [{ machineCount: 1 }, ''],
+    [{ machineCount: 2 }, 'PROTECTION_MISSING'],
+    [{ machineCount: 2, own: durability('sync') }, ''],
+    [{ machineCount: 1, own: durability('page-cache') }, 'PROTECTION_MISSING'],
+    [{ machineCount: 2, files: durability('page-cache') }, '']
+  ]
+  for (const [defaults, expected] of rows)
+    assert.equal(planDefaults({}, { files: durability('sync'), ...defaults }).codes, expected, JSON.stringify(defaults))
+})
+
+test('options that a restore would ignore are refused', () => {
+  assert.throws(() => checkOptions({ undeletedTopics: ['orders'] }), { code: 'USAGE' })
+  checkOptions({ undeletedTopics: ['orders'], asOfMs: 0 })
+  checkOptions({ undeletedTopics: [] })
+
+  const check = (topic: string) => {
+    const configs = { 'retention.ms': '1', [`${topic}:retention.ms`]: '2' }
+    checkScopedConfigs({ topics: ['named'], skippedTopics: ['skipped'], newName: 'copy', configs }, ['orders', 'logs'])
+  }
+  for (const topic of ['logs', 'named', 'skipped', 'copy']) check(topic)
+  assert.throws(() => check('order'), { code: 'USAGE' })
 })

@@ -2,7 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { partial } from '@odradek/testkit/partial'
 import type { SinkConnector } from '../src/connector.ts'
+import { readRepeat, repeatHeader, requestedHeader } from '../src/keyed/generations/headers.ts'
 import { Plugins } from '../src/plugins.ts'
+import type { ConnectHeader } from '../src/record.ts'
 import type { Settings } from '../src/settings.ts'
 import { type PartHost, runChain, transformChain } from '../src/worker/chain.ts'
 
@@ -18,7 +20,10 @@ const TRUNCATE = {
 }
 const MODE = 'transforms.flat.delete.tombstone.handling.mode'
 
-function flatten(settings: Settings, { needsTruncates = true } = {}) {
+function flatten(
+  settings: Settings,
+  { needsTruncates = true, record = TRUNCATE as Parameters<typeof runChain>[1] } = {}
+) {
   const warnings: string[] = []
   const world = partial<PartHost['world']>({ logger: { log: (...[, , text]: string[]) => warnings.push(text) } })
   const sink = partial<SinkConnector>({ type: 'sink', isBuiltIn: true, needsTruncates: () => needsTruncates })
@@ -28,7 +33,7 @@ function flatten(settings: Settings, { needsTruncates = true } = {}) {
     ...settings
   }
   const stages = transformChain({ plugins: new Plugins(), world }, all, sink)
-  return { record: runChain(stages, TRUNCATE, { name: 'TRANSFORMATION', type: '' }), warnings }
+  return { record: runChain(stages, record, { name: 'TRANSFORMATION', type: '' }), warnings }
 }
 
 test('ExtractNewRecordState passes a truncate to a sink that needs it, if the deletes reach that sink', () => {
@@ -55,4 +60,17 @@ test('ExtractNewRecordState warns when it drops a truncate but no deletes', () =
 
 test('ExtractNewRecordState rejects a truncate that it would have to route by a field', () => {
   assert.throws(() => flatten({ 'transforms.flat.route.by.field': 'region' }), /cannot route/)
+})
+
+test('a repeated row no longer replaces the table of a sink whose truncate ExtractNewRecordState has dropped', () => {
+  const flattenRow = (settings: Settings, headers: ConnectHeader[]) => {
+    const record = { ...TRUNCATE, headers, value: { ...TRUNCATE.value, op: 'r', after: { id: 1 } } }
+    return flatten(settings, { record }).record?.headers ?? assert.fail()
+  }
+  const [table, rows] = [true, false].map((replacesTable) => repeatHeader({ publishedIn: 7, replacesTable }))
+  const other = requestedHeader()
+
+  assert.deepEqual(flattenRow({ [MODE]: 'drop' }, [table, other]), [other, rows])
+  assert.deepEqual(flattenRow({ [MODE]: 'drop' }, [other]), [other])
+  assert.deepEqual(readRepeat({ headers: flattenRow({}, [table, other]) }), { publishedIn: 7, replacesTable: true })
 })

@@ -342,6 +342,8 @@ scenario('a token is refused for another key, audience or lifetime, and where no
     { key: 7 },
     { keyPrefix: '' },
     { key: 'a', keyPrefix: 'a' },
+    { isolation: 'READ_COMMITTED' },
+    { isolation: null },
     { verbs: ['write'] }
   ]
   const changes = [
