@@ -2,6 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { SourceRecord } from '@odradek/connect'
+import { partial } from '@odradek/testkit/partial'
+import type { Source } from '../src/session.ts'
+import { omitsTruncate } from '../src/topics.ts'
 import { NO_RESPONSE } from './fake-driver.ts'
 import { FakePrimary } from './fake-primary.ts'
 
@@ -44,5 +47,31 @@ test('a snapshot releases its locks only when another statement waits', async (t
     await task.pass(200)
     assert.equal(server.matching(/pg_terminate_backend/).length, 1)
     await task.stop()
+  }
+})
+
+test('a generation replaces a truncate only if the routed topic is compacted, or a transform would drop it', async () => {
+  const rows: [table: string, Partial<Source['settings']>, cause: RegExp | undefined][] = [
+    ['plain', {}, undefined],
+    ['compacted', {}, /^the topic routed.compacted is compacted/],
+    ['plain', { dropsTruncates: true }, /^the topic routed.plain has no envelopes/],
+    ['compacted', { resnapshots: false }, undefined],
+    ['compacted', { skipped: new Set(['t']) }, undefined]
+  ]
+  for (const [i, [name, given, cause]] of rows.entries()) {
+    const warnings: string[] = []
+    const source = partial<Source>({
+      settings: partial<Source['settings']>({
+        resnapshots: true,
+        skipped: new Set(),
+        tableTopic: (table: { name: string }) => table.name,
+        routedTopic: (topic: string) => `routed.${topic}`,
+        ...given
+      }),
+      context: { isCompacted: async (topic: string) => topic === 'routed.compacted' },
+      warn: (message: string) => warnings.push(message)
+    })
+    assert.equal(await omitsTruncate(source, { schema: 'public', name }), cause !== undefined, `row ${i}`)
+    assert.match(warnings.join(), cause ?? /^$/)
   }
 })

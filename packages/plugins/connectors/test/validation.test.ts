@@ -1,7 +1,7 @@
 // What a worker refuses when a connector is submitted, before any task starts.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ConfigError, type Settings } from '@odradek/connect'
+import { ConfigError, type Settings, type SinkConnector } from '@odradek/connect'
 import { ownConnectors } from '@odradek/server/connect/own-connectors'
 import { partial } from '@odradek/testkit/partial'
 import { checkInstalled, importOptional } from '../src/optional-package.ts'
@@ -98,4 +98,22 @@ test('a missing package refuses a new connector and fails the task of a stored o
   checkInstalled(missing, { isStored: true })
   await assert.rejects(importOptional(missing), /npm install/)
   await assert.rejects(importOptional({ ...missing, name: 'data:text/javascript,(' }), SyntaxError)
+})
+
+test('a sink is spared repeated rows only if it would store them twice', () => {
+  const connectors = ownConnectors(partial({}), '1')
+  const rows: [name: string, Settings, isAppending: boolean][] = [
+    ['FileStreamSink', {}, true],
+    ['S3Sink', {}, true],
+    ['HttpSink', {}, true],
+    [CONFLUENT_HTTP, { 'http.api.url': URL }, true],
+    [CONFLUENT_HTTP, { 'http.api.url': URL, 'request.method': 'put' }, false],
+    [CONFLUENT_HTTP, { 'http.api.url': URL, 'request.method': 'patch' }, false],
+    ['IcebergSink', {}, true],
+    ['IcebergSink', { 'iceberg.tables.upsert-mode-enabled': 'true' }, false]
+  ]
+  for (const [name, settings, isAppending] of rows) {
+    const sink = connectors.find((one) => [one.name, ...(one.aliases ?? [])].includes(name)) as SinkConnector
+    assert.deepEqual(sink.appending?.(settings, 't'), isAppending ? {} : undefined, JSON.stringify([name, settings]))
+  }
 })
