@@ -104,3 +104,17 @@ test('a request has the credentials, the timeouts and the TLS settings, and its 
     }
   ])
 })
+
+test('a refusal of the endpoint is reported with its standard error code, and with nothing else', async () => {
+  for (const [error, suffix] of [
+    ['invalid_client', ' (invalid_client)'],
+    ['invalid_secret b', '']
+  ]) {
+    const sim = createSimulation({ seed: 1 })
+    const { world } = sim.node('client')
+    const body = Buffer.from(JSON.stringify({ error, error_description: 'b is wrong' }))
+    world.network.request = async () => ({ status: 401, body })
+    const fetch = tokenFetcher(world, settingsFor('http://127.0.0.1:1'), { clientId: 'a', clientSecret: 'b' })
+    assert.equal((await sim.complete(fetch().then(String, String))).split('status 401')[1], suffix)
+  }
+})

@@ -29,6 +29,8 @@ class Site {
   isDown = false
   password = 'first'
   reuses = 0
+  /** The cluster rejects these, as it does after the provider has withdrawn their signing key. */
+  readonly rejectedTokens = new Set<string>()
   readonly grants: Login['grant'][] = []
   readonly #tokens = new Map<string, number>()
   readonly #lifetimeMs: number
@@ -57,7 +59,8 @@ class Site {
   async #check({ isToken, password }: Proof): Promise<Clients | undefined> {
     // The console caches logins, so it must not rely on the cluster to notice an expiry.
     if (isToken) assert.ok((this.#tokens.get(password) ?? 0) > this.nowMs, 'an expired token is presented')
-    return isToken || password === this.password ? partial<Clients>({}) : undefined
+    const isAccepted = isToken ? !this.rejectedTokens.has(password) : password === this.password
+    return isAccepted ? partial<Clients>({}) : undefined
   }
 
   #respond({ url, body }: HttpRequest) {
@@ -190,4 +193,75 @@ test('a session survives two nodes that refresh it at once', async () => {
   assert.deepEqual([status, headers.location, site.reuses], [303, UNKNOWN, 1])
   assert.doesNotMatch(cookies.join(), /session/)
   assert.equal(await visit(jar, nodes[1]), ADMITTED)
+})
+
+/** A console with one session, whose token is `token-0` and lasts an hour. */
+async function openSession() {
+  const site = new Site(HOUR_MS)
+  const [node, jar] = [site.open(), new Jar()]
+  const { grant } = await signOn(site, jar, [node, node])
+  const visitAfter = async (ms: number, shown = node) => {
+    site.nowMs += ms
+    return `${await visit(jar, shown)} ${grant.refreshToken.slice('0-'.length)}`
+  }
+  return { site, node, jar, grant, visitAfter }
+}
+
+test('a token is refreshed after half of its lifetime, and by another node after three quarters', async () => {
+  const { site, visitAfter } = await openSession()
+  assert.deepEqual([await visitAfter(HOUR_MS / 2 - 1), await visitAfter(1)], ['404 token-0', '404 token-1'])
+
+  const other = site.open()
+  const visits = [await visitAfter(0.75 * HOUR_MS - 1, other), await visitAfter(1, other)]
+  assert.deepEqual(visits, ['404 token-1', '404 token-2'])
+})
+
+test('a session outlasts an outage of the provider, which is tried again after five seconds', async () => {
+  const { site, visitAfter } = await openSession()
+  site.isDown = true
+  assert.deepEqual([await visitAfter(HOUR_MS - 1), await visitAfter(1)], ['404 token-0', '503 token-0'])
+
+  site.isDown = false
+  assert.deepEqual([await visitAfter(4998), await visitAfter(1)], ['503 token-0', '404 token-1'])
+})
+
+test('a token that the cluster rejects is refreshed early, but not within five seconds', async () => {
+  const { site, visitAfter } = await openSession()
+  site.rejectedTokens.add('token-0')
+  assert.deepEqual([await visitAfter(4999), await visitAfter(1)], ['401 token-0', '404 token-1'])
+
+  site.rejectedTokens.add('token-1')
+  site.isDown = true
+  assert.equal(await visitAfter(5000), '503 token-1')
+})
+
+test('a session ends when the provider refuses its refresh, even if its token is still valid', async () => {
+  const { grant, visitAfter } = await openSession()
+  grant.isRevoked = true
+  assert.deepEqual([await visitAfter(HOUR_MS / 2 - 1), await visitAfter(1)], ['404 token-0', '401 token-0'])
+})
+
+test('a logout that the provider does not confirm ends the session, and reports that', async () => {
+  const { site, node, jar, visitAfter } = await openSession()
+  site.isDown = true
+  const { headers } = await jar.send(node, '/logout', { form: {} })
+  assert.match(String((await jar.send(node, headers.location)).body), /did not confirm the revocation/)
+  assert.equal(await visitAfter(0), '401 token-0')
+})
+
+test('sign-on gives no session to another browser, after too long, or with a token that the cluster rejects', async () => {
+  const complete = async (interfere: (site: Site, jar: Jar) => unknown) => {
+    const site = new Site(HOUR_MS)
+    const [node, jar] = [site.open(), new Jar()]
+    const { headers } = await jar.send(node, '/login/sign-on', { form: {} })
+    const query = new URL(headers.refresh.replace('0; url=', '')).searchParams
+    interfere(site, jar)
+    const { status } = await jar.send(node, `/login/callback?state=${query.get('state')}&code=${query.get('nonce')}`)
+    return [status, await visit(jar, node)]
+  }
+
+  assert.deepEqual(await complete((site) => (site.nowMs += 600_000 - 1)), [303, ADMITTED])
+  assert.deepEqual(await complete((site) => (site.nowMs += 600_000)), [400, 401])
+  assert.deepEqual(await complete((_, jar) => jar.cookies.clear()), [400, 401])
+  assert.deepEqual(await complete((site) => site.rejectedTokens.add('token-0')), [403, 401])
 })
