@@ -290,3 +290,38 @@ test('a job whose worker has gone is waiting everywhere, and the dry run of its 
     assert.equal(await run('cancel scans page --group acme'), planned.replace('would cancel', 'cancelled'))
     assert.equal((await queue.counts()).waiting, planned.startsWith('0') ? 0 : 1)
   }))
+
+test('the API cancels one id in its scope, and a request with two selections changes nothing', () =>
+  atDesk(async ({ queue, api, fail }) => {
+    await fail([{ value: 'failed', group: 'g' }])
+    const [{ id: failedId }] = await queue.listFailed()
+    const name = { id: 'sync', group: 'g' }
+    await queue.addMany([
+      { value: 'plain', id: 'sync' },
+      { value: 'in group', ...name },
+      { value: 'part', ...name, batch: 'b' },
+      { value: 'last', ...name, batch: 'b', isLast: true }
+    ])
+
+    const before = [await queue.counts(), await queue.limits()]
+    for (const [path, body, message] of [
+      ['cancel', { ...name, all: true }, /either id or all/],
+      ['cancel', { group: 'g', all: false }, /either id or all/],
+      ['cancel', { group: 'g', batch: 'b', all: true, isLast: true }, /either id or all/],
+      ['remove', { id: failedId, group: 'g' }, /already identifies it/],
+      ['limits', { group: 'g', concurrency: 1, concurrencyPerGroup: 1 }, /only a concurrency of its own/],
+      ['jobs?state=failed&after=1', undefined, /take an offset instead/]
+    ] as const) {
+      assert.match(await api(path, body), message)
+    }
+    assert.deepEqual([await queue.counts(), await queue.limits()], before)
+
+    for (const [scope, left] of [
+      [{ batch: 'b', isLast: true }, ['in group', 'part', 'plain']],
+      [{ group: null }, ['in group', 'part']],
+      [{}, ['part']]
+    ] as const) {
+      assert.equal(JSON.parse(await api('cancel', { ...name, ...scope })).jobCount, 1)
+      assert.deepEqual(toValues(await queue.listWaiting()), left)
+    }
+  }))

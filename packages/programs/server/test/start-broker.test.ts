@@ -1,10 +1,11 @@
 // The folders with which `odradek start` starts no node.
 // Runs alone, because a start listens for signals.
 import assert from 'node:assert/strict'
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { BrokerConfig } from '@odradek/config'
+import { RETENTION_FILE } from '@odradek/storage'
 import { signalStop } from '@odradek/world/node'
 import { checkOwnProtections, checkProtections, saveOwnProtections, saveProtections } from '../src/saved-protections.ts'
 import { startBroker } from '../src/start-broker.ts'
@@ -28,6 +29,11 @@ const start = (
     defaultConsole: { host: '127.0.0.1', port: 0 },
     onStarted
   })
+
+const ACLS = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
+const configOf = (data: string, settings = {}) =>
+  new BrokerConfig(new Map(Object.entries({ 'log.dirs': data, ...settings })))
+const UNSECURED = { code: 'CONFIG_INVALID', message: /The data was secured/ }
 
 test('a foreign folder is refused, and stays unchanged', async (t) => {
   const data = temporaryFolder(t)
@@ -57,7 +63,6 @@ test('a node that omits the audit log or the retention of its last run is refuse
 
 test('a node that omits the claim of user groups is refused, unless the claim has moved or is cleared', async (t) => {
   const data = temporaryFolder(t)
-  const configOf = (settings: object) => new BrokerConfig(new Map(Object.entries({ 'log.dirs': data, ...settings })))
   const all = 'odradek.oauthbearer.groups.claim.name'
   const [one, other] = [`listener.name.a.${all}`, `listener.name.b.oauthbearer.${all}`]
   const url = 'https://example.com/grüppe'
@@ -76,12 +81,52 @@ test('a node that omits the claim of user groups is refused, unless the claim ha
       [saveProtections, checkProtections],
       [saveOwnProtections, checkOwnProtections]
     ]) {
-      await save(configOf({ [other]: 'replaced' }))
-      await save(configOf(before))
-      const refusal = await check(configOf(after)).catch(({ message }) => /add --override (\S+)\. /.exec(message)?.[1])
+      await save(configOf(data, { [other]: 'replaced' }))
+      await save(configOf(data, before))
+      const refusal = await check(configOf(data, after)).catch(
+        ({ message }) => /add --override (\S+)\. /.exec(message)?.[1]
+      )
       assert.equal(refusal, advice)
     }
   }
+})
+
+test('secured data needs ACLs, until one startup has opened it on purpose', async (t) => {
+  const data = temporaryFolder(t)
+  const [open, secured] = [configOf(data), configOf(data, ACLS)]
+  await saveProtections(secured)
+  await assert.rejects(checkProtections(open), UNSECURED)
+  await checkProtections(secured)
+  await checkOwnProtections(open)
+
+  await checkProtections(open, { allowsNoAcls: true })
+  await assert.rejects(checkProtections(open), UNSECURED)
+  await saveProtections(open)
+  await checkProtections(open)
+})
+
+test('data of a release before 0.12 is secured if the credentials are beside it', async (t) => {
+  const data = join(temporaryFolder(t), 'data')
+  for (const folder of [data, `${data}-secure`]) mkdirSync(folder)
+  writeFileSync(`${data}-secure/admin.properties`, '')
+  await checkProtections(configOf(data))
+
+  mkdirSync(join(data, '__cluster_metadata-0'))
+  await assert.rejects(checkProtections(configOf(data)), UNSECURED)
+  await saveProtections(configOf(data))
+  await checkProtections(configOf(data))
+})
+
+test('kafka-server-start keeps the saved retention, and saves no inherited audit log', async (t) => {
+  const data = temporaryFolder(t)
+  const read = () => readFileSync(join(data, RETENTION_FILE), 'utf8')
+  await saveProtections(configOf(data, { 'log.retention.hours': '-1', 'odradek.audit.log': 'first' }))
+
+  const config = configOf(data, { 'log.retention.hours': '1', 'odradek.audit.log': 'second' })
+  await saveOwnProtections(config)
+  assert.equal(read(), 'log.retention.hours=-1\nodradek.audit.log=second\n')
+  await saveOwnProtections(config, { ownsAuditLog: false })
+  assert.equal(read(), 'log.retention.hours=-1\n')
 })
 
 test('a node that names another quorum starts no cluster of its own', async (t) => {

@@ -190,3 +190,21 @@ test("a principal type in the wrong case and a queue's topic are doubtful", () =
     ]
   )
 })
+
+test('a revocation reports only the other user groups that keep some of its permissions', () => {
+  const grant = consumer('a', 'g')
+  const ofGroups = [
+    ...toAcls([consumer('a', 'h')], { principal: 'Group:topic' }),
+    ...toAcls([grant], { principal: 'Group:same' }),
+    ...toAcls([consumer('b', 'h')], { principal: 'Group:unrelated' }),
+    ...toAcls([grant], { principal: 'Group:denied', permission: 'DENY' }),
+    ...toAcls([grant], { principal: 'User:bob' })
+  ]
+  for (const [loser, groups] of [
+    [principal, 'Group:same, Group:topic'],
+    ['Group:same', 'Group:topic']
+  ]) {
+    const { remarks } = planRevocation({ principal: loser, grant }, [...toAcls([grant]), ...ofGroups])
+    assert.deepEqual(remarks, [`Members of ${groups} keep some of these permissions`])
+  }
+})

@@ -57,3 +57,28 @@ test('no limit is -1 only for the settings that take it, and a list of replicas 
     ['1002', '1,002']
   )
 })
+
+test('a whole number keeps every digit, and may have an exponent or a fraction of zeros', () => {
+  for (const [text, expected] of Object.entries({
+    '9223372036854775807': '9223372036854775807',
+    '1.5e3': '1500',
+    '1500e-2': '15',
+    '15.00': '15'
+  })) {
+    assert.equal(parseSettingValue('retention.ms', text), expected)
+  }
+  for (const text of ['1501e-2', '1e100']) assert.throws(() => wholeNumber(text, 'n'), { code: 'USAGE' }, text)
+})
+
+test('a time may have am or pm, and a zone of whole hours', () => {
+  for (const [clock, hour] of Object.entries({
+    '12:00 am': 0,
+    '1:00 AM': 1,
+    '12:00 pm': 12,
+    '11:00pm': 23,
+    '10:00 +02': 8
+  }))
+    assert.equal(parseTime(`2024-03-05 ${clock}`, 't'), Date.UTC(2024, 2, 5, hour), clock)
+  for (const clock of ['13:00 pm', '24:00'])
+    assert.throws(() => parseTime(`2024-03-05 ${clock}`, 't'), { code: 'USAGE' }, clock)
+})

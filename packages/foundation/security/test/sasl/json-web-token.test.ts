@@ -259,3 +259,17 @@ test('a simulation that verifies tokens between other events repeats exactly', a
   )
   assert.deepEqual(await run(), first)
 })
+
+test('a verified token has the groups of the configured claim, and none without one', async () => {
+  const text = token({ groups: ['b', 'a'], roles: ['c'] })
+  assert.deepEqual((await check(text, { groupsClaim: 'groups' })).groups, ['a', 'b'])
+  assert.deepEqual((await check(text, { groupsClaim: 'roles' })).groups, ['c'])
+  assert.equal((await check(text)).groups, undefined)
+})
+
+test('a signed token is refused with the cause if a claim is malformed, or if it has no claims', async () => {
+  await assert.rejects(check(token({ nbf: 'soon' })), { code: 'SASL_AUTHENTICATION_FAILED' })
+  const signed = encode({ alg: 'ES256', kid: 'k1' }, [])
+  const signature = sign('sha256', Buffer.from(signed), { key: pairs[1].privateKey, dsaEncoding: 'ieee-p1363' })
+  await assert.rejects(check(`${signed}.${signature.toString('base64url')}`), /not JSON/)
+})

@@ -98,3 +98,17 @@ test('another site can neither log a browser in nor out, and a name stays text',
   assert.deepEqual([status, jar.cookies.size], [401, 0])
   assert.doesNotMatch(String(body), /<b>/)
 })
+
+test('a console without passwords accepts only tokens, even one that is not a JWT', async () => {
+  const [tokensOnly, jar] = [open({ takesPasswords: false }), new Jar()]
+  const ask = (authorization: string) => new Jar().send(tokensOnly, UNKNOWN, { headers: { authorization } })
+  const responses = await Promise.all(['Bearer right', 'Bearer wrong', `Basic ${btoa('ann:right')}`].map(ask))
+  assert.deepEqual(
+    responses.map(({ status }) => status),
+    [404, 401, 401]
+  )
+  assert.equal((await jar.send(tokensOnly, '/login', { form: ANN })).status, 401)
+
+  await jar.send(shown, '/login', { form: ANN })
+  assert.equal((await jar.send(tokensOnly, UNKNOWN)).status, 401)
+})

@@ -80,3 +80,61 @@ for (const seed of parseSeeds(process.env.SEEDS) ?? [1, 2]) {
     }
   })
 }
+
+const createEntry = (offset: number, fields: Partial<HeldGroup> = {}) =>
+  ({ id: undefined, offset, dueMs: 10, originOffset: offset, producerId: -1, ...fields }) as HeldGroup
+
+test('unnamed and transactional records count once they are read, unless they were aborted or removed', () => {
+  const index = new HeldIndex()
+  const [unnamed, other, removed] = [1, 2, 3].map((offset) => createEntry(offset))
+  const [committed, aborted] = [4, 5].map((offset) => createEntry(offset, { id: `job ${offset}`, producerId: 0 }))
+  for (const entry of [unnamed, other, removed, committed, aborted]) index.add(entry)
+  assert.deepEqual(index.count({}, 10), { due: 0, delayed: 0, retrying: 0 })
+
+  index.remove(removed)
+  for (const entry of [unnamed, unnamed, removed]) index.onRead(entry, { count: 5, retries: 2 })
+  for (const entry of [other, committed]) index.onRead(entry, { count: 1, retries: 1 })
+  index.onRead(aborted, { count: 0, retries: 0 })
+  assert.deepEqual(index.count({}, 10), { due: 1, delayed: 6, retrying: 3 })
+
+  for (const entry of [unnamed, aborted]) index.remove(entry)
+  assert.deepEqual(index.count({}, 9), { due: 0, delayed: 2, retrying: 1 })
+  assert.equal(index.breakDownDue(10).byPriority[0], 1)
+})
+
+test('an id is listed only in its group or batch, whether the id or the scope has fewer jobs', () => {
+  const index = new HeldIndex()
+  const names = [{ group: 'a' }, { group: 'a', batch: 'x' }, { group: 'b' }, { batch: 'x' }, {}]
+  for (const [offset, name] of names.entries())
+    index.add(createEntry(offset, { id: formatJobName({ ...name, id: 'common' }) }))
+  index.add(createEntry(5, { id: formatJobName({ group: 'a', id: 'rare' }) }))
+
+  for (const [filter, offsets] of [
+    [{ id: 'common' }, [0, 1, 2, 3, 4]],
+    [{ id: 'common', group: 'a' }, [0, 1]],
+    [{ id: 'common', group: 'a', batch: 'x' }, [1]],
+    [{ id: 'common', batch: 'x' }, [3]],
+    [{ id: 'rare', group: 'a' }, [5]],
+    [{ id: 'rare', batch: 'x' }, []]
+  ] as const) {
+    const listed = index.list('due', { filter, nowMs: 10, from: { dueMs: 0, offset: 0 }, countMax: 10 })
+    assert.deepEqual(
+      listed.map(({ offset }) => offset),
+      offsets,
+      JSON.stringify(filter)
+    )
+  }
+})
+
+test('the cost of a cleanup covers only the records before its end, even after a later end was weighed', () => {
+  const index = new HeldIndex()
+  const entries = [1, 2, 3].map((offset) => createEntry(offset))
+  for (const entry of entries) index.add(entry)
+  assert.equal(index.weigh(new Map(entries.map(({ offset }) => [offset, 10 ** offset])), 4), 1110)
+  const weigh = () => [2, 3, 4].map((endOffset) => index.weigh(new Map(), endOffset))
+  assert.deepEqual(weigh(), [10, 110, 1110])
+
+  index.remove(entries[0])
+  index.remove(entries[1], createEntry(2))
+  assert.deepEqual(weigh(), [0, 100, 1100])
+})
