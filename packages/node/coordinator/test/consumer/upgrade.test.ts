@@ -163,3 +163,20 @@ test('a consumer group with only classic members assigns added partitions', asyn
   }
   assert.deepEqual(assigned.sort(), [0, 1, 2, 3, 4, 5])
 })
+
+test('a group whose assignor adds user data is not upgraded, and stays stable', async () => {
+  const { bench, members, joinAll, heartbeat } = await prepare()
+  await joinAll()
+  const assignments = NAMES.map((name) => ({
+    memberId: members[name].id,
+    assignment: encodeConsumerAssignment({ assignedPartitions: [], userData: Buffer.from(name === 'b' ? 'own' : '') })
+  }))
+  const fields = { assignments, protocolName: 'sticky', groupInstanceId: 'a' }
+  await bench.group().sync(members.a.id, members.a.generation, {}, fields).expect({ errorCode: NONE })
+
+  const modern = new ConsumerClient(bench, 'modern', { subscribedTopicNames: ['orders'] })
+  const { errorCode, errorMessage } = await modern.beat()
+  assert.equal(errorCode, ErrorCode.GROUP_ID_NOT_FOUND)
+  assert.match(String(errorMessage), /switch to a built-in assignor/)
+  assert.deepEqual([await heartbeat('a'), await heartbeat('b')], [NONE, NONE])
+})
