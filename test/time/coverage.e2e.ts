@@ -17,6 +17,7 @@ const EXCEPTIONS: Readonly<Record<string, RegExp>> = {
     /\.(windowsFor|punctuate|timestampExtractor|logAgain|logChange|log|fromLog|restoreEntry|restore|fill|fetchRetained|isExpired|isRemoved)\(|^TestClock\.schedule|\(callback\)/,
   'internal types':
     /^(ChangeCache|ConsumerEngine|InputSettings|LogRange|OuterJoinStore|Query|StreamsApplication|Unmatched)\.|^NodeTraits\.\w+Ms$|^new ConsumerRecord/,
+  'internal members': /^ConsumerAssignor\.reconnectTimeoutMs$|^WindowBase\.windowAt\(/,
   'options that a join ignores': /^StreamJoinedOptions\.thisStore\./
 }
 

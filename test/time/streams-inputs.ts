@@ -76,10 +76,14 @@ function withMock(act: (context: streams.MockProcessorContext<unknown, unknown>)
 }
 
 /** Each store has an entry at TIME_MS. */
-function query<S extends streams.StateStore>(builder: streams.StoreBuilder<S>, read: (store: S) => unknown): unknown {
+function query<S extends streams.StateStore>(
+  builder: streams.StoreBuilder<S>,
+  read: (store: S) => unknown,
+  value: unknown = 'b'
+): unknown {
   const store = new streams.MockProcessorContext().addStateStore(builder)
   const session = new streams.Windowed('a', { start: TIME_MS, end: TIME_MS })
-  const entry = 'fetchSession' in store ? [session, 'b'] : ['a', 'b', TIME_MS]
+  const entry = 'fetchSession' in store ? [session, value] : ['a', value, TIME_MS]
   Reflect.apply(Reflect.get(store, 'put') as () => void, store, entry)
 
   const result = read(store)
@@ -89,6 +93,12 @@ function query<S extends streams.StateStore>(builder: streams.StoreBuilder<S>, r
 type Read<S> = (store: S) => unknown
 const windows = (read: Read<streams.WindowStore<string, string>>) =>
   query(streams.windowStore<string, string>('s', { sizeMs: 10, retentionMs: 100 }), read)
+const windowsWithHeaders = (asked: streams.StoreQuery<unknown>) =>
+  query(streams.windowStoreWithHeaders('s', { sizeMs: 10, retentionMs: 100 }), (store) => asked.run(store), {
+    value: 'b',
+    timestamp: TIME_MS,
+    headers: []
+  })
 const sessions = (read: Read<streams.SessionStore<string, string>>) =>
   query(streams.sessionStore<string, string>('s', { retentionMs: 100 }), read)
 const versions = (read: Read<streams.VersionedKeyValueStore<string, string>>) =>
@@ -237,6 +247,13 @@ export const STREAMS_TIMES: Inputs<TimeInput> = {
     windows((store) => streams.WindowKeyQuery.withKeyAndWindowStartRange('a', value, value).run(store)),
   [range('new WindowRangeQuery', 'WindowRangeQuery.withWindowStartRange')]: (value) =>
     windows((store) => streams.WindowRangeQuery.withWindowStartRange(value, value).run(store)),
+  [range(
+    'new TimestampedWindowKeyWithHeadersQuery',
+    'TimestampedWindowKeyWithHeadersQuery.withKeyAndWindowStartRange'
+  )]: (value) =>
+    windowsWithHeaders(streams.TimestampedWindowKeyWithHeadersQuery.withKeyAndWindowStartRange('a', value, value)),
+  [range('new TimestampedWindowRangeWithHeadersQuery', 'TimestampedWindowRangeWithHeadersQuery.withWindowStartRange')]:
+    (value) => windowsWithHeaders(streams.TimestampedWindowRangeWithHeadersQuery.withWindowStartRange(value, value)),
   'SessionBase.fetchSession(startTime),SessionBase.fetchSession(endTime),ReadOnlySessionStore.fetchSession(start),ReadOnlySessionStore.fetchSession(end)':
     (value) => sessions((store) => store.fetchSession('a', value, value)),
   'SessionBase.findSessions(search),ReadOnlySessionStore.findSessions(search)': (value) =>
