@@ -154,6 +154,22 @@ function launches(
   }
 }
 
+/** Runs a storage tool. That of the checkout runs in this process, because its startup costs far more than its work. */
+export async function formatStorage({ program, args }: Launch): Promise<void> {
+  let output = ''
+  let status: number | null
+  if (program === join(repositoryRoot, 'node_modules/.bin/kafka-storage')) {
+    const { main } = await import('../../packages/programs/cli/src/kafka-storage.ts')
+    const collect = (text: string) => (output += text)
+    status = await main(args, { out: collect, err: collect })
+  } else {
+    const result = spawnSync(program, args, { encoding: 'utf8' })
+    status = result.status
+    output = `${result.error?.message ?? ''}${result.stdout}${result.stderr}`
+  }
+  if (status !== 0) throw new Error(`${program} could not format the storage: ${output}`)
+}
+
 async function acceptsConnections(port: number): Promise<boolean> {
   return await new Promise((resolve) => {
     const socket = connect({ host: '127.0.0.1', port })
@@ -259,11 +275,7 @@ export async function startBroker(options: BrokerOptions = {}): Promise<BrokerPr
   writeFileSync(file, serverProperties(port, controllerPort, dataDir, options))
   const { format, start } = launches(kind, file, options)
   const hasOtherDirs = ['log.dirs', 'metadata.log.dir'].some((name) => options.overrides?.[name] !== undefined)
-  if (hasOtherDirs || !existsSync(join(dataDir, 'meta.properties'))) {
-    const formatted = spawnSync(format.program, format.args, { encoding: 'utf8' })
-    if (formatted.status !== 0)
-      throw new Error(`${kind}: format failed: ${formatted.error?.message ?? ''}${formatted.stdout}${formatted.stderr}`)
-  }
+  if (hasOtherDirs || !existsSync(join(dataDir, 'meta.properties'))) await formatStorage(format)
   options.onSpawn?.()
   const broker = new SpawnedBroker(kind, { port, controllerPort }, dataDir, start, workDir)
   const deadline = performance.now() + (options.startTimeoutMs ?? 60_000)

@@ -1,10 +1,10 @@
 // Controllers that make up one metadata quorum, each in a process of its own: one of Apache Kafka may halt its JVM when
 // it is stopped.
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { type BrokerKind, freePort, interopClusterId, temporaryDir } from './brokers.ts'
+import { type BrokerKind, formatStorage, freePort, interopClusterId, temporaryDir } from './brokers.ts'
 import { kafkaClassPath, quickJava, repositoryRoot } from './toolchains.ts'
 
 interface Controller {
@@ -61,7 +61,7 @@ export class Controllers implements AsyncDisposable {
           ? { 'controller.quorum.auto.join.enable': 'true' }
           : {}
       const format = !isDynamic ? [] : index === 0 ? ['--standalone'] : ['--no-initial-controllers']
-      quorum.#format({ id: index + 1, kind, port: ports[index] }, { ...controllers, ...joins, ...overrides }, [
+      await quorum.#format({ id: index + 1, kind, port: ports[index] }, { ...controllers, ...joins, ...overrides }, [
         ...format,
         ...more
       ])
@@ -114,11 +114,11 @@ export class Controllers implements AsyncDisposable {
     rmSync(this.#folder, { recursive: true, force: true })
   }
 
-  #format(
+  async #format(
     { id, kind, port }: Pick<Controller, 'id' | 'kind' | 'port'>,
     quorum: Record<string, string>,
     options: readonly string[]
-  ): void {
+  ): Promise<void> {
     const file = join(this.#folder, `${id}.properties`)
     const dataDir = join(this.#folder, `data-${id}`)
     const properties = {
@@ -136,8 +136,7 @@ export class Controllers implements AsyncDisposable {
         .join('')
     )
     const args = ['format', '--cluster-id', interopClusterId, '--config', file, ...options]
-    const { status, stdout, stderr } = spawnSync(command('kafka-storage'), args, { encoding: 'utf8' })
-    if (status !== 0) throw new Error(`formatting failed: ${stdout}${stderr}`)
+    await formatStorage({ program: command('kafka-storage'), args })
     this.#controllers.push({ id, kind, port, file, dataDir })
   }
 
