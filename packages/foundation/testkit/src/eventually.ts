@@ -2,6 +2,7 @@ import { setTimeout } from 'node:timers/promises'
 
 const PAUSE_MS_MIN = 20
 const PAUSE_MS_MAX = 1000
+const QUICK_CHECK_PAUSE_MS_MAX = 250
 
 /** A check fails by throwing. One that returns a boolean would pass with `false`, so it does not compile. */
 export type Check<T> = (() => Promise<T> | T) &
@@ -21,10 +22,17 @@ export async function eventually<T>(check: Check<T>, timeoutMs = 30_000): Promis
       const nowMs = performance.now()
       if (nowMs - startMs > timeoutMs) throw error
 
-      // During a long wait, pause for as long as the check took. A check that starts a command would otherwise use a
-      // core.
-      const pauseMs = Math.min(nowMs - checkStartMs, (nowMs - startMs) / 4, PAUSE_MS_MAX)
-      await setTimeout(Math.max(pauseMs, PAUSE_MS_MIN))
+      await pauseAfterCheck({ waitedMs: nowMs - startMs, checkMs: nowMs - checkStartMs })
     }
   }
+}
+
+/**
+ * The pause grows with the wait, by a twentieth of it. During a long wait it also lasts as long as the check took,
+ * because a check that starts a command would otherwise use a core.
+ */
+export function pauseAfterCheck({ waitedMs, checkMs }: { waitedMs: number; checkMs: number }): Promise<void> {
+  const quickCheckPauseMs = Math.min(waitedMs / 20, QUICK_CHECK_PAUSE_MS_MAX)
+  const slowCheckPauseMs = Math.min(checkMs, waitedMs / 4, PAUSE_MS_MAX)
+  return setTimeout(Math.max(quickCheckPauseMs, slowCheckPauseMs, PAUSE_MS_MIN))
 }
