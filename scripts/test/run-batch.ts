@@ -3,7 +3,10 @@ import { join } from 'node:path'
 import { run } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import type { Part } from './budget.ts'
+import type { Tier } from './selection.ts'
 import { root } from './test-files.ts'
+
+const TIER_OPTIONS: Readonly<Partial<Record<Tier, readonly string[]>>> = { gate: ['--gate'], full: ['--all'] }
 
 interface TestEvent {
   name: string
@@ -30,8 +33,8 @@ export interface BatchOptions {
   readonly argv?: readonly string[]
   /** The files that run only in part. */
   readonly parts?: ReadonlyMap<string, Part>
-  /** The gate has its own batches and parts, which the command to repeat a failure needs too. */
-  readonly isGate?: boolean
+  /** The gate and the full suite have their own batches, which the command to repeat a failure needs too. */
+  readonly tier?: Tier
   /** Ends the process. Tests that it interrupts do not count as failed. */
   readonly signal?: AbortSignal
 }
@@ -82,7 +85,7 @@ export async function runBatch(files: readonly string[], options: BatchOptions =
   if (!isBatch && !signal?.aborted) checkIsNotEmpty(files[0], countTests(result))
   // The runner repeats the unfinished files of a larger batch.
   if (files.length === 1 && !hasFinished && result.failed === 0 && !signal?.aborted) onEarlyExit(files[0], result)
-  const words = options.isGate ? ['--gate', ...files] : files
+  const words = [...(TIER_OPTIONS[options.tier ?? 'custom'] ?? []), ...files]
   if (result.failed > 0) console.log(`Repeat it with: npm test -- ${words.join(' ')}\n${output}`)
   return result
 }

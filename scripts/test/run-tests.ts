@@ -90,7 +90,7 @@ async function runUntilFailure(files: readonly string[]): Promise<void> {
 }
 
 async function runScheduled(checks: readonly string[], files: readonly string[]): Promise<void> {
-  const { unit, simulations, endToEnd, exclusive } = planSchedule(files, estimate, { isGate })
+  const { unit, simulations, endToEnd, exclusive } = planSchedule(files, estimate, tier)
   await runInLanes({
     computing: [...checks.map((name) => () => runCheck(name)), ...unit.map((batch) => () => runFiles(batch))],
     waiting: endToEnd.map((batch) => () => runFiles(batch)),
@@ -170,7 +170,7 @@ async function runCheck(name: string): Promise<void> {
 async function runFiles(batch: readonly string[], options: BatchOptions = {}): Promise<void> {
   if (hasStaticFailure || options.signal?.aborted) return
 
-  const { passed, failed, skips, seconds } = await runBatch(batch, { ...options, parts, isGate })
+  const { passed, failed, skips, seconds } = await runBatch(batch, { ...options, parts, tier })
   totals.passed += passed
   totals.failed += failed
   totals.skips.push(...skips)

@@ -1,5 +1,6 @@
 // Turns a list of test files into batches, in the order in which they start.
 import { needsOwnProcess, toBatches } from './batches.ts'
+import type { Tier } from './selection.ts'
 import { isSlowUnitTest, testKind } from './test-files.ts'
 import { GATE_END_TO_END } from './tiers.ts'
 
@@ -9,8 +10,11 @@ const LONG = /(^packages\/.*\/(command|tasks|transcripts|doubled-controller)|con
 const EXCLUSIVE = /(event-loop|memory|code-cache)\.e2e\.ts$/
 /** Short batches keep the order of `planCheapestFirst` on several cores. */
 const SHORT_BATCH_SECONDS = 5
-/** Each process spends about four seconds on loading and optimizing the sources, so the gate starts few of them. */
-const GATE_BATCH_SECONDS = 50
+/**
+ * Each process spends about four seconds on loading and optimizing the sources, so the gate and the full suite start few
+ * of them.
+ */
+const BATCH_SECONDS: Readonly<Partial<Record<Tier, number>>> = { gate: 50, full: 75 }
 /** The measured cost of a file excludes its loading. */
 const LOAD_SECONDS = 0.1
 
@@ -23,7 +27,7 @@ const sumSeconds = (batch: readonly string[], estimate: Estimate): number =>
   batch.reduce((sum, file) => sum + estimate(file), 0)
 
 /** Long batches come first, because one at the end would leave a core idle. */
-export function planSchedule(files: readonly string[], estimate: Estimate, { isGate = false } = {}): Schedule {
+export function planSchedule(files: readonly string[], estimate: Estimate, tier: Tier = 'custom'): Schedule {
   const { sim = [], fuzz = [], e2e = [] } = Object.groupBy(files, testKind)
   const slow = files.filter(isSlowUnitTest)
   const unit = files.filter((file) => file.endsWith('.test.ts'))
@@ -33,11 +37,12 @@ export function planSchedule(files: readonly string[], estimate: Estimate, { isG
   const isLongRun = process.env.ODRADEK_TEST_SECONDS !== undefined
   const longestFirst = (batches: string[][]) =>
     batches.sort((a, b) => sumSeconds(b, estimate) - sumSeconds(a, estimate))
-  const toLongBatches = (some: readonly string[]) =>
-    toBatches(some, GATE_BATCH_SECONDS, (file) => estimate(file) + LOAD_SECONDS)
+  const batchSeconds = isLongRun ? undefined : BATCH_SECONDS[tier]
+  const toLongBatches = (some: readonly string[], seconds: number) =>
+    toBatches(some, seconds, (file) => estimate(file) + LOAD_SECONDS)
   const batches =
-    isGate && !isLongRun
-      ? { unit: toLongBatches(unit), sim: toLongBatches(sim.toReversed()) }
+    batchSeconds !== undefined
+      ? { unit: toLongBatches(unit, batchSeconds), sim: toLongBatches(sim.toReversed(), batchSeconds) }
       : { unit: [...toBatches(slow, 6), ...toBatches(quick, 40)], sim: toBatches(sim.toReversed(), isLongRun ? 1 : 8) }
 
   return {

@@ -84,11 +84,13 @@ test("the tests of a source file's own folder run before cheaper ones", () => {
   assert.equal(select('storage').nearest, undefined)
 })
 
-test('the gate fills its batches by cost, and the files of a batch form the same batch again', () => {
+test('the gate and the full suite fill batches by cost, and the files of a batch form the same batch again', () => {
   const files = ['test/house/errors.test.ts', 'test/house/layers.test.ts', 'test/house/unused.slow.test.ts']
-  const plan = (some: string[]) => planSchedule(some, (file) => (file === files[0] ? 99 : 1), { isGate: true }).unit
-  assert.deepEqual(plan(files), [[files[0]], files.slice(1)])
-  assert.deepEqual(plan(files.slice(1)), [files.slice(1)])
+  for (const tier of ['gate', 'full'] as const) {
+    const plan = (some: string[]) => planSchedule(some, (file) => (file === files[0] ? 99 : 1), tier).unit
+    assert.deepEqual(plan(files), [[files[0]], files.slice(1)])
+    assert.deepEqual(plan(files.slice(1)), [files.slice(1)])
+  }
 })
 
 test('a test file selects only itself, and any other word matches paths', () => {
