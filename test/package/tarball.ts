@@ -1,4 +1,4 @@
-// A project in which the package odradek is installed from its tarball. Each test process has its own.
+// A project in which the package odradek is installed from its tarball. Each test process has its own copy.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { VERSION } from '@odradek/base'
 import { runProcess } from '../support/java-tools.ts'
-import { sharedBuild } from '../support/shared-build.ts'
+import { copyFolder, findRunCopy, saveRunCopy, sharedBuild } from '../support/shared-build.ts'
 import { repositoryRoot } from '../support/toolchains.ts'
 import { installed, project, runIn } from './projects.ts'
 
@@ -35,6 +35,12 @@ export async function installTarball(): Promise<string[]> {
     for (const other of Object.keys((JSON.parse(manifest) as Partial<Manifest>).dependencies ?? {})) all.add(other)
   }
   const needed = [...all]
+  const copy = findRunCopy(PROJECT_NAME)
+  if (copy !== undefined) {
+    copyFolder(copy, tarballProject)
+    return needed
+  }
+
   const pack = [
     'pack',
     '--ignore-scripts',
@@ -46,6 +52,7 @@ export async function installTarball(): Promise<string[]> {
   assert.equal(exitCode, 0, stderr)
   const others = stdout.trim().split('\n')
   await installed(PROJECT_NAME, [join(packs, `odradek-${VERSION}.tgz`), ...others.map((name) => join(project, name))])
+  saveRunCopy(PROJECT_NAME, tarballProject)
   return needed
 }
 

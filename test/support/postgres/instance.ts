@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Check } from '@odradek/testkit'
 import { eventually } from '../../../packages/services/connect/test/support/test-worker.ts'
+import { copyFolder } from '../shared-build.ts'
 
 type Rows = (string | null)[][]
 
@@ -32,13 +33,17 @@ export class Server implements AsyncDisposable {
   readonly #options = { ...owner, cwd: this.folder, env: { PATH: process.env.PATH, LC_ALL: 'C' } }
   #child: ChildProcess | undefined
 
-  /** With `primary`, the server is its standby. */
-  constructor(programs: string, port: number, primary?: Server) {
+  /** With a server as `origin`, this one is its standby. With a data directory, it starts from a copy of that. */
+  constructor(programs: string, port: number, origin?: Server | string) {
     this.programs = programs
     this.port = port
     if (owner !== undefined) chownSync(this.folder, owner.uid, owner.gid)
-    if (primary !== undefined) {
-      const address = `host=127.0.0.1 port=${primary.port} user=postgres password='${PASSWORD}'`
+    if (typeof origin === 'string') {
+      copyFolder(origin, join(this.folder, 'data'))
+      return
+    }
+    if (origin !== undefined) {
+      const address = `host=127.0.0.1 port=${origin.port} user=postgres password='${PASSWORD}'`
       execFileSync(join(programs, 'pg_basebackup'), ['-D', 'data', '-RN', '-c', 'fast', '-d', address], this.#options)
       return
     }

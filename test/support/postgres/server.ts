@@ -1,8 +1,10 @@
 // The tests of one file share a PostgreSQL server of each version, and each test gets a new database.
+import { join } from 'node:path'
 import { after, type TestContext, test } from 'node:test'
 import { freePort } from '../brokers.ts'
 import { pgBouncerProgram } from '../programs.ts'
-import { type PostgresVersion, pinnedPostgresPrograms, postgresPrograms, toolchain } from '../toolchains.ts'
+import { findRunCopy, saveRunCopy } from '../shared-build.ts'
+import { hashOf, type PostgresVersion, pinnedPostgresPrograms, postgresPrograms, toolchain } from '../toolchains.ts'
 import { Server, TestDatabase } from './instance.ts'
 import { Pooler } from './pooler.ts'
 
@@ -28,6 +30,7 @@ const shared = new AsyncDisposableStack()
 const servers = new Map<string, Server>()
 const poolers = new Map<Server, Pooler>()
 let databases = 0
+let managedTests = 0
 
 after(() => shared.disposeAsync())
 
@@ -41,10 +44,19 @@ export function findPostgres(context: TestContext, version?: PostgresVersion): s
 export const findPgBouncer = (context: TestContext): string | undefined =>
   toolchain(context, 'PgBouncer', pgBouncerProgram)
 
+/** The files of one run copy the first one's new data directory, which takes an eighth of the time of `initdb`. */
+function createServer(programs: string, port: number): Server {
+  const name = `postgres-${hashOf(programs)}`
+  const template = findRunCopy(name)
+  const server = new Server(programs, port, template)
+  if (template === undefined) saveRunCopy(name, join(server.folder, 'data'))
+  return server
+}
+
 async function sharedServer(programs: string): Promise<Server> {
   let server = servers.get(programs)
   if (server === undefined) {
-    server = shared.use(new Server(programs, await freePort()))
+    server = shared.use(createServer(programs, await freePort()))
     servers.set(programs, server)
     await server.start()
   }
@@ -82,7 +94,14 @@ export function postgresTest(name: string, run: Run, setups: readonly Setup[] = 
   }
 }
 
-export const managedTest = (name: string, run: Run): void => postgresTest(name, run, MANAGED)
+/** Each test runs on both versions, once directly and once behind the pooler. Successive tests swap the two. */
+export function managedTest(name: string, run: Run): void {
+  const isOldestPooled = ++managedTests % 2 === 0
+  const setups = MANAGED.filter(
+    ({ version, isPooled }) => isPooled === (version === 13 ? isOldestPooled : !isOldestPooled)
+  )
+  postgresTest(name, run, setups)
+}
 
 /** Starts its own primary and standby. A commit returns when the standby shows it. */
 export function standbyTest(

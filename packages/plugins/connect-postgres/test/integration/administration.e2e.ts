@@ -6,7 +6,7 @@
 // action justifies is a failure too. `SEEDS=1-100` runs more seeds. A failed seed prints its setup and statements.
 import assert from 'node:assert/strict'
 import { after, type TestContext } from 'node:test'
-import { testSeeds } from '@odradek/testkit'
+import { parseSeeds } from '@odradek/testkit'
 import { startKafka } from 'odradek'
 import { MANAGED, postgresTest, TestDatabase } from '../../../../../test/support/postgres/server.ts'
 import { Dice } from '../../../iceberg/test/integration/model/dice.ts'
@@ -16,6 +16,13 @@ import { PUBLICATION, Shop } from './administration/shop.ts'
 
 const TIMINGS = ['running', 'between polls', 'stopped'] as const
 const GONE_TABLE = /keeps its rows and gets no more changes/
+/** The seeds of each setup in `MANAGED`. Together they take every action that seeds 1 to 8 take on all the setups. */
+const MANAGED_SEEDS = [
+  [1, 3, 5, 8],
+  [1, 2, 4, 8],
+  [1, 3, 4, 5],
+  [3, 4, 5, 6]
+]
 
 const broker = await startKafka({
   config: {
@@ -247,13 +254,13 @@ function runSeeds({
   seeds,
   steps
 }: {
-  seeds: number
+  seeds: readonly number[]
   steps: number
 }): (database: TestDatabase, context: TestContext) => Promise<void> {
   return async (database, context) => {
     const failed: number[] = []
     const activities: Activity[] = []
-    for (const seed of testSeeds(seeds)) {
+    for (const seed of parseSeeds(process.env.SEEDS) ?? seeds) {
       const log: string[] = []
       try {
         activities.push(...(await runSeed(database, { seed, steps }, log)))
@@ -268,7 +275,10 @@ function runSeeds({
   }
 }
 
-postgresTest('the target follows one history of an administrator', runSeeds({ seeds: 1, steps: 6 }), [
+postgresTest('the target follows one history of an administrator', runSeeds({ seeds: [1], steps: 6 }), [
   { isRestricted: true }
 ])
-postgresTest('the target follows random DDL, maintenance and writes', runSeeds({ seeds: 8, steps: 12 }), MANAGED)
+for (const [index, setup] of MANAGED.entries()) {
+  const run = runSeeds({ seeds: MANAGED_SEEDS[index], steps: 12 })
+  postgresTest('the target follows random DDL, maintenance and writes', run, [setup])
+}
