@@ -1,11 +1,12 @@
 // Runs the root of the image on a test host as a container engine would: read-only, as its user, and as process 1.
 import { execFileSync } from 'node:child_process'
-import { chownSync, existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
+import { chownSync, existsSync, mkdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { eventually } from '@odradek/testkit'
 import { HostProcess, type TestHost } from '@odradek/testkit/hosts'
 import { installCommit } from '../release/previous/checkout.ts'
 import { sharedBuild } from '../support/shared-build.ts'
+import { cached } from '../support/toolchains.ts'
 
 const repository = join(import.meta.dirname, '../..')
 const dockerfile = readFileSync(join(repository, 'deploy/Dockerfile'), 'utf8')
@@ -30,13 +31,19 @@ export function unpackImage(folder: string): void {
   execFileSync('cp', ['-a', 'image', folder], { cwd })
 }
 
-/** Builds the image of a commit with that commit's own scripts. */
+/** Builds the image of a commit with that commit's own scripts, once for each version of Node. */
 function unpackImageOf(commit: string, folder: string): void {
+  const cache = cached(`image-${commit}-${process.version}`, (target) => buildImageOf(commit, join(target, 'root')))
+  execFileSync('cp', ['-a', join(cache, 'root'), folder])
+}
+
+function buildImageOf(commit: string, folder: string): void {
   const cwd = `${folder}-sources`
   execFileSync('cp', ['-a', `${installCommit(commit)}/.`, cwd])
   execFileSync('git', ['archive', `--output=${cwd}.tar`, commit], { cwd: repository })
   execFileSync('tar', ['--extract', '--skip-old-files', `--file=${cwd}.tar`], { cwd })
   execFileSync(process.execPath, ['scripts/build/image.mjs', '--folder', folder], { cwd, stdio: 'pipe' })
+  rmSync(cwd, { recursive: true })
 }
 
 /** Without a commit, the image has these sources. */

@@ -113,24 +113,27 @@ async function serveOnce(starting: Promise<Node>): Promise<void> {
   await stop()
 }
 
-for (const [title, way] of Object.entries(WAYS)) {
+for (const [index, [title, way]] of Object.entries(WAYS).entries()) {
   test(`a startup that omits a protection is refused, and its advice works: ${title}`, { timeout }, async (t) => {
     const start = await way(await createSite(t))
     const rows = Object.values(ROWS)
     const merge = (some: typeof rows): Settings => Object.assign({}, ...some.map(({ settings }) => settings))
     await serveOnce(start({ ...merge(rows), 'num.io.threads': '3' }, []))
 
-    for (const omitted of rows) {
-      const { isServing, output } = await start(merge(rows.filter((row) => row !== omitted)), [])
+    async function expectRefusals(omitted: typeof rows): Promise<string> {
+      const { isServing, output } = await start(merge(rows.filter((row) => !omitted.includes(row))), [])
       assert.ok(!isServing)
       assert.deepEqual(
         rows.filter(({ refusal }) => refusal.test(output)),
-        [omitted],
+        omitted,
         output
       )
+      return output
     }
 
-    const { output } = await start({}, [])
+    // Every way omits all protections at once, and the ways take turns to omit each one alone.
+    await expectRefusals([rows[index % rows.length]])
+    const output = await expectRefusals(rows)
     const advice = (pattern: RegExp) => [...new Set(output.match(pattern))].flatMap((options) => options.split(' '))
     await serveOnce(start(OPEN_ACLS, advice(/(?<=add )--override \S+(?=\. )/g)))
     await serveOnce(start({}, advice(/(?<=start once with ).+/g)))

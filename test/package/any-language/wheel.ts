@@ -5,9 +5,11 @@ import { temporaryDir } from '../../support/brokers.ts'
 import { sharedBuild } from '../../support/shared-build.ts'
 import { repositoryRoot } from '../../support/toolchains.ts'
 
-/** ODRADEK_WHEEL names a wheel that is already built. */
+let wheel = process.env.ODRADEK_WHEEL
+
+/** Builds it once in each process. ODRADEK_WHEEL names a wheel that is already built. */
 export function builtWheel(): string {
-  if (process.env.ODRADEK_WHEEL) return process.env.ODRADEK_WHEEL
+  if (wheel) return wheel
   const args = [
     join(repositoryRoot, 'scripts/build/wheel.mjs'),
     '--built',
@@ -15,7 +17,8 @@ export function builtWheel(): string {
     '--out',
     temporaryDir('wheel')
   ]
-  return execFileSync(process.execPath, args, { encoding: 'utf8' }).trim()
+  wheel = execFileSync(process.execPath, args, { encoding: 'utf8' }).trim()
+  return wheel
 }
 
 /** Installs a wheel or a git URL into a new folder, and returns the environment in which `python` uses it. */
