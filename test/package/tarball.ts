@@ -3,7 +3,8 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { findPackageJSON } from 'node:module'
+import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { VERSION } from '@odradek/base'
 import { runProcess } from '../support/java-tools.ts'
@@ -29,25 +30,22 @@ export async function installTarball(): Promise<string[]> {
   cpSync(sharedBuild(), join(project, 'dist'), { recursive: true })
   // A registry has the dependencies of the package; here they come from the checkout, without a network.
   const { dependencies } = JSON.parse(readFileSync(join(project, 'dist/odradek/package.json'), 'utf8')) as Manifest
-  const all = new Set(Object.keys(dependencies))
-  for (const name of all) {
-    const manifest = readFileSync(join(repositoryRoot, 'node_modules', name, 'package.json'), 'utf8')
-    for (const other of Object.keys((JSON.parse(manifest) as Partial<Manifest>).dependencies ?? {})) all.add(other)
+  // A development tool can push a dependency out of the top folder, so each is looked up from its dependent.
+  const locate = (names: object, dependent: string): [string, string][] =>
+    Object.keys(names).map((name) => [name, findPackageJSON(name, dependent) ?? assert.fail(name)])
+  const manifests = new Map(locate(dependencies, join(repositoryRoot, 'package.json')))
+  for (const manifest of manifests.values()) {
+    const own = (JSON.parse(readFileSync(manifest, 'utf8')) as Partial<Manifest>).dependencies ?? {}
+    for (const [name, path] of locate(own, manifest)) manifests.set(name, path)
   }
-  const needed = [...all]
+  const needed = [...manifests.keys()]
   const copy = findRunCopy(PROJECT_NAME)
   if (copy !== undefined) {
     copyFolder(copy, tarballProject)
     return needed
   }
 
-  const pack = [
-    'pack',
-    '--ignore-scripts',
-    '--pack-destination',
-    project,
-    ...needed.map((name) => join(repositoryRoot, 'node_modules', name))
-  ]
+  const pack = ['pack', '--ignore-scripts', '--pack-destination', project, ...manifests.values().map(dirname)]
   const { exitCode, stdout, stderr } = await runProcess('npm', pack)
   assert.equal(exitCode, 0, stderr)
   const others = stdout.trim().split('\n')
