@@ -43,7 +43,7 @@ function buildImageOf(commit: string, folder: string): void {
   execFileSync('git', ['archive', `--output=${cwd}.tar`, commit], { cwd: repository })
   execFileSync('tar', ['--extract', '--skip-old-files', `--file=${cwd}.tar`], { cwd })
   execFileSync(process.execPath, ['scripts/build/image.mjs', '--folder', folder], { cwd, stdio: 'pipe' })
-  rmSync(cwd, { recursive: true })
+  for (const path of [cwd, `${cwd}.tar`]) rmSync(path, { recursive: true })
 }
 
 /** Without a commit, the image has these sources. */
