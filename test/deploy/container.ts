@@ -32,9 +32,9 @@ export function unpackImage(folder: string): void {
 }
 
 /** Builds the image of a commit with that commit's own scripts, once for each version of Node. */
-function unpackImageOf(commit: string, folder: string): void {
+export function cacheImageOf(commit: string): string {
   const cache = cached(`image-${commit}-${process.version}`, (target) => buildImageOf(commit, join(target, 'root')))
-  execFileSync('cp', ['-a', join(cache, 'root'), folder])
+  return join(cache, 'root')
 }
 
 function buildImageOf(commit: string, folder: string): void {
@@ -49,7 +49,7 @@ function buildImageOf(commit: string, folder: string): void {
 /** Without a commit, the image has these sources. */
 export function buildImage(folder: string, commit?: string): void {
   if (commit === undefined) unpackImage(folder)
-  else unpackImageOf(commit, folder)
+  else execFileSync('cp', ['-a', cacheImageOf(commit), folder])
   for (const name of ['hosts', 'resolv.conf']) writeFileSync(join(folder, 'etc', name), '')
 }
 

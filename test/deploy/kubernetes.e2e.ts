@@ -7,6 +7,7 @@ import { installCommit } from '../release/previous/checkout.ts'
 import { LATEST_RELEASE } from '../release/releases.ts'
 import { hasLineClients } from '../support/line-clients.ts'
 import { pythonWithClients } from '../support/toolchains.ts'
+import { cacheImageOf } from './container.ts'
 import { enforcement, manualChanges, subchartUnderWait } from './kubernetes/declared-resources.ts'
 import { growthAndRepair } from './kubernetes/growth-and-repair.ts'
 import { runScenario } from './kubernetes/release.ts'
@@ -33,6 +34,8 @@ for (const title of SCENARIOS.keys()) {
     // Nothing can be downloaded inside the namespace.
     pythonWithClients()
     installCommit(LATEST_RELEASE)
+    // Building it would block a scenario until the API server closes its idle connections.
+    cacheImageOf(LATEST_RELEASE)
     const isolated = ['unshare', '--net', '--uts', '--mount', 'env', `KUBERNETES_SCENARIO=${title}`]
     const scenario = new HostProcess([...isolated, process.execPath, import.meta.filename])
     for (const stream of [scenario.child.stdout, scenario.child.stderr]) stream.pipe(process.stderr, { end: false })
