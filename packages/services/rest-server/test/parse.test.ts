@@ -25,7 +25,7 @@ const SAMPLES = [
 test('accepts what JSON.parse accepts and prints the same JSON, after any change of one character', async () => {
   for (const sample of SAMPLES) {
     for (let at = 0; at <= sample.length; at++) {
-      for (const character of ['', ...' \n",:[]{}\\0-.e']) {
+      for (const character of ['', ...' \t\r\n\f",:[]{}\\0-.e']) {
         const json = sample.slice(0, at) + character + sample.slice(at + 1)
         const expected = await (async () => JSON.stringify(parseExactly(json)))().catch(() => 400)
         assert.equal(await embed(json).catch((error) => error.status), expected, json)

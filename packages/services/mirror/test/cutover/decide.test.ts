@@ -105,6 +105,15 @@ test('each kind of evidence has its finding and severity', () => {
   for (const [change, expected] of cases) assert.equal(decide(change), expected, JSON.stringify(change))
 })
 
+test('a copy with too few partitions grows by itself, and one with too many must be deleted', () => {
+  const advise = (sourceCount: number, copyCount: number): string => {
+    const counts = { source: { ...facts, partitionCount: sourceCount }, copy: { ...facts, partitionCount: copyCount } }
+    return decideCutover({ ...healthy, ...withTopic(counts) })[0].fix
+  }
+  assert.match(advise(2, 1), /^Wait/)
+  assert.match(advise(1, 2), /^Delete the copy/)
+})
+
 test('accepting a finding affects only its code and name', () => {
   const queue = withTopic({ delayedCount: 1, parkedCount: 1 })
   assert.equal(decide(queue, ['PARKED_JOBS']), 'DELAYED_RECORDS (PARKED_JOBS)')
