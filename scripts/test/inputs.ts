@@ -14,7 +14,7 @@ export type Input = 'code' | `product of ${string}` | 'tests' | 'documents' | 'v
 const MENTIONS = {
   documents: /\.md\b|\bdocs\b|llms\.txt/,
   version: /\bVERSION\b|scripts\/build\/|Chart\.yaml|Dockerfile|\bhelm\b/,
-  releases: /release\/fixtures|releases\.json|breaks\.ts/
+  releases: /\brelease\//
 } as const
 
 /** The product reads no document and no fixture. */
@@ -22,15 +22,16 @@ const PRODUCT = /^packages\/[^/]+\/[^/]+\/(src|bin)\//
 /** These walk through the checkout, or clone it. */
 const READS_EVERYTHING = /^test\/(house|release)\//
 
-/** These only decide which tests run, or check them. */
-const TEST_TABLES = /^scripts\/(mutants\/by-package\/|test\/(tiers\.ts|measured\/costs\.tsv)$)/
+/** These only decide which tests run, check them, or list their results. */
+const TEST_TABLES =
+  /^scripts\/(mutants\/by-package\/|test\/(tiers\.ts|measured\/costs\.tsv)$)|^test\/conformance\/(known\.tsv|counts\.json)$/
 
 const productOf = (area: string): Input => `product of ${area}`
 
 /** The copies of the version are parts of other files, so no file has that kind. */
 export function classifyFile(file: string): Input[] {
   if (isTestFile(file) || TEST_TABLES.test(file)) return ['tests']
-  if (/^test\/release\/(fixtures\/|documented\/breaks\.ts$)/.test(file)) return ['releases']
+  if (file.startsWith('test/release/')) return ['releases']
   if (file.endsWith('.md') || file === 'llms.txt') return ['documents']
 
   const areas = PRODUCT.test(file) ? findAreas(file) : []

@@ -75,22 +75,23 @@ export async function upgradeAndRollback(release: Release): Promise<void> {
   const { api, kubelet } = release
   const image = join(api.host.folder, 'released-image')
   buildImage(image, LATEST_RELEASE)
+  // The sources can equal the latest release, so a file tells the images apart.
+  writeFileSync(join(image, 'released'), '')
   kubelet.images.set('odradek:released', image)
   const { load } = await installSecured(release, release.packChart('latest'), '--set=image.tag=released')
 
-  // The sources keep the version of the latest release until the next one, so the images are told apart by their code.
-  const readCode = () => release.exec("find /opt/odradek -name '*.js' | sort | xargs cat | wc -c")
-  const roll = async (change: () => Promise<string>): Promise<string> => {
+  const runsRelease = async () => /^released$/m.test(await release.exec('ls /'))
+  const roll = async (change: () => Promise<string>): Promise<boolean> => {
     const before = kubelet.brokerStartCount
     await change()
     assert.deepEqual([kubelet.brokerStartCount - before, kubelet.ready.size], [3, 3])
     await load.progress()
     await release.odradek('doctor')
-    return await readCode()
+    return await runsRelease()
   }
-  const releasedCode = await readCode()
-  assert.notEqual(await roll(() => release.upgrade('--set=image.tag=')), releasedCode)
-  assert.equal(await roll(() => api.helm('rollback', 'shop', '1', ...WAIT)), releasedCode)
+  assert.equal(await runsRelease(), true)
+  assert.equal(await roll(() => release.upgrade('--set=image.tag=')), false)
+  assert.equal(await roll(() => api.helm('rollback', 'shop', '1', ...WAIT)), true)
 
   await load.finish()
   await assertMinimumIsrHeld(release)

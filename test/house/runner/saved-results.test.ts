@@ -83,9 +83,11 @@ test("a fix in the product repeats the gate, the tests in one process, and its o
     assert.deepEqual(open().remaining(names), [...expected, ...always], file)
   }
 
-  open().record(names, 'passed')
-  write('scripts/mutants/by-package/mirror.ts', '1')
-  assert.deepEqual(open().remaining(names), [always[0], 'lint'])
+  for (const table of ['scripts/mutants/by-package/mirror.ts', 'test/conformance/counts.json']) {
+    open().record(names, 'passed')
+    write(table, '1')
+    assert.deepEqual(open().remaining(names), [always[0], 'lint'], table)
+  }
 })
 
 test('an edit of a document, the version or a release repeats only the tests that read it', (t) => {
@@ -111,6 +113,7 @@ test('an edit of a document, the version or a release repeats only the tests tha
   for (const [file, text, expected] of [
     ['CHANGELOG.md', 'A sentence.', ['test/guide.e2e.ts', 'test/spawning.e2e.ts']],
     ['test/release/fixtures/a/log', '1', ['test/fixture.e2e.ts']],
+    ['test/release/upgrade/steps.ts', '1', ['test/fixture.e2e.ts']],
     ['package.json', manifest('0.10.0', '0.1.0'), ['test/version.e2e.ts', 'test/gate.test.ts']],
     [
       'packages/foundation/base/src/version.ts',
