@@ -12,6 +12,7 @@ import { isInGate } from './tiers.ts'
 export type Input = 'code' | `product of ${string}` | 'tests' | 'documents' | 'version' | 'releases'
 
 const MENTIONS = {
+  tests: /\.(test|sim|e2e)\.ts\b|known\.tsv|counts\.json/,
   documents: /\.md\b|\bdocs\b|llms\.txt/,
   version: /\bVERSION\b|scripts\/build\/|Chart\.yaml|Dockerfile|\bhelm\b/,
   releases: /\brelease\//
@@ -53,8 +54,9 @@ export class TestInputs {
 
     const areas = testKind(name) === 'e2e' && !isInGate(name) ? findAreas(name) : AREAS
     const inputs = new Set<Input>(['code', ...areas.map(productOf)])
-    // Some tests of the gate check other tests. Clients send the version to brokers, which the gate tests often enough.
-    if (isInGate(name)) inputs.add('tests').add('version')
+    // Clients send the version to brokers, which the gate tests often enough.
+    if (isInGate(name)) inputs.add('version')
+    if (isInGate(name) && READS_EVERYTHING.test(name)) inputs.add('tests')
     if (READS_EVERYTHING.test(name)) inputs.add('documents').add('version').add('releases')
 
     // The loop also visits the files that it adds.

@@ -49,11 +49,12 @@ test('an edit invalidates the results, unless Git ignores the file', (t) => {
   assert.deepEqual(open().remaining(['a']), ['a'])
 })
 
-test('an edit of a test invalidates that test and the gate, and an edit of its support code everything', (t) => {
+test('an edit of a test invalidates it and the tests that read tests, and an edit of its support code everything', (t) => {
   const { open, write } = createCheckout(t)
-  const files = ['test/a.e2e.ts', 'test/b.e2e.ts', 'test/gate.test.ts']
-  const names = [...files, 'lint']
-  for (const file of files) write(file, '1')
+  const readers = ['test/house/any.test.ts', 'test/titles.test.ts', 'lint']
+  const names = ['test/a.e2e.ts', 'test/b.e2e.ts', 'test/gate.test.ts', ...readers]
+  for (const file of names.slice(0, -1)) write(file, '1')
+  write('test/titles.test.ts', "glob('**/*.sim.ts')")
   const remainingAfterEdit = (file: string) => {
     const results = open()
     results.record(names, 'passed')
@@ -63,8 +64,10 @@ test('an edit of a test invalidates that test and the gate, and an edit of its s
     return remaining
   }
 
-  assert.deepEqual(remainingAfterEdit('test/a.e2e.ts'), ['test/a.e2e.ts', 'test/gate.test.ts', 'lint'])
-  assert.deepEqual(remainingAfterEdit('test/gate.test.ts'), ['test/gate.test.ts', 'lint'])
+  assert.deepEqual(remainingAfterEdit('test/a.e2e.ts'), ['test/a.e2e.ts', ...readers])
+  assert.deepEqual(remainingAfterEdit('test/gate.test.ts'), ['test/gate.test.ts', ...readers])
+  for (const table of ['scripts/mutants/by-package/mirror.ts', 'test/conformance/counts.json'])
+    assert.deepEqual(remainingAfterEdit(table), readers, table)
   assert.deepEqual(remainingAfterEdit('test/support.ts'), names)
 })
 
@@ -81,12 +84,6 @@ test("a fix in the product repeats the gate, the tests in one process, and its o
     open().record(names, 'passed')
     write(file, '1')
     assert.deepEqual(open().remaining(names), [...expected, ...always], file)
-  }
-
-  for (const table of ['scripts/mutants/by-package/mirror.ts', 'test/conformance/counts.json']) {
-    open().record(names, 'passed')
-    write(table, '1')
-    assert.deepEqual(open().remaining(names), [always[0], 'lint'], table)
   }
 })
 
