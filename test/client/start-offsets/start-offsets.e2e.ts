@@ -1,4 +1,6 @@
 // Every reader with the forms of the rule that need no virtual time, on a real broker: ours, or Apache Kafka.
+// For ours, start-offsets.sim.ts has the same scenarios, so a reader that it can simulate runs only one form here.
+import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import { worldOf } from '@odradek/client/internal'
@@ -8,6 +10,7 @@ import { applies, FORMS, Scene, type Site } from './forms.ts'
 import { READERS } from './readers.ts'
 
 const logger = { isEnabled: () => false, log() {} }
+const SAMPLE_FORM = FORMS['reads a topic that is recreated'] ?? assert.fail('the sample form has been renamed')
 
 async function until(isDone: () => unknown): Promise<void> {
   for (const endMs = Date.now() + 40_000; !(await isDone()); await delay(200)) {
@@ -23,6 +26,8 @@ describe(`where readers start at ${defaultKind}`, { skip: withoutKafka(), concur
     for (const [formName, form] of Object.entries(FORMS)) {
       if (form.needsSimulation || !applies(form, reader)) continue
       if (reader.needs === 'our broker' && defaultKind === 'apache') continue
+      const isSimulated = defaultKind === 'odradek' && reader.needs !== 'real time'
+      if (isSimulated && form !== SAMPLE_FORM) continue
 
       test(`${readerName} ${formName}`, async () => {
         await using producer = own.kafka.producer()
