@@ -187,63 +187,6 @@ for (const kind of ['apache', 'odradek'] as const)
       )
     })
 
-    test('a late acknowledgement fails, and its record is delivered again', async () => {
-      await prepared('late', 1, ['late'], SHORT_LOCK_MS)
-      await using consumer = member('late', { shareAcknowledgementMode: 'explicit' })
-      const codes: unknown[] = []
-      consumer.setAcknowledgementCommitCallback((_, error) => void codes.push(error?.code))
-      const [late] = await some(consumer)
-      {
-        // Another member gets the record when the lock has expired.
-        await using other = member('late', { shareAcknowledgementMode: 'explicit' })
-        const [expired] = await some(other)
-        assert.deepEqual([expired.offset, expired.deliveryCount], [0, 2])
-        other.acknowledge(expired, 'release')
-        await other.commitSync()
-      }
-      late.ack()
-      assert.equal((await consumer.commitSync()).get('late-0')?.code, 'INVALID_RECORD_STATE')
-      assert.deepEqual(codes, ['INVALID_RECORD_STATE'])
-      const [redelivered] = await some(consumer)
-      assert.deepEqual([redelivered.offset, redelivered.deliveryCount], [0, 3])
-      redelivered.ack()
-    })
-
-    test('records of a lost member go to another when their locks expire, and at once if the member closed', async () => {
-      await prepared('gone', 1, numbers(200), SHORT_LOCK_MS)
-      const script = `
-      import { Kafka } from '@odradek/client'
-      const kafka = new Kafka({ brokers: '${own.broker.bootstrapServers}' })
-      const consumer = kafka.shareConsumer({ groupId: 'g-gone', maxPollRecords: 50, shareAcquireMode: 'record_limit' })
-      consumer.subscribe('gone')
-      for (;;) {
-        const { count } = await consumer.poll()
-        if (count === 0) continue
-        console.log(count)
-        await new Promise(() => setInterval(() => {}, 1000))
-      }`
-      const child = spawn(process.execPath, ['--input-type=module', '-e', script], {
-        cwd: import.meta.dirname,
-        stdio: ['ignore', 'pipe', 'inherit']
-      })
-      const [taken] = await once(child.stdout, 'data')
-      child.kill('SIGKILL')
-      const closing = member('gone', {
-        shareAcknowledgementMode: 'explicit',
-        maxPollRecords: 50,
-        shareAcquireMode: 'record_limit'
-      })
-      const given = await some(closing)
-      await closing.close()
-      await using consumer = member('gone')
-      const seen = new Set<string>()
-      await eventually(async () => {
-        for (const { value } of await consumer.poll({ timeoutMs: 500 })) seen.add(value as string)
-        assert.equal(seen.size, 200)
-      })
-      assert.deepEqual([Number(taken), given.length], [50, 50])
-    })
-
     test('implicit acknowledgement: close accepts the records of the last poll', async () => {
       await prepared('implicit', 1, numbers(10))
       const consumer = member('implicit')
@@ -258,37 +201,97 @@ for (const kind of ['apache', 'odradek'] as const)
       )
     })
 
-    test('a stream accepts the records it passed and releases the rest; run renews locks and releases failed records', async () => {
-      await prepared('work', 1, numbers(10), RENEWED_LOCK_MS)
-      await using streaming = own.kafka.shareConsumer({ groupId: 'g-work' })
-      for await (const record of streaming.stream(text('work'))) {
-        if (record.value === '4') break
-        record.ack()
-      }
-      assert.deepEqual(streaming.subscription(), [])
-      await using running = own.kafka.shareConsumer({ groupId: 'g-work' })
-      const stop = new AbortController()
-      const handled: [string, number | undefined][] = []
-      let hasFailed = false
-      await running.run(
-        text('work'),
-        async ({ value, deliveryCount }) => {
-          // One renewal is not enough for this time.
-          if (value === '5') await new Promise((resolve) => setTimeout(resolve, 1.6 * RENEWED_LOCK_MS))
-          if (value === '7' && !hasFailed) {
-            hasFailed = true
-            throw new Error('not now')
-          }
-          handled.push([value as string, deliveryCount])
-          if (handled.length === 6) stop.abort()
-        },
-        { signal: stop.signal, concurrency: 3, onError: () => 'release' }
-      )
-      assert.deepEqual(handled.map(([value]) => value).sort(), ['4', '5', '6', '7', '8', '9'])
-      const deliveries = new Map(handled)
-      assert.equal(deliveries.get('4'), 2, 'the record at which the loop broke')
-      assert.ok(Number(deliveries.get('7')) > 1, 'the released record')
-    })
+    // Odradek has these scenarios in locks.sim.ts of the client's tests.
+    if (kind === 'apache') {
+      test('a late acknowledgement fails, and its record is delivered again', async () => {
+        await prepared('late', 1, ['late'], SHORT_LOCK_MS)
+        await using consumer = member('late', { shareAcknowledgementMode: 'explicit' })
+        const codes: unknown[] = []
+        consumer.setAcknowledgementCommitCallback((_, error) => void codes.push(error?.code))
+        const [late] = await some(consumer)
+        {
+          // Another member gets the record when the lock has expired.
+          await using other = member('late', { shareAcknowledgementMode: 'explicit' })
+          const [expired] = await some(other)
+          assert.deepEqual([expired.offset, expired.deliveryCount], [0, 2])
+          other.acknowledge(expired, 'release')
+          await other.commitSync()
+        }
+        late.ack()
+        assert.equal((await consumer.commitSync()).get('late-0')?.code, 'INVALID_RECORD_STATE')
+        assert.deepEqual(codes, ['INVALID_RECORD_STATE'])
+        const [redelivered] = await some(consumer)
+        assert.deepEqual([redelivered.offset, redelivered.deliveryCount], [0, 3])
+        redelivered.ack()
+      })
+
+      test('records of a lost member go to another when their locks expire, and at once if the member closed', async () => {
+        await prepared('gone', 1, numbers(200), SHORT_LOCK_MS)
+        const script = `
+      import { Kafka } from '@odradek/client'
+      const kafka = new Kafka({ brokers: '${own.broker.bootstrapServers}' })
+      const consumer = kafka.shareConsumer({ groupId: 'g-gone', maxPollRecords: 50, shareAcquireMode: 'record_limit' })
+      consumer.subscribe('gone')
+      for (;;) {
+        const { count } = await consumer.poll()
+        if (count === 0) continue
+        console.log(count)
+        await new Promise(() => setInterval(() => {}, 1000))
+      }`
+        const child = spawn(process.execPath, ['--input-type=module', '-e', script], {
+          cwd: import.meta.dirname,
+          stdio: ['ignore', 'pipe', 'inherit']
+        })
+        const [taken] = await once(child.stdout, 'data')
+        child.kill('SIGKILL')
+        const closing = member('gone', {
+          shareAcknowledgementMode: 'explicit',
+          maxPollRecords: 50,
+          shareAcquireMode: 'record_limit'
+        })
+        const given = await some(closing)
+        await closing.close()
+        await using consumer = member('gone')
+        const seen = new Set<string>()
+        await eventually(async () => {
+          for (const { value } of await consumer.poll({ timeoutMs: 500 })) seen.add(value as string)
+          assert.equal(seen.size, 200)
+        })
+        assert.deepEqual([Number(taken), given.length], [50, 50])
+      })
+
+      test('a stream accepts the records it passed and releases the rest; run renews locks and releases failed records', async () => {
+        await prepared('work', 1, numbers(10), RENEWED_LOCK_MS)
+        await using streaming = own.kafka.shareConsumer({ groupId: 'g-work' })
+        for await (const record of streaming.stream(text('work'))) {
+          if (record.value === '4') break
+          record.ack()
+        }
+        assert.deepEqual(streaming.subscription(), [])
+        await using running = own.kafka.shareConsumer({ groupId: 'g-work' })
+        const stop = new AbortController()
+        const handled: [string, number | undefined][] = []
+        let hasFailed = false
+        await running.run(
+          text('work'),
+          async ({ value, deliveryCount }) => {
+            // One renewal is not enough for this time.
+            if (value === '5') await new Promise((resolve) => setTimeout(resolve, 1.6 * RENEWED_LOCK_MS))
+            if (value === '7' && !hasFailed) {
+              hasFailed = true
+              throw new Error('not now')
+            }
+            handled.push([value as string, deliveryCount])
+            if (handled.length === 6) stop.abort()
+          },
+          { signal: stop.signal, concurrency: 3, onError: () => 'release' }
+        )
+        assert.deepEqual(handled.map(([value]) => value).sort(), ['4', '5', '6', '7', '8', '9'])
+        const deliveries = new Map(handled)
+        assert.equal(deliveries.get('4'), 2, 'the record at which the loop broke')
+        assert.ok(Number(deliveries.get('7')) > 1, 'the released record')
+      })
+    }
 
     // Odradek has these scenarios in share-worker.sim.ts. They mostly wait, so they run side by side.
     if (kind === 'apache') {
