@@ -45,4 +45,7 @@ async function verifyGoals(node: TestNode): Promise<void> {
   const described = await node.admin.describeConfigs(resources, GROWTH_ONLY)
   const goals = Object.fromEntries(described.values().map((config) => [config.name, readGrowth(config)?.replicas]))
   assert.deepEqual(goals, { plain: 3, chosen: undefined, declared: 4, file: 5, 'sms.jobs': 2 })
+
+  const [plain, declared] = ['plain', 'declared'].map((name) => readGrowth(described.get(`TOPIC:${name}`)))
+  assert.deepEqual([plain?.minIsr, declared?.isDeclared], ['low', true])
 }
