@@ -1,6 +1,8 @@
 import { backups } from './backups.ts'
 import { changelogs } from './changelogs.ts'
 import { chartValues } from './chart-values.ts'
+import { busyCheckpoints } from './connect/busy-checkpoints.ts'
+import { emptySnapshots } from './connect/empty-snapshots.ts'
 import { interruptedSnapshot } from './connect/interrupted-snapshot.ts'
 import { lookbacks } from './connect/lookbacks.ts'
 import { lossNotes } from './connect/loss-notes.ts'
@@ -9,6 +11,7 @@ import { mirrorNotes } from './connect/mirror-notes.ts'
 import { newConnectors } from './connect/new-connectors.ts'
 import { newTables } from './connect/new-tables.ts'
 import { publishedGenerations } from './connect/published-generations.ts'
+import { repeatedTables } from './connect/repeated-tables.ts'
 import { sinkFormats } from './connect/sink-formats.ts'
 import { sinkGaps } from './connect/sink-gaps.ts'
 import { sourceFormats } from './connect/source-formats.ts'
@@ -29,8 +32,10 @@ import { outboxJobBatches } from './outbox/job-batches.ts'
 import { outboxJobOrder } from './outbox/job-order.ts'
 import { outbox } from './outbox/rows.ts'
 import { outboxTopicConfig } from './outbox/topic-config.ts'
+import { unstoredResults } from './outbox/unstored-results.ts'
 import { postgresSource } from './postgres-source.ts'
 import { producerEpochs } from './producer-epochs.ts'
+import { cancelledCalls } from './queue/cancelled-calls.ts'
 import { cleanupRequests } from './queue/cleanup-requests.ts'
 import { earlierRuns } from './queue/earlier-runs.ts'
 import { failedIds } from './queue/failed-ids.ts'
@@ -52,9 +57,12 @@ import { retries } from './retries.ts'
 import { schemas } from './schemas.ts'
 import { startNotes } from './start-notes.ts'
 import { consoleKey } from './storage/console-key.ts'
+import { consoleSessions } from './storage/console-sessions.ts'
+import { incarnations } from './storage/incarnations.ts'
 import { joinedNodes } from './storage/joined-nodes.ts'
 import { journal } from './storage/journal.ts'
 import { journalFences } from './storage/journal-fences.ts'
+import { journalFrames } from './storage/journal-frames.ts'
 import { manifestFields } from './storage/manifest-fields.ts'
 import { producerGaps } from './storage/producer-gaps.ts'
 import { recordedDeclarations } from './storage/recorded-declarations.ts'
@@ -68,9 +76,11 @@ import { coverage } from './streams/coverage.ts'
 import { heldRecords } from './streams/held-records.ts'
 import { joinLogs } from './streams/join-logs.ts'
 import { lateTombstones } from './streams/late-tombstones.ts'
+import { recordValues } from './streams/record-values.ts'
 import { storedValues } from './streams/stored-values.ts'
 import { tableNotes } from './streams/table-notes.ts'
 import { tableTombstones } from './streams/table-tombstones.ts'
+import { taskNotes } from './streams/task-notes.ts'
 import { watermarks } from './streams/watermarks.ts'
 import { successors } from './successors.ts'
 import { tables } from './tables.ts'
@@ -112,16 +122,20 @@ export const dataFormats = [
   retryFields,
   earlierRuns,
   jobBatches,
+  cancelledCalls,
   movedFailedJobs,
   cleanupRequests,
   retryErrors,
   journal,
   journalFences,
+  journalFrames,
   savedRetention,
   recordedDeclarations,
   recordedGrowth,
+  incarnations,
   startNotes,
   consoleKey,
+  consoleSessions,
   startupFiles,
   protections,
   producerGaps,
@@ -135,8 +149,10 @@ export const dataFormats = [
   joinLogs,
   tableTombstones,
   tableNotes,
+  taskNotes,
   lateTombstones,
   storedValues,
+  recordValues,
   successors,
   producerEpochs,
   tokenGroups,
@@ -147,16 +163,20 @@ export const dataFormats = [
   outboxTopicConfig,
   inboxGroups,
   inbox,
+  unstoredResults,
   tieredStorage,
   interruptedSnapshot,
   ...newConnectors,
   newTables,
   mirrorNotes,
   lookbacks,
+  busyCheckpoints,
   ...sourceFormats,
   toleratedOmissions,
   matchedExclusions,
   publishedGenerations,
+  emptySnapshots,
+  repeatedTables,
   lossNotes,
   ...sinkFormats,
   sinkGaps

@@ -10,7 +10,7 @@ import { readSourceSettings } from '../../../../packages/plugins/connect-postgre
 import { readJson, type StoredFormat, writeJson } from '../format.ts'
 
 const FILE = 'matched-exclusions.json'
-const SETTINGS = {
+export const SETTINGS = {
   'topic.prefix': 'shop',
   'database.hostname': '127.0.0.1',
   'database.dbname': 'shop',

@@ -17,7 +17,7 @@ import {
 import { readJson, type StoredFormat, writeJson } from '../format.ts'
 
 const FILE = 'published-generations.json'
-const COPIED: TableState = {
+export const COPIED: TableState = {
   topic: 'shop',
   shape: { id: 1, mark: '1', file: 1, lastColumn: 0, partitions: [], columns: [], key: [] },
   sinceLsn: '0',
