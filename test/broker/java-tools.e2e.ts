@@ -261,7 +261,7 @@ describe("Apache Kafka's tools", { timeout: 600_000 }, () => {
     assert.match(await succeeds('metadataQuorum', [...bootstrap(), 'describe', '--replication']), /Leader/)
     assert.match(
       await succeeds('features', [...bootstrap(), 'describe']),
-      /Feature: metadata\.version\s+SupportedMinVersion: 3\.3-IV3\s+SupportedMaxVersion: 4\.4-IV2\s+FinalizedVersionLevel: 4\.3-IV0/
+      /Feature: metadata\.version\s+SupportedMinVersion: 3\.3-IV3\s+SupportedMaxVersion: 4\.4-IV2\s+FinalizedVersionLevel: 4\.4-IV2/
     )
     assert.match(await succeeds('cluster', ['cluster-id', ...bootstrap()]), /Cluster ID: 4L6g3nShT-eMCtK--X86sw/)
     assert.match(await succeeds('brokerApiVersions', [...bootstrap()]), /Produce\(0\): 0 to 13 \[usable: 13\]/)

@@ -89,12 +89,17 @@ scenario(
     await using running = application.kafka.shareConsumer({ groupId: 'g' })
     const stop = new AbortController()
     const handled: [string, number | undefined][] = []
+    const takenByRival: number[] = []
     let hasFailed = false
     await running.run(
       TEXTS,
       async ({ value, deliveryCount }) => {
-        // One renewal is not enough for this time.
-        if (value === '5') await application.cluster.sleep(1.6 * lockMs)
+        if (value === '5') {
+          // One renewal is not enough for this time.
+          await application.cluster.sleep(0.5 * lockMs)
+          await using rival = joinShareGroup(application)
+          takenByRival.push(...(await rival.poll(2 * lockMs)).toArray().map(({ offset }) => offset))
+        }
         if (value === '7' && !hasFailed) {
           hasFailed = true
           throw new Error('not now')
@@ -106,6 +111,7 @@ scenario(
     )
 
     assert.deepEqual(handled.map(([value]) => value).sort(), ['4', '5', '6', '7', '8', '9'])
+    assert.deepEqual(takenByRival, [])
     const deliveries = new Map(handled)
     assert.equal(deliveries.get('4'), 2, 'the record at which the loop broke')
     assert.ok(Number(deliveries.get('7')) > 1, 'the released record')
