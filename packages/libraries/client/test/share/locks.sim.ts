@@ -89,19 +89,14 @@ scenario(
     await using running = application.kafka.shareConsumer({ groupId: 'g' })
     const stop = new AbortController()
     const handled: [string, number | undefined][] = []
-    const takenByRival: number[] = []
-    let hasFailed = false
+    let failedDelivery: number | undefined
     await running.run(
       TEXTS,
       async ({ value, deliveryCount }) => {
-        if (value === '5') {
+        if (value === '5' && failedDelivery === undefined) {
+          failedDelivery = deliveryCount
           // One renewal is not enough for this time.
-          await application.cluster.sleep(0.5 * lockMs)
-          await using rival = joinShareGroup(application)
-          takenByRival.push(...(await rival.poll(2 * lockMs)).toArray().map(({ offset }) => offset))
-        }
-        if (value === '7' && !hasFailed) {
-          hasFailed = true
+          await application.cluster.sleep(1.6 * lockMs)
           throw new Error('not now')
         }
         handled.push([String(value), deliveryCount])
@@ -111,9 +106,9 @@ scenario(
     )
 
     assert.deepEqual(handled.map(([value]) => value).sort(), ['4', '5', '6', '7', '8', '9'])
-    assert.deepEqual(takenByRival, [])
     const deliveries = new Map(handled)
     assert.equal(deliveries.get('4'), 2, 'the record at which the loop broke')
-    assert.ok(Number(deliveries.get('7')) > 1, 'the released record')
+    // An expired lock would have counted as a further delivery.
+    assert.equal(deliveries.get('5'), Number(failedDelivery) + 1, 'the released record')
   }
 )
