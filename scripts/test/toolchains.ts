@@ -64,8 +64,8 @@ export async function prepareToolchains(tier: Tier): Promise<void> {
   await Promise.all(children.map((child) => once(child, 'close')))
 
   attempt(() => {
-    process.env.KAFKA_LIBS = tools.kafkaLibs()
-    process.env.KAFKA_JAVA_FLAGS = tools.quickJava43().join('\n')
+    process.env.TEST_KAFKA_LIBS = tools.kafkaLibs()
+    process.env.TEST_JAVA_FLAGS = tools.quickJava43().join('\n')
   })
 }
 

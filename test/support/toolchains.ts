@@ -101,12 +101,12 @@ export function hashOf(content: string | Buffer): string {
   return createHash('sha256').update(content).digest('hex').slice(0, 8)
 }
 
-/** The folder with the jars of Apache Kafka 4.3.1 (KAFKA_LIBS names a ready one). */
+/** The folder with the jars of Apache Kafka 4.3.1 (TEST_KAFKA_LIBS names a ready one). */
 export const kafkaLibs = once((): string => {
   const pom = join(repositoryRoot, 'test/support/java/pom.xml')
   const name = `kafka-libs-${hashOf(readFileSync(pom))}`
   const dir =
-    process.env.KAFKA_LIBS ||
+    process.env.TEST_KAFKA_LIBS ||
     cached(name, (target) => {
       maven(['-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${target}`])
     })

@@ -1,6 +1,6 @@
 // Apache Kafka checks the files written here: its StorageTool formats the same bytes, its readers read our metadata
 // log and snapshots, its broker starts on our directory, and Odradek opens the result. Needs Java and the jars of
-// Apache Kafka 4.3 in the folder named by KAFKA_LIBS; skipped without (a failure under CI=true). KAFKA_JAVA_FLAGS:
+// Apache Kafka 4.3 in the folder named by TEST_KAFKA_LIBS; skipped without (a failure under CI=true). TEST_JAVA_FLAGS:
 // flags of Java, a line each.
 
 import assert from 'node:assert/strict'
@@ -17,13 +17,13 @@ import { formatStorage, imageHash, type MetadataImage } from '../src/index.ts'
 import { CLUSTER_ID, joinBroker, newTopic, openNode, registration, testConfig, testWorld } from './support.ts'
 
 const execute = promisify(execFile)
-const FLAGS = process.env.KAFKA_JAVA_FLAGS?.split('\n') ?? ['-XX:TieredStopAtLevel=1']
+const FLAGS = process.env.TEST_JAVA_FLAGS?.split('\n') ?? ['-XX:TieredStopAtLevel=1']
 const QUIET = [...FLAGS, '-Dorg.slf4j.simpleLogger.defaultLogLevel=off']
 
 function requireLibs(t: TestContext): string | undefined {
-  const libs = process.env.KAFKA_LIBS
+  const libs = process.env.TEST_KAFKA_LIBS
   if (libs !== undefined && existsSync(libs)) return libs
-  const message = 'no jars of Apache Kafka: set KAFKA_LIBS to the folder that holds them'
+  const message = 'no jars of Apache Kafka: set TEST_KAFKA_LIBS to the folder that holds them'
   if (process.env.CI === 'true') throw new Error(message)
   t.skip(message)
   return undefined

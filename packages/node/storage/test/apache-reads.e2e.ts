@@ -1,5 +1,5 @@
 // Apache Kafka's own reader of segments, indexes, snapshots and transaction indexes over files that Odradek wrote.
-// Needs Java and the jars of Apache Kafka 4.3 in the folder named by KAFKA_LIBS; skipped without (a failure under
+// Needs Java and the jars of Apache Kafka 4.3 in the folder named by TEST_KAFKA_LIBS; skipped without (a failure under
 // CI=true).
 
 import assert from 'node:assert/strict'
@@ -25,12 +25,12 @@ import {
 } from './support.ts'
 
 const run = promisify(execFile)
-const FLAGS = process.env.KAFKA_JAVA_FLAGS?.split('\n') ?? []
+const FLAGS = process.env.TEST_JAVA_FLAGS?.split('\n') ?? []
 
 function requireLibs(t: TestContext): string | undefined {
-  const libs = process.env.KAFKA_LIBS
+  const libs = process.env.TEST_KAFKA_LIBS
   if (libs !== undefined && existsSync(libs)) return libs
-  const message = 'no jars of Apache Kafka: set KAFKA_LIBS to the folder that holds them'
+  const message = 'no jars of Apache Kafka: set TEST_KAFKA_LIBS to the folder that holds them'
   if (process.env.CI === 'true') throw new Error(message)
   t.skip(message)
   return undefined

@@ -15,9 +15,7 @@ const folder = mkdtempSync(join(tmpdir(), 'odradek-cluster-'))
 after(() => rmSync(folder, { recursive: true }))
 
 async function started(...args: string[]) {
-  // A node would take this variable of the test runner for a misspelled setting.
-  const env = { ...process.env, KAFKA_LIBS: undefined }
-  const child = spawn(process.execPath, [bin, 'start', ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] })
+  const child = spawn(process.execPath, [bin, 'start', ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
   let output = ''
   child.stderr.pipe(process.stderr)
   for (const stream of [child.stdout, child.stderr])
