@@ -86,7 +86,7 @@ export const coordinatorMutants: readonly Mutant[] = [
     name: 'replay: the progress outlives its topic',
     breaks: 'X1',
     file: 'packages/node/coordinator/src/offsets/retention.ts',
-    edits: [['state.image().topicIds.has(committed.topic) && ', '']],
+    edits: [['this.#state.image().topicIds.has(committed.topic) && ', '']],
     killedBy: {
       file: 'packages/node/coordinator/test/offsets/offsets.test.ts',
       title: 'the progress of a replay expires only when its topic is gone'
