@@ -244,7 +244,7 @@ export const storageLogMutants: readonly Mutant[] = [
     breaks: 'a failed sync is never retried',
     file: 'packages/node/storage/src/log/log-flush.ts',
     edits: [['await sync\n', 'await sync.catch(() => undefined)\n']],
-    killedBy: { file: 'packages/node/storage/test/recovery/disk-faults.sim.ts', title: 'a failed sync is not retried' }
+    killedBy: { file: 'packages/node/storage/test/recovery/disk-faults.sim.ts', title: 'a failed sync of a segment' }
   },
   {
     name: 'log: a read skips damaged records',

@@ -95,6 +95,21 @@ test('a failed sync is not retried, even if the next one would succeed', async (
   })
 })
 
+test('a failed sync of a segment takes its disk offline, and the recovery point stays', async () => {
+  await simulate({ seed: 'segment' }, async (sim) => {
+    const node = sim.node('a')
+    const manager = await sim.complete(openManager(node.world, { logDirs: TWO }))
+    const [{ log }] = await sim.complete(twoLogs(manager))
+    append(log, batchOf(['kept']))
+    await sim.complete(log.flush())
+
+    append(log, batchOf(['lost']))
+    node.storage.failNext({ operation: 'sync', path: /\.log$/ })
+    await sim.complete(log.flush().catch(() => undefined))
+    assert.deepEqual([manager.directories()[0].isOffline, log.state.recoveryPoint], [true, 1])
+  })
+})
+
 test('a failed read takes its disk offline', async () => {
   await simulate({ seed: 'read' }, async (sim) => {
     const node = sim.node('a')
