@@ -9,7 +9,7 @@ export const clientConsumerMutants: readonly Mutant[] = [
     edits: [["'auto.offset.reset': 'earliest'", "'auto.offset.reset': 'latest'"]],
     killedBy: {
       file: 'packages/libraries/client/test/consumer/defaults.sim.ts',
-      title: 'a new group gets every committed record, and no other, with run'
+      title: 'a new group gets every committed record'
     }
   },
   {
