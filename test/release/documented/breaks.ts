@@ -2,7 +2,7 @@
 // See docs/internals/publishing.md.
 
 /** The commit with the latest release's user docs. */
-export const DOCS_COMMIT = '0e33fc2c'
+export const DOCS_COMMIT = '40f98485'
 
 /** Replaces every occurrence of a text in a page. */
 export interface Edit {
@@ -20,36 +20,10 @@ export interface Break {
   readonly step: readonly Edit[]
 }
 
-const STREAM_NEEDS_ACK = 'A `stream()` that commits by itself throws if you request the next record before `ack()`.'
-
-export const BREAKS: readonly Break[] = [
-  {
-    entry: STREAM_NEEDS_ACK,
-    page: 'docs/guides/testing.md',
-    check: 'snippets',
-    step: [
-      { from: 'for await (const { value } of client.consumer(', to: 'for await (const record of client.consumer(' },
-      { from: "values.push(value ?? '')", to: "values.push(record.value ?? '')\n    record.ack()" },
-      { from: "if (receipt.key !== 'o-1') continue", to: "receipt.ack()\n    if (receipt.key !== 'o-1') continue" }
-    ]
-  },
-  {
-    entry: STREAM_NEEDS_ACK,
-    page: 'docs/guides/schema-registry.md',
-    check: 'commands',
-    step: [
-      { from: 'for await (const { value } of kafka.consumer(', to: 'for await (const record of kafka.consumer(' },
-      { from: '  console.log(value)\n', to: '  const { value } = record\n  console.log(value)\n  record.ack()\n' }
-    ]
-  }
-]
+export const BREAKS: readonly Break[] = []
 
 /** By the bold sentence of their entry, as "owner: name" with the owners of names.json. */
-export const REMOVED_NAMES: Readonly<Record<string, readonly string[]>> = {
-  'A partition syncs before it acknowledges, unless its in-sync replicas are on two machines.': [
-    'broker settings: odradek.single.machine.sync.enable'
-  ]
-}
+export const REMOVED_NAMES: Readonly<Record<string, readonly string[]>> = {}
 
 /** Messages for people that a page shows as a command's output. Their wording is not promised. */
 export const REWORDINGS: readonly (Edit & { readonly page: string })[] = []

@@ -4,32 +4,53 @@ import { isPageWithFragments } from '../compile.ts'
 import type { Break } from './breaks.ts'
 
 export interface Program {
-  readonly page: string
+  /** Each page continues the previous one. */
+  readonly pages: readonly string[]
   readonly check: 'commands' | 'snippets'
   readonly tier: 'gate' | 'full'
 }
 
-const guides = (names: string): string[] => names.split(/\s+/).map((name) => `docs/guides/${name}.md`)
-const list = (tier: Program['tier'], check: Program['check'], pages: readonly string[]): Program[] =>
-  pages.map((page) => ({ page, check, tier }))
+const pagesOf = (folder: string, names: string): string[] =>
+  names.split(/\s+/).map((name) => `docs/${folder}/${name}.md`)
+const eachOf = (folder: string, names: string): string[][] => pagesOf(folder, names).map((page) => [page])
+const list = (tier: Program['tier'], check: Program['check'], ...programs: string[][]): Program[] =>
+  programs.map((pages) => ({ pages, check, tier }))
 
-export const PROGRAMS: readonly Program[] = [
-  ...list('gate', 'snippets', ['README.md', 'docs/reference/client.md', 'docs/reference/queues.md']),
-  ...list('gate', 'snippets', guides('client from-kafkajs streams')),
-  ...list('gate', 'commands', ['README.md', ...guides('groups-and-transactions queues')]),
-  ...list('gate', 'commands', guides('connect streams from-kafkajs commands')),
-  ...list('full', 'commands', guides('apply event-sourcing erasure connectors http cluster testing')),
-  ...list('full', 'snippets', guides('testing')),
-  ...list('full', 'commands', guides('schema-registry iceberg console live-page rest-proxy mirror tiered-storage')),
-  ...list('full', 'commands', guides('zookeeper metrics install'))
-]
+export const FIRST_COMMANDS = 'docs/start/clients-and-tools.md'
+
+const CLIENT_SNIPPETS = pagesOf(
+  'client',
+  `README connect produce consume seek retries transactions schemas declarations delayed-delivery errors admin
+  share-consumer request-and-reply from-kafkajs`
+)
 
 /** The other guides ask for a running `odradek start`. */
-export const WITHOUT_BROKER = guides(
-  'http live-page rest-proxy mirror cluster tiered-storage zookeeper metrics install testing'
-)
+const STANDALONE = [
+  pagesOf('http', 'README browsers'),
+  ...eachOf('http', 'live-page rest-proxy'),
+  pagesOf('mirror', 'README'),
+  ...eachOf('operate', 'deploy/cluster deploy/tiered-storage deploy/zookeeper monitor/metrics'),
+  pagesOf('start', 'install'),
+  pagesOf('testing', 'README simulation')
+]
+
+export const PROGRAMS: readonly Program[] = [
+  ...list('gate', 'snippets', ['README.md'], CLIENT_SNIPPETS),
+  ...list('gate', 'commands', [FIRST_COMMANDS], pagesOf('client', 'from-kafkajs')),
+  ...list('gate', 'commands', ...eachOf('operate/manage', 'groups commands')),
+  ...list('gate', 'commands', pagesOf('queues', 'README ids batches limits results')),
+  ...list('gate', 'commands', pagesOf('connect', 'README formats'), pagesOf('streams', 'README queries')),
+  ...list('full', 'snippets', pagesOf('streams', 'README joins windows async state queries upgrades')),
+  ...list('full', 'snippets', pagesOf('testing', 'README faults simulation clock')),
+  ...list('full', 'commands', ...eachOf('operate', 'manage/apply manage/erasure monitor/console')),
+  ...list('full', 'commands', ...eachOf('connect', 'http-sink iceberg'), pagesOf('client', 'event-sourcing')),
+  ...list('full', 'commands', pagesOf('schemas', 'README compatibility serdes commands validation')),
+  ...list('full', 'commands', ...STANDALONE)
+]
+
+export const needsBroker = ({ pages }: Program): boolean => !STANDALONE.some(([first]) => first === pages[0])
 
 export const isChecked = ({ page, check }: Break): boolean =>
   check === 'types'
     ? isPageWithFragments(page)
-    : PROGRAMS.some((program) => program.page === page && program.check === check)
+    : PROGRAMS.some((program) => program.pages.includes(page) && program.check === check)

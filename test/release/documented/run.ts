@@ -12,7 +12,7 @@ import { createScratchFolder } from '../formats/format.ts'
 import { ROOT } from '../releases.ts'
 import { BREAKS, REWORDINGS } from './breaks.ts'
 import { missingForPages, readReleasedFile } from './pages.ts'
-import { PROGRAMS, type Program, WITHOUT_BROKER } from './programs.ts'
+import { FIRST_COMMANDS, needsBroker, PROGRAMS, type Program } from './programs.ts'
 import { createVersions, reword } from './versions.ts'
 
 const WAIT_MS = 120_000
@@ -24,18 +24,18 @@ export function testDocumentedPrograms(tier: Program['tier']): void {
   describe("the programs of the latest release's user docs", { skip: missingForPages(), concurrency: 3 }, () => {
     for (const program of PROGRAMS.filter((each) => each.tier === tier)) {
       const skip = program.check === 'commands' && missingForHosts()
-      test(`the ${program.check} of ${program.page}`, { skip }, () => checkProgram(program))
+      test(`the ${program.check} of ${program.pages[0]}`, { skip }, () => checkProgram(program))
     }
   })
 }
 
-async function checkProgram({ page, check }: Program): Promise<void> {
-  const isOfPage = (listed: { page: string }) => listed.page === page
-  const text = REWORDINGS.filter(isOfPage).reduce(reword, readReleasedFile(page))
+async function checkProgram(program: Program): Promise<void> {
+  const { pages, check } = program
+  const isOfPage = (listed: { page: string }) => pages.includes(listed.page)
+  const text = REWORDINGS.filter(isOfPage).reduce(reword, pages.map(readReleasedFile).join('\n'))
   const { upgraded, incomplete } = createVersions(text, BREAKS.filter(isOfPage), check)
-  const runGuide = (guide: string, waitMs: number) =>
-    followGuide(guide, { needsBroker: !WITHOUT_BROKER.includes(page), waitMs })
-  const runCommands = page === 'README.md' ? runReadme : runGuide
+  const runGuide = (guide: string, waitMs: number) => followGuide(guide, { needsBroker: needsBroker(program), waitMs })
+  const runCommands = pages[0] === FIRST_COMMANDS ? runFirstCommands : runGuide
   const run = check === 'snippets' ? runSnippets : runCommands
 
   await run(upgraded, WAIT_MS).catch((cause) => assert.fail(new Error(`${cause.message}\n${ADVICE}`, { cause })))
@@ -60,9 +60,9 @@ async function runSnippets(page: string, waitMs: number): Promise<void> {
   }
 }
 
-/** The README shows no output beside its commands. */
-async function runReadme(readme: string, waitMs: number): Promise<void> {
-  const blocks = Array.from(readme.matchAll(/^```\w+\n(.*?)^```/gms), ([, code]) => code)
+/** This page shows no output beside its commands. */
+async function runFirstCommands(page: string, waitMs: number): Promise<void> {
+  const blocks = Array.from(page.matchAll(/^```\w+\n(.*?)^```/gms), ([, code]) => code)
   const findBlock = (start: string) => blocks.find((code) => code.startsWith(start)) ?? assert.fail(start)
   await using network = await TestNetwork.create()
   const host = await network.addHost('laptop')

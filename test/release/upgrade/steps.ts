@@ -14,15 +14,7 @@ export interface Step {
   readonly advice: RegExp
 }
 
-export const STEPS: readonly Step[] = [
-  {
-    entry: 'A `stream()` that commits by itself throws if you request the next record before `ack()`.',
-    part: 'tracker',
-    after: '    record.ack()\n',
-    before: '',
-    advice: /Call record\.ack\(\)/
-  }
-]
+export const STEPS: readonly Step[] = []
 
 export function undoStep(program: string, { after, before }: Step): string {
   assert.ok(program.includes(after), `The program does not contain the text of the step: ${after}`)
