@@ -25,7 +25,6 @@ export const GATE_END_TO_END: readonly string[] = [
   'test/outbox/inbox-model.e2e.ts',
   'test/outbox/relay-progress.e2e.ts',
   'test/outbox/shortages.e2e.ts',
-  'packages/plugins/connect-postgres/test/integration/administration.e2e.ts',
   'packages/plugins/connect-postgres/test/integration/late-rows.e2e.ts',
   'test/http/service.e2e.ts',
   'test/deploy/chart.e2e.ts',
@@ -36,7 +35,6 @@ export const GATE_END_TO_END: readonly string[] = [
   'test/operations/failed-output.e2e.ts',
   'packages/programs/odradek/test/commands/testing.e2e.ts',
   'packages/programs/odradek/test/declared/start.e2e.ts',
-  'packages/programs/odradek/test/playground-build.e2e.ts',
   'packages/programs/odradek/test/schema/schema.e2e.ts',
   'packages/programs/odradek/test/tiered-storage.e2e.ts',
   'packages/programs/server/test/console-process.e2e.ts',
@@ -51,11 +49,9 @@ export const FULL_SUITE_TITLES: Readonly<Record<string, readonly string[] | unde
     'a topic waits for its second broker, also across a restart, while the first serves',
     'the brokers of --brokers share the partitions'
   ],
-  'packages/plugins/connect-postgres/test/integration/administration.e2e.ts': [
-    'the target follows random DDL, maintenance and writes (PostgreSQL 13, restricted roles)',
-    'the target follows random DDL, maintenance and writes (PostgreSQL 13, PgBouncer, restricted roles)',
-    'the target follows random DDL, maintenance and writes (PostgreSQL 18, restricted roles)',
-    'the target follows random DDL, maintenance and writes (PostgreSQL 18, PgBouncer, restricted roles)'
+  'test/queue/apache.e2e.ts': [
+    'Apache Kafka refuses priorities and groups, and gets no job',
+    'a worker outlasts an outage on Apache Kafka'
   ],
   'packages/plugins/connect-postgres/test/integration/processes.e2e.ts': [
     'the guide copies all tables to both sinks without warnings or leftover staging',
@@ -249,6 +245,8 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'test/apply/complete.sim.ts',
   'test/apply/model/model.sim.ts',
   'test/client/consumer/dead-letters.slow.test.ts',
+  'test/client/declarations/model.sim.ts',
+  'test/client/declarations/writers.sim.ts',
   'test/client/edge-cases.sim.ts',
   'test/client/faults/admin-errors.sim.ts',
   'test/cluster/absence.sim.ts',

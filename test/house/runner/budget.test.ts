@@ -51,7 +51,7 @@ test('the gate runs all of a quick test, a check of the house or a release, and 
 
 test('the gate omits only the listed tests of an end-to-end file', () => {
   const parts = planGate(
-    ['packages/plugins/iceberg/test/integration/command.e2e.ts', 'test/queue/apache.e2e.ts'],
+    ['packages/plugins/iceberg/test/integration/command.e2e.ts', 'test/streams/killed.e2e.ts'],
     readCosts()
   )
   assert.deepEqual(

@@ -35,11 +35,12 @@ const STANDALONE = [
 ]
 
 export const PROGRAMS: readonly Program[] = [
-  ...list('gate', 'snippets', ['README.md'], CLIENT_SNIPPETS),
+  ...list('gate', 'snippets', ['README.md']),
   ...list('gate', 'commands', [FIRST_COMMANDS], pagesOf('client', 'from-kafkajs')),
-  ...list('gate', 'commands', ...eachOf('operate/manage', 'groups commands')),
   ...list('gate', 'commands', pagesOf('queues', 'README ids batches limits results')),
   ...list('gate', 'commands', pagesOf('connect', 'README formats'), pagesOf('streams', 'README queries')),
+  ...list('full', 'snippets', CLIENT_SNIPPETS),
+  ...list('full', 'commands', ...eachOf('operate/manage', 'groups commands')),
   ...list('full', 'snippets', pagesOf('streams', 'README joins windows async state queries upgrades')),
   ...list('full', 'snippets', pagesOf('testing', 'README faults simulation clock')),
   ...list('full', 'commands', ...eachOf('operate', 'manage/apply manage/erasure monitor/console')),

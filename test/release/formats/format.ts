@@ -15,12 +15,11 @@ export interface StoredFormat {
   verify(folder: string, t: TestContext): Promise<void>
 }
 
-/** The gate verifies the oldest and the newest fixture of each format, and the full suite those between them. */
+/** The gate verifies the oldest fixture of each format, and the full suite the others. */
 export function testFormats(formats: readonly StoredFormat[], tier: 'gate' | 'full' = 'gate'): void {
   for (const { name, title, verify } of formats) {
     const recorded = releases.filter((release) => release.formats.includes(name))
-    const between = recorded.slice(1, -1)
-    for (const { commit } of tier === 'full' ? between : recorded.filter((release) => !between.includes(release)))
+    for (const { commit } of tier === 'gate' ? recorded.slice(0, 1) : recorded.slice(1))
       test(`${name} of ${commit}: ${title}`, (t) => verify(fixtureFolder(commit), t))
   }
 }
